@@ -5,7 +5,9 @@ import { type ClusterInfo, defineSystem, type TestedNode } from 'raft-chaos';
 
 const port = 9000;
 const requestTypes = { leader: 0, open: 3, execute: 8, query: 9, cluster: 16 };
-const [failureResponse, sqliteBusy, voterRole] = [0, 5, 0];
+const failureResponse = 0;
+const sqliteBusy = 5;
+const voterRole = 0;
 
 /** Encodes a number, or a null-terminated string, padded to 8-byte words. */
 function encode(field: number | string): Buffer {

@@ -17,7 +17,8 @@ const workloads = new Map([
 const otherWorkloads = ['register', 'append', 'rw-register', 'long-fork', 'session-guarantees'];
 
 const defaults = { 'consistency-model': 'strict-serializable', topology: 'grid' };
-const [port, peerPort] = [8000, 7000];
+const port = 8000;
+const peerPort = 7000;
 
 /**
  * Any program that speaks Maelstrom's protocol: `--option program=./my-node --workload lin-kv`. In each container a bridge (maelstrom/bridge/) runs

@@ -22,7 +22,8 @@ interface JetStreamInfo {
 /** Returns the path of the server binary. Go builds each version once, on this machine, which must run Linux. */
 function buildServer(version: string): string {
   const folder = join(homedir(), '.cache', 'raft-chaos', `nats-${version}`);
-  const [program, env] = [join(folder, 'nats-server'), { ...process.env, GOBIN: folder, CGO_ENABLED: '0' }];
+  const program = join(folder, 'nats-server');
+  const env = { ...process.env, GOBIN: folder, CGO_ENABLED: '0' };
   if (!existsSync(program)) execFileSync('go', ['install', `github.com/nats-io/nats-server/v2@v${version}`], { env });
   return program;
 }
@@ -44,7 +45,8 @@ async function open({ host, port }: TestedNode) {
   let requests = 0;
   socket.write(`CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB ${inbox}.* 1\r\n`);
   const request = async (subject: string, body: object): Promise<ApiResponse> => {
-    const [text, replyTo] = [JSON.stringify(body), `${inbox}.${++requests}`];
+    const text = JSON.stringify(body);
+    const replyTo = `${inbox}.${++requests}`;
     socket.write(`PUB ${subject} ${replyTo} ${text.length}\r\n${text}\r\n`);
     for (;;) {
       const [verb, to] = (await nextLine()).split(' ');

@@ -4,7 +4,9 @@ import { text } from 'node:stream/consumers';
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
 const opCodes = { create: 1, getData: 4, setData: 5, sync: 9 };
-const [noNode, nodeExists, anyVersion] = [-101, -110, -1];
+const noNode = -101;
+const nodeExists = -110;
+const anyVersion = -1;
 /** Longer than a run, so that an idle client need not send pings. */
 const sessionTimeoutMs = 3_600_000;
 
@@ -98,7 +100,8 @@ ${nodes.map(({ host }, index) => `server.${index + 1}=${host}:2888:3888\n`).join
         return body && Number(body.toString('utf8', 4, 4 + body.readInt32BE()));
       };
       const write = async (key: string, value: number) => {
-        const [openToAll, persistent] = [[1, 31, 'world', 'anyone'], 0];
+        const openToAll = [1, 31, 'world', 'anyone'];
+        const persistent = 0;
         const set = () => request('setData', `/${key}`, String(value), anyVersion);
         const create = () => request('create', `/${key}`, String(value), ...openToAll, persistent);
         // Another client may create the znode between the first two requests.

@@ -16,7 +16,10 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
       return (await import('./check/check.ts')).checkRunOrFile(call.path, call.options, context);
     case 'nightly':
       if ((await import('./options.ts')).wantsJob(call.options)) {
-        const job = await (await import('../nightly/kubernetes/prepare-job.ts')).prepareNightlyJob(call.options, context);
+        const job = await (await import('../nightly/kubernetes/prepare-job.ts')).prepareNightlyJob(
+          call.options,
+          context,
+        );
         return (await import('../nightly/kubernetes/job.ts')).runJob(job, context);
       }
       return (await import('../nightly/nightly.ts')).runNightly(call.options, context);

@@ -3,7 +3,8 @@
  * stay true for all larger integers.
  */
 export function binarySearch(low: number, high: number, predicate: (number: number) => boolean): number {
-  let [from, to] = [low, high];
+  let from = low;
+  let to = high;
   while (from < to) {
     const middle = (from + to) >>> 1;
     if (predicate(middle)) to = middle;

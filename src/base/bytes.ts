@@ -195,7 +195,7 @@ const utf8Encoder = new TextEncoder();
 const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 function byteAt(bytes: Uint8Array, offset: number): number {
-  return bytes[offset] as number;
+  return bytes[offset]!;
 }
 
 /**

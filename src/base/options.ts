@@ -96,7 +96,8 @@ export function formatOptions<Table extends OptionTable>(table: Table, values: V
 /** Converts parsed values to command-line arguments. */
 export function argsOf<Table extends OptionTable>(table: Table, values: NoInfer<ValuesOf<Table>>): string[] {
   return Object.entries(table).flatMap(([key, { name, type }]) => {
-    const [flag, value] = [flagOf(name), values[key]];
+    const flag = flagOf(name);
+    const value = values[key];
     if (type.placeholder === null || value === undefined) return value === true ? flag : [];
     const args =
       type.isRepeatable && isRecord(value) ? formatPairs(value as Record<string, string>) : [type.format(value)];

@@ -23,7 +23,7 @@ export class PairTable {
     const table = this.#table;
     for (let slot = hash(first, second) & this.#mask; ; slot = (slot + 1) & this.#mask) {
       const offset = entryWords * slot;
-      const value = table[offset + 2] as number;
+      const value = table[offset + 2]!;
       if (value === 0) return 0;
       if (table[offset] === first && table[offset + 1] === second) return value;
     }
@@ -48,8 +48,7 @@ export class PairTable {
     this.#table = new Int32Array(2 * old.length);
     this.#mask = 2 * this.#mask + 1;
     for (let offset = 0; offset < old.length; offset += entryWords) {
-      if (old[offset + 2] !== 0)
-        this.#insert(old[offset] as number, old[offset + 1] as number, old[offset + 2] as number);
+      if (old[offset + 2] !== 0) this.#insert(old[offset]!, old[offset + 1]!, old[offset + 2]!);
     }
   }
 }

@@ -10,7 +10,8 @@ export function linearTicks(from: number, to: number, maxTicks: number): number[
 
 /** The range of a logarithmic axis that fits all values with some margin. */
 export function logarithmicRange(values: readonly (number | null)[]): readonly [min: number, max: number] {
-  let [low, high] = [Number.POSITIVE_INFINITY, 0];
+  let low = Number.POSITIVE_INFINITY;
+  let high = 0;
   for (const value of values) if (value !== null) [low, high] = [Math.min(low, value), Math.max(high, value)];
   return high === 0 ? [1, 1000] : [low / 1.8, high * 2.5];
 }

@@ -107,8 +107,7 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
       continue;
     }
     const part = getOrCreate(parts, key, () => []);
-    for (let index = keylessCounts.get(key) ?? 0; index < keyless.length; index++)
-      part.push(keyless[index] as Operation);
+    for (let index = keylessCounts.get(key) ?? 0; index < keyless.length; index++) part.push(keyless[index]!);
     keylessCounts.set(key, keyless.length);
     part.push(operation);
   }

@@ -108,7 +108,7 @@ export function groupFindings(
     const count = counted.reduce((sum, each) => sum + all.count(each), 0);
     const total = counted.length === 1 ? '' : `, among ${formatCount(count)} transaction anomalies`;
     // A later fault can lose or repeat an earlier write, so the whole proof must precede the faults. That of a stale read ends with its mark.
-    const proofs = indicesOf(counted).map((index) => proofOf(listed[index] as Anomaly));
+    const proofs = indicesOf(counted).map((index) => proofOf(listed[index]!));
     if (kind === 'stale-read') proofs.push(...all.marks(kind).map((mark) => [mark]));
     const active = faultsAt(faults, counted.flatMap(timesOf));
     const exampleNs = (proofs[0] ?? []).flatMap((index) => overview.times[index] ?? []);

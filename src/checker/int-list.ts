@@ -19,7 +19,7 @@ export class IntList {
 
   /** Removes and returns the last item. The list must not be empty. */
   pop(): number {
-    return this.#items[--this.#length] as number;
+    return this.#items[--this.#length]!;
   }
 
   /** Shortens the list to `length` items. */
@@ -36,7 +36,7 @@ export class IntList {
   }
 
   at(index: number): number {
-    return this.#items[index] as number;
+    return this.#items[index]!;
   }
 
   set(index: number, item: number): void {

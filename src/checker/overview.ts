@@ -185,7 +185,9 @@ export class Overview {
   stats(): HistoryStats {
     const sum = (outcome: keyof OutcomeCounts): number =>
       [...this.byFunction.values()].reduce((total, counts) => total + counts[outcome], 0);
-    const [ok, fail, info] = [sum('ok'), sum('fail'), sum('info')];
+    const ok = sum('ok');
+    const fail = sum('fail');
+    const info = sum('info');
     const operations = ok + fail + info;
     const seconds = ((this.#clientsToNs ?? 0) - (this.#clientsFromNs ?? 0)) / 1e9;
     const latencies = Float64Array.from(this.#latenciesNs).sort();

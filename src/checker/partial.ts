@@ -37,7 +37,7 @@ const preexistingHint = 'If the value predates the history, use --initial, or --
 export function describeValueOrigin(history: readonly Operation[], indices: readonly number[]): string {
   const written = writtenValueIds(clientPairs(history));
   for (const index of indices) {
-    const { type, f, key, value } = history[index] as Operation;
+    const { type, f, key, value } = history[index]!;
     if (type !== 'ok' || !readFunctions.includes(f)) continue;
     const found = (Array.isArray(value) ? value : [value]).filter((element) => !written.has(idOf(key, element)));
     const other = found

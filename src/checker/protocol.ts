@@ -157,7 +157,8 @@ export function uncheckedRules(history: readonly Operation[]): string[] {
   if (traces === undefined && roles.length > 0 && roles.every(({ term }) => term === null))
     return ["Raft's invariants were not checked, because `status` reports no `term`"];
   const unchecked = Object.entries(traces?.missingEvents ?? {}).filter(([, events]) => events.length > 0);
-  const [rules, events] = [unchecked.map(([rule]) => rule), new Set(unchecked.flatMap(([, missing]) => missing))];
+  const rules = unchecked.map(([rule]) => rule);
+  const events = new Set(unchecked.flatMap(([, missing]) => missing));
   return rules.length === 0
     ? []
     : [`not checked in the traces: ${rules.join(', ')}; they have no ${[...events].join(', ')}`];

@@ -16,7 +16,8 @@ export function addConfigHook(program: Command): void {
     const { parent } = command;
     if (parent !== null && parent !== program) inheritOptions(command, parent);
     const commandName = (parent === program ? command : (parent ?? command)).name();
-    const [shared, section] = [sharedConfig(config, commandName, command.args[0]), recordOf(config[commandName])];
+    const shared = sharedConfig(config, commandName, command.args[0]);
+    const section = recordOf(config[commandName]);
     if (path === undefined) folderOptions.set(command, { ...shared, ...section });
     for (const option of command.options) {
       const name = option.attributeName();

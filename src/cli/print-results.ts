@@ -28,7 +28,8 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   if (last !== undefined) printRun(terminal, last, runs.length === 1 ? notes : []);
   if (runs.length < 2) return;
   const count = (status: number): number => runs.filter((run) => run.status === status).length;
-  const [valid, invalid] = [count(exitStatus.valid), count(exitStatus.invalid)];
+  const valid = count(exitStatus.valid);
+  const invalid = count(exitStatus.invalid);
   terminal.print('');
   terminal.print(
     `${runs.length} runs: ${valid} valid, ${invalid} invalid, ${runs.length - valid - invalid} unknown or failed`,

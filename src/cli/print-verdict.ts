@@ -110,7 +110,8 @@ function describeFault({ nemesis, description, startTime }: FaultRecord): string
 }
 
 function describeStats(stats: Results['stats']): Note[] {
-  const [speed, latency] = [describeThroughput(stats), describeLatency(stats)];
+  const speed = describeThroughput(stats);
+  const latency = describeLatency(stats);
   const total = `${formatCount(stats.operations)} (${describeOutcomes(stats)})`;
   const counts: Note = ['operations', speed === null ? total : `${total}; ${speed}`];
   return latency === null ? [counts] : [counts, ['latency', latency]];

@@ -46,12 +46,15 @@ export async function awaitConvergence(
     checkers.reduce((sum, checker) => sum + Number(checkSafely(() => checker(operations)).stats?.['missing'] ?? 0), 0);
   // The `final` flag tells the checker that earlier reads may be stale.
   const read: Perform = isLinearizable(options) ? perform : (node, op) => perform(node, { ...op, final: true });
-  const [startNs, timeoutMs] = [clock.nowNs(), convergenceTimeoutMsOf(options)];
+  const startNs = clock.nowNs();
+  const timeoutMs = convergenceTimeoutMsOf(options);
   const hardDeadline = deadlineAfter(maxConvergenceTimeouts * timeoutMs);
-  let [minMissing, stallDeadline] = [Number.POSITIVE_INFINITY, hardDeadline];
+  let minMissing = Number.POSITIVE_INFINITY;
+  let stallDeadline = hardDeadline;
   for (let reads = run.finalReads?.(nodes) ?? []; ; ) {
     // Only a round of reads that begins after the convergence deadline proves that the system missed it.
-    const [isStalled, deadline] = [stallDeadline.isExpired(), deadlineAfter(options.recoveryTimeoutMs)];
+    const isStalled = stallDeadline.isExpired();
+    const deadline = deadlineAfter(options.recoveryTimeoutMs);
     await run.settle?.(perform, deadline, nodes);
     const byNode = nodes.map((node) => reads.filter((finalRead) => finalRead.node === node));
     const succeeded = await Promise.all(byNode.map((nodeReads) => readAll(nodeReads, clock, read, deadline)));

@@ -26,7 +26,8 @@ export class CrashMonitor {
   /** Returns a function that reports the node's current state. Use it only while no fault is active, because a fault may keep a node down. */
   track(node: string, deadline: Deadline): () => Promise<CrashState> {
     let beforeDeadline = this.#lastCrashes.get(node);
-    let [seenStartCount, seenStartMs] = [0, 0];
+    let seenStartCount = 0;
+    let seenStartMs = 0;
     return async () => {
       const last = this.#lastCrashes.get(node);
       if (last === undefined) return 'stable';

@@ -41,7 +41,8 @@ export class LeaderSearch {
     const startNs = this.#clock.nowNs();
     const responses = new Map<string, string | undefined>();
     const ask = (node: string): void => {
-      const [client, nowNs] = [clientOf(node), this.#clock.nowNs()];
+      const client = clientOf(node);
+      const nowNs = this.#clock.nowNs();
       this.#silences.set(node, { firstNs: this.#silences.get(node)?.firstNs ?? nowNs, lastNs: nowNs });
       const onCompletion = (completion: Completion, hint?: string): void => {
         const hasResponded = client.failedToConnect !== true && isNodeResponse(completion);
@@ -78,7 +79,8 @@ export class LeaderSearch {
   }
 
   #isSilent(node: string): boolean {
-    const [silence, nowNs] = [this.#silences.get(node), this.#clock.nowNs()];
+    const silence = this.#silences.get(node);
+    const nowNs = this.#clock.nowNs();
     return silence !== undefined && nowNs - silence.firstNs > maxSilenceNs && nowNs - silence.lastNs < retryAfterNs;
   }
 

@@ -17,7 +17,9 @@ export function watchRoles(cluster: Cluster, record: RecordOperation, rules: Sta
   const sleeper = cancellableSleep(cluster.clock);
   const observeSnapshots = watchSnapshots(record);
   const poll = async (node: string): Promise<void> => {
-    let [previous, silences, stalls] = ['', 0, 0];
+    let previous = '';
+    let silences = 0;
+    let stalls = 0;
     let [lastCommit, recordedCommit]: (number | null)[] = [];
     while (!sleeper.isCancelled) {
       const starts = cluster.startCount(node);
@@ -56,7 +58,9 @@ export function watchRoles(cluster: Cluster, record: RecordOperation, rules: Sta
 
 /** Records what polls show of snapshots. A node caught up by one if its log ended before another node's snapshot, and now it has one beyond that end. */
 export function watchSnapshots(record: RecordOperation): (node: string, status: Partial<NodeStatus> | null) => void {
-  const [reached, behind, logEnds] = [new Set<string>(), new Set<string>(), new Map<string, number>()];
+  const reached = new Set<string>();
+  const behind = new Set<string>();
+  const logEnds = new Map<string, number>();
   let latest = 0;
   const reach = (what: string): void => {
     if (!reached.has(what)) recordNemesisOp(record, reachedOpName, null, what);

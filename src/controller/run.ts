@@ -328,7 +328,8 @@ async function recoverAndRead(
   }
   onPhase('final reads');
   const readIndexes = ending.kind === 'reads' ? ending.readIndexes : null;
-  const [run, { clock }] = [withFinalReads(workload, readIndexes), cluster];
+  const run = withFinalReads(workload, readIndexes);
+  const { clock } = cluster;
   const definition = workloadOf(options, definitions);
   const read = async (from: readonly string[]): Promise<boolean> => {
     if (definition.converges !== true || from.length === 0)
@@ -394,7 +395,8 @@ function awaitMainPhase(
     };
     // Track the two conditions (time is up, faults are healed) with flags rather than by combining promises. The timer callback can then end the
     // phase directly. Waiting for one more promise to settle would let virtual time advance.
-    let [isTimeUp, areFaultsDone] = [false, isCutOff];
+    let isTimeUp = false;
+    let areFaultsDone = isCutOff;
     const endIfDone = (): void => {
       if (isTimeUp && areFaultsDone) end(resolve);
     };

@@ -252,7 +252,7 @@ export class HistoryBuilder {
     // A call that never returned has no end time, so use its start time. This does not limit when the call may take effect, because an `info` call
     // may do so at any later time.
     this.#setTime(completion, hasReturned ? end : start);
-    if ((completion.time as number) < (invocation.time as number)) {
+    if (completion.time! < invocation.time!) {
       throw this.parseError(
         `the call ends (${quoteValue(end)}) before it starts (${quoteValue(start)})`,
         location,
@@ -290,7 +290,7 @@ export class HistoryBuilder {
 
   #setTime(operation: DraftOperation, time: unknown): void {
     if (isMissing(time)) return;
-    const timestamp = parseTimestamp(time) as Timestamp;
+    const timestamp = parseTimestamp(time)!;
     this.#timescale ??= new Timescale(timestamp);
     if (!this.#timescale.fits(timestamp)) this.#changeTimescale(timestamp);
     operation.time = this.#timescale.toNs(timestamp);
@@ -298,7 +298,7 @@ export class HistoryBuilder {
 
   /** Reinterprets all timestamps as seconds. This happens at the first fractional timestamp, which shows that the unit is not nanoseconds. */
   #changeTimescale(timestamp: Timestamp): void {
-    const before = this.#timescale as Timescale;
+    const before = this.#timescale!;
     if (this.#operations.length < this.#count) throw new OutOfOrderError();
     const earliest = this.#operations.find(({ time }) => time !== undefined)?.time;
     this.#timescale = new Timescale(earliest === undefined ? timestamp : before.fromNs(earliest), true);

@@ -30,7 +30,8 @@ function transactionMismatch(invoked: unknown, completed: unknown): string | nul
     return `expected ${invoked.length} micro-operations, found ${completed.length}`;
   }
   for (let index = 0; index < invoked.length; index++) {
-    const [before, after] = [invoked[index] as readonly unknown[], completed[index] as readonly unknown[]];
+    const before = invoked[index]!;
+    const after = completed[index]!;
     const isSame =
       before[0] === after[0] &&
       isEqual(before[1], after[1]) &&

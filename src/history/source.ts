@@ -39,7 +39,7 @@ export class FileSource {
 
   #spool(bytes: Uint8Array, position: number): void {
     for (let written = 0; written < bytes.length; ) {
-      written += writeSync(this.#spoolFd as number, bytes, written, bytes.length - written, position + written);
+      written += writeSync(this.#spoolFd!, bytes, written, bytes.length - written, position + written);
     }
   }
 }

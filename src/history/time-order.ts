@@ -96,7 +96,7 @@ function isClientEvent({ entry }: Event): boolean {
 function sortByIndex(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
   const indices = new Set(entries.map(({ index }) => index));
   if (indices.has(undefined) || indices.size < entries.length) return entries;
-  return entries.toSorted((a, b) => (a.index as number) - (b.index as number));
+  return entries.toSorted((a, b) => a.index! - b.index!);
 }
 
 function groupByTimestamp(events: readonly Event[]): Event[][] {
@@ -121,7 +121,7 @@ function groupByProcess(events: readonly Event[]): Map<Operation['process'], Eve
  * `sequence`.
  */
 function sequenceEvents(events: readonly Event[]): void {
-  const calls = events.filter(({ invocation }) => invocation !== null).map((end) => [end.invocation as Event, end]);
+  const calls = events.filter(({ invocation }) => invocation !== null).map((end) => [end.invocation!, end]);
   const pairedEvents = new Set(calls.flat());
   calls.push(...pairEvents(events.filter((event) => !pairedEvents.has(event))));
   calls.sort((a, b) => timeOf(a, 0) - timeOf(b, 0) || timeOf(a, 1) - timeOf(b, 1));
@@ -132,7 +132,7 @@ function sequenceEvents(events: readonly Event[]): void {
 
 /** A call's invocation time if `end` is 0, or its completion time if `end` is 1. */
 function timeOf(call: readonly Event[], end: 0 | 1): number {
-  return (call[end] ?? (call[0] as Event)).timestamp;
+  return (call[end] ?? call[0]!).timestamp;
 }
 
 /**
@@ -145,7 +145,8 @@ function pairEvents(events: readonly Event[]): Event[][] {
   for (const group of groupByTimestamp(events)) {
     const invocations = group.filter(({ isInvocation }) => isInvocation).values();
     const completions = group.filter(({ isInvocation }) => !isInvocation).values();
-    let [begin, end] = [invocations.next().value, completions.next().value];
+    let begin = invocations.next().value;
+    let end = completions.next().value;
     while (begin !== undefined || end !== undefined) {
       if (open === null && begin !== undefined) {
         open = begin;
@@ -194,7 +195,8 @@ function breakTies(events: Event[]): readonly Event[] {
   if (events.length === 1) return events;
   const chain = longestChain(events);
   const others = events.filter((event) => !chain.has(event));
-  const [begins, ends] = [others.filter((event) => event.isInvocation), others.filter((event) => !event.isInvocation)];
+  const begins = others.filter((event) => event.isInvocation);
+  const ends = others.filter((event) => !event.isInvocation);
   return [...begins, ...chain, ...ends];
 }
 
@@ -206,7 +208,7 @@ function longestChain(events: readonly Event[]): ReadonlySet<Event> {
   let longest: readonly Event[] = [];
   const sequenced = events.filter(({ sequence }) => sequence !== null);
   for (const processEvents of groupByProcess(sequenced).values()) {
-    processEvents.sort((a, b) => (a.sequence as number) - (b.sequence as number));
+    processEvents.sort((a, b) => a.sequence! - b.sequence!);
     const hasLaterInvocation = processEvents.some(({ isInvocation }, index) => index > 0 && isInvocation);
     if (hasLaterInvocation && processEvents.length > longest.length) longest = processEvents;
   }

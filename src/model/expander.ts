@@ -138,8 +138,8 @@ export class Expander<State, Action> {
     }
     if (!this.#visited.insert(key, parent.high, parent.low)) return;
     const depth = parent.depth + 1;
-    const high = key[0] as number;
-    const low = key[1] as number;
+    const high = key[0]!;
+    const low = key[1]!;
     this.#insertions++;
     this.counts.unique++;
     if (depth > this.counts.depth) this.counts.depth = depth;
@@ -150,9 +150,9 @@ export class Expander<State, Action> {
   #checkProperties(state: State, high: number, low: number, depth: number): void {
     const { properties } = this.#model;
     for (let index = 0; index < properties.length; index++) {
-      const property = properties[index] as Property<State>;
+      const property = properties[index]!;
       if (property.expectation === 'eventually') continue;
-      if ((this.#discoveryDepths[index] as number) < depth) continue;
+      if (this.#discoveryDepths[index]! < depth) continue;
       if (property.holds(state) !== (property.expectation === 'sometimes')) continue;
       recordDiscovery(this.discoveries, { property: index, high, low, depth });
       this.#discoveryDepths[index] = depth;
@@ -203,7 +203,7 @@ export function pendingProperties<State>(
 ): number {
   let remaining = pending;
   for (const [index, bit] of bits) {
-    if ((remaining & bit) !== 0 && (properties[index] as Property<State>).holds(state)) remaining &= ~bit;
+    if ((remaining & bit) !== 0 && properties[index]!.holds(state)) remaining &= ~bit;
   }
   return remaining;
 }

@@ -25,7 +25,7 @@ export function finalizeHash(high: number, low: number, into: Fingerprint): void
 
 /** Mixes `salt` into a fingerprint. A salt of 0 leaves the fingerprint unchanged. */
 export function addSalt(fingerprint: Fingerprint, salt: number): void {
-  if (salt !== 0) finalizeHash((fingerprint[0] as number) ^ mixBits(salt), fingerprint[1] as number, fingerprint);
+  if (salt !== 0) finalizeHash(fingerprint[0]! ^ mixBits(salt), fingerprint[1]!, fingerprint);
 }
 
 function hex(half: number): string {

@@ -46,7 +46,7 @@ export class FrontierWriter {
     block[offset++] = high;
     block[offset++] = low;
     block[offset++] = (depth << maxEventuallyProperties) | pending;
-    for (let i = 0; i < words.length; i++) block[offset++] = words[i] as number;
+    for (let i = 0; i < words.length; i++) block[offset++] = words[i]!;
     this.#used = offset;
   }
 
@@ -71,20 +71,20 @@ export class FrontierReader {
   }
 
   get done(): boolean {
-    return this.position >= (this.#block[0] as number);
+    return this.position >= this.#block[0]!;
   }
 
   next(): FrontierEntry {
     assert(!this.done, 'the search frontier must not be empty');
     const block = this.#block;
     let offset = this.position;
-    const length = block[offset] as number;
-    const high = block[offset + 1] as number;
-    const low = block[offset + 2] as number;
-    const depthAndPending = block[offset + 3] as number;
+    const length = block[offset]!;
+    const high = block[offset + 1]!;
+    const low = block[offset + 2]!;
+    const depthAndPending = block[offset + 3]!;
     offset += headerWords;
     const words: number[] = [];
-    for (let i = 0; i < length; i++) words.push(block[offset++] as number);
+    for (let i = 0; i < length; i++) words.push(block[offset++]!);
     this.position = offset;
     const pending = depthAndPending & pendingMask;
     return { words, high, low, depth: depthAndPending >>> maxEventuallyProperties, pending };

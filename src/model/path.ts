@@ -47,7 +47,7 @@ export function pathTo<State, Action>(
   const keys: string[] = [];
   const key = Int32Array.of(high, low);
   while (key[0] !== 0 || key[1] !== 0) {
-    keys.unshift(formatFingerprint(key[0] as number, key[1] as number));
+    keys.unshift(formatFingerprint(key[0]!, key[1]!));
     assert(visited.parentOf(key, key), 'a visited state must have a parent');
   }
   return pathOfKeys(model, keys);
@@ -75,7 +75,7 @@ export function stateKey<State, Action>(model: Model<State, Action>, state: Stat
   const key: Fingerprint = newFingerprint();
   model.fingerprint(state, key);
   addSalt(key, pending);
-  return formatFingerprint(key[0] as number, key[1] as number);
+  return formatFingerprint(key[0]!, key[1]!);
 }
 
 /**

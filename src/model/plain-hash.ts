@@ -36,8 +36,8 @@ function hashValue(value: unknown): void {
       return;
     case 'string': {
       const hash = hashString(value);
-      high = hash[0] as number;
-      low = hash[1] as number;
+      high = hash[0]!;
+      low = hash[1]!;
       return;
     }
     case 'boolean':
@@ -62,8 +62,8 @@ function hashNumber(value: number): void {
     return;
   }
   float[0] = value;
-  high = mixBits((floatWords[0] as number) ^ 0x71374491);
-  low = mixBits((floatWords[1] as number) + high);
+  high = mixBits(floatWords[0]! ^ 0x71374491);
+  low = mixBits(floatWords[1]! + high);
 }
 
 function hashItems(items: ArrayLike<unknown>, seed: number): void {
@@ -87,8 +87,8 @@ function hashFields(fields: Fields): void {
     const name = hashString(key);
     hashValue(part);
     // Sum the field hashes so that the result is independent of key order.
-    h = (h + mixBits(Math.imul(high, 0x9e3779b1) ^ (name[0] as number))) | 0;
-    l = (l + mixBits(Math.imul(low, 0x85ebca6b) ^ (name[1] as number))) | 0;
+    h = (h + mixBits(Math.imul(high, 0x9e3779b1) ^ name[0]!)) | 0;
+    l = (l + mixBits(Math.imul(low, 0x85ebca6b) ^ name[1]!)) | 0;
   }
   high = mixBits(h ^ Math.imul(l, 0x27d4eb2f));
   low = mixBits(l + high);

@@ -36,9 +36,9 @@ export function packPlain(value: unknown): number[] {
 }
 
 export function unpackPlain(words: readonly number[]): unknown {
-  const bytes = new Uint8Array(words[0] as number);
+  const bytes = new Uint8Array(words[0]!);
   for (let offset = 0; offset < bytes.length; offset++)
-    bytes[offset] = (words[1 + (offset >>> 2)] as number) >>> (8 * (offset & 3));
+    bytes[offset] = words[1 + (offset >>> 2)]! >>> (8 * (offset & 3));
   return decodePlain(bytes);
 }
 

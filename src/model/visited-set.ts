@@ -47,12 +47,12 @@ export class VisitedSet {
 
   /** Inserts a state along with its parent's fingerprint, which is (0, 0) for an initial state. Returns whether the state is new. */
   insert(fingerprint: Fingerprint, parentHigh: number, parentLow: number): boolean {
-    const high = nonZero(fingerprint[0] as number);
-    const low = nonZero(fingerprint[1] as number);
-    const segment = this.#segments[high & this.#mask] as Int32Array;
+    const high = nonZero(fingerprint[0]!);
+    const low = nonZero(fingerprint[1]!);
+    const segment = this.#segments[high & this.#mask]!;
     let offset = slotOf(low);
     for (let probes = 0; probes < slots; probes++) {
-      let storedHigh = segment[offset] as number;
+      let storedHigh = segment[offset]!;
       if (storedHigh === 0) {
         // Claim the empty slot by atomically writing the fingerprint's high half. The thread that succeeds writes the parent, then the low half. A
         // nonzero low half tells other threads that the entry is complete.
@@ -76,13 +76,13 @@ export class VisitedSet {
    * the set.
    */
   parentOf(fingerprint: Fingerprint, parent: Fingerprint): boolean {
-    const high = nonZero(fingerprint[0] as number);
-    const low = nonZero(fingerprint[1] as number);
-    const segment = this.#segments[high & this.#mask] as Int32Array;
+    const high = nonZero(fingerprint[0]!);
+    const low = nonZero(fingerprint[1]!);
+    const segment = this.#segments[high & this.#mask]!;
     for (let offset = slotOf(low), probes = 0; probes < slots && segment[offset] !== 0; probes++) {
       if (segment[offset] === high && segment[offset + 1] === low) {
-        parent[0] = segment[offset + 2] as number;
-        parent[1] = segment[offset + 3] as number;
+        parent[0] = segment[offset + 2]!;
+        parent[1] = segment[offset + 3]!;
         return true;
       }
       offset = offset === lastSlot ? 0 : offset + 4;
@@ -124,19 +124,19 @@ const segmentBytes = 4 * (countOffset + 4);
 function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, bit: number): void {
   segment.fill(0);
   for (let from = 0; from < countOffset; from += 4) {
-    const high = old[from] as number;
+    const high = old[from]!;
     if (high === 0) continue;
     const target = (high & bit) === 0 ? segment : added;
-    let offset = slotOf(old[from + 1] as number);
+    let offset = slotOf(old[from + 1]!);
     while (target[offset] !== 0) offset = offset === lastSlot ? 0 : offset + 4;
-    for (let word = 0; word < 4; word++) target[offset + word] = old[from + word] as number;
-    target[countOffset] = (target[countOffset] as number) + 1;
+    for (let word = 0; word < 4; word++) target[offset + word] = old[from + word]!;
+    target[countOffset] = target[countOffset]! + 1;
   }
 }
 
 /** Returns the low half of a slot's fingerprint. Spins if another thread is still writing the entry. */
 function lowHalf(segment: Int32Array, offset: number): number {
-  let low = segment[offset + 1] as number;
+  let low = segment[offset + 1]!;
   while (low === 0) low = Atomics.load(segment, offset + 1);
   return low;
 }

@@ -47,7 +47,8 @@ export async function bisect(request: BisectRequest): Promise<BisectResult> {
   const worktree = realpathSync(mkdtempSync(join(tmpdir(), 'raft-chaos-bisect-')));
   // Resolve commit names in the user's worktree, because `HEAD` refers to a different commit in the temporary one.
   const resolveCommit = (name: string): Promise<string> => git(root, 'rev-parse', '--verify', `${name}^{commit}`);
-  const [good, bad] = [await resolveCommit(request.good), await resolveCommit(request.bad)];
+  const good = await resolveCommit(request.good);
+  const bad = await resolveCommit(request.bad);
   await git(root, 'worktree', 'add', '--detach', '--force', worktree, bad);
   try {
     return await new Bisection({ ...request, good, bad }, root, worktree).find();
@@ -136,7 +137,8 @@ class Bisection {
     // The number of runs per process. Simulated runs all share one process. Docker runs execute one at a time, so that testing can stop at the first
     // failure.
     const batchSize = options.backend === 'sim' ? count : 1;
-    let [failed, checked] = [0, 0];
+    let failed = 0;
+    let checked = 0;
     for (let done = 0; done < count && !this.#request.interrupt.requested; done += batchSize) {
       const batchResult = await this.#request.execute(
         { ...options, seed: Number(options.seed) + done, seeds: batchSize, runsDir: `${this.#worktree}/.runs` },

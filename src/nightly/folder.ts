@@ -142,7 +142,8 @@ export function timeUsedMs(batches: readonly BatchRecord[]): number {
   const intervals = batches
     .map(({ startedAt, seconds }) => ({ startMs: Date.parse(startedAt), lengthMs: seconds * 1000 }))
     .sort((a, b) => a.startMs - b.startMs);
-  let [usedMs, endMs] = [0, 0];
+  let usedMs = 0;
+  let endMs = 0;
   for (const { startMs, lengthMs } of intervals) {
     usedMs += Math.max(0, startMs + lengthMs - Math.max(startMs, endMs));
     endMs = Math.max(endMs, startMs + lengthMs);

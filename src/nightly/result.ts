@@ -1,13 +1,7 @@
 import { join } from 'node:path';
 import { UsageError } from '../base/errors.ts';
 import type { WithDefaults } from '../base/options.ts';
-import {
-  copyShards,
-  createNightly,
-  dedupeBatches,
-  nightlyFiles,
-  type StoredNightly,
-} from './folder.ts';
+import { copyShards, createNightly, dedupeBatches, nightlyFiles, type StoredNightly } from './folder.ts';
 import {
   readKnownFailures,
   readPastNightlies,

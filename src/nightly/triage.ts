@@ -316,7 +316,8 @@ function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchReco
 export function toPastNightly(nightly: NightlyRecord): PastNightly {
   const { valid, tests, groups } = nightly;
   const recoveryMs = tests.flatMap((test) => test.recoveryMs).toSorted((a, b) => a - b);
-  const [median, max] = [quantile(recoveryMs, 0.5), recoveryMs.at(-1)];
+  const median = quantile(recoveryMs, 0.5);
+  const max = recoveryMs.at(-1);
   const counts = sumCounts(tests);
   const runs = counts.valid + counts.invalid;
   return {

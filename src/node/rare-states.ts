@@ -50,7 +50,8 @@ const rareStates = {
     'a leader reaches the uncommitted bytes limit': ({ after }) =>
       (asLeader(after)?.uncommittedBytes ?? 0) > after.config.maxUncommittedBytes,
     'a follower rejects entries because its log conflicts': ({ before, after }) => {
-      const [previous, current] = [asLeader(before)?.progress, asLeader(after)?.progress];
+      const previous = asLeader(before)?.progress;
+      const current = asLeader(after)?.progress;
       // `progress` has one item per member, in configuration order, so items are comparable only if the configuration is unchanged.
       if (previous === undefined || latestConfiguration(before) !== latestConfiguration(after)) return false;
       return (
@@ -58,7 +59,8 @@ const rareStates = {
       );
     },
     'a follower receives a snapshot in several chunks': ({ before, after }) => {
-      const [previous, current] = [receivedBytes(before.role), receivedBytes(after.role)];
+      const previous = receivedBytes(before.role);
+      const current = receivedBytes(after.role);
       return previous > 0 && current > previous;
     },
   },
@@ -78,7 +80,8 @@ const rareStates = {
   applied: {
     'a client session is open': ({ after }) => after.applied.sessions.length > 0,
     'a session is evicted at the session limit': ({ before, after }) => {
-      const [previous, current] = [before.applied.sessions, after.applied.sessions];
+      const previous = before.applied.sessions;
+      const current = after.applied.sessions;
       return previous.length === current.length && previous.at(-1)?.id !== current.at(-1)?.id;
     },
   },

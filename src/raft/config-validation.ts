@@ -41,7 +41,7 @@ export function resolveConfig(config: RaftConfig) {
   checkKeys('the configuration', config, configKeys);
   const { path, clusterId = 'raft', join = false, requestTimeoutMs = 10_000 } = config;
   const addresses = resolveAddresses(config);
-  const address = addresses[config.self] as string;
+  const address = addresses[config.self]!;
   const timing = resolveTiming(config.params);
   checkName('clusterId', clusterId);
   checkPath(path, 'Pass the path of a data directory that only this node uses.');

@@ -43,7 +43,8 @@ export function describeCause(explanation: Explanation | undefined): string | un
 function describePeriod(times: readonly number[]): string | null {
   if (times.length === 0) return null;
   const sorted = Float64Array.from(times).sort();
-  const [first, last] = [formatTime(sorted[0]), formatTime(sorted.at(-1))];
+  const first = formatTime(sorted[0]);
+  const last = formatTime(sorted.at(-1));
   return first === last ? first : `${first} to ${last}`;
 }
 

@@ -35,7 +35,8 @@ export async function prepareProgram(
   const { prepare } = dependenciesOf(system).get(name) ?? {};
   if (prepare === undefined) return programOf(system, name);
   const byName = (node: NodeDescriptor): NodeDescriptor => ({ name: node.name, host: node.name });
-  const [nodes, dependencies] = [cluster.nodes.map(byName), cluster.dependencies.map(byName)];
+  const nodes = cluster.nodes.map(byName);
+  const dependencies = cluster.dependencies.map(byName);
   const anyRun = { ...cluster, id: 'prepare', seed: 0, nodes, dependencies };
   const environment = resolveNodeField(system, 'environment', present(nodes[0], 'there are no nodes'), anyRun) ?? {};
   return { ...programOf(system, name), ...(await prepare({ name, folder: process.cwd(), environment })) };

@@ -72,7 +72,8 @@ export function typedClient(
         done(completion, leaderHint);
       };
       let isSent = false;
-      const [beginNs, lostBeforeMs] = [clock.nowNs(), lostMs()];
+      const beginNs = clock.nowNs();
+      const lostBeforeMs = lostMs();
       const timeoutError = (): OperationError => {
         if (isSent) return { code: 'timeout', message: `${node} did not respond within ${timeoutMs} ms` };
         if (isStarting()) return { code: notSentCode, message: `the client program for ${node} has not started yet` };

@@ -13,7 +13,8 @@ export class Services {
     const unsupported = { type: 'error', code: 10, text: `${service} does not support ${type}` };
     if (service === 'lin-tso') return type === 'ts' ? { type: 'ts_ok', ts: this.#timestamp++ } : unsupported;
     const slot = JSON.stringify([service, key]);
-    const [exists, current] = [this.#values.has(slot), this.#values.get(slot)];
+    const exists = this.#values.has(slot);
+    const current = this.#values.get(slot);
     const missing = { type: 'error', code: 20, text: 'key does not exist' };
     switch (type) {
       case 'read':

@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { loadScaledDeadline, loadScaledTimeout } from '../../src/base/real/load-scaling.ts';
 
 test('a deadline is extended under load', async () => {
-  const [idle, busy] = [loadScaledDeadline(50, () => 1), loadScaledDeadline(50, () => 100)];
+  const idle = loadScaledDeadline(50, () => 1);
+  const busy = loadScaledDeadline(50, () => 100);
   await sleep(60);
   expect(idle.isExpired()).toBe(true);
   expect(busy.isExpired()).toBe(false);

@@ -167,7 +167,7 @@ function deliveryOutcome(
     reads
       .filter(() => position <= reach)
       .filter(({ from, messages }) => from <= position && position < from + messages.length)
-      .map((read) => ({ ...read, message: read.messages[position - read.from] as string }))
+      .map((read) => ({ ...read, message: read.messages[position - read.from]! }))
       .sort((a, b) => a.boot - b.boot || a.completed - b.completed)
       .at(-1);
   const here = deliveryAt(ack.position);
@@ -199,7 +199,8 @@ function reorderedBetween(reads: readonly Read[]): Set<string> {
     for (const other of views.values()) {
       for (const [a, here] of view) {
         for (const [b, later] of view) {
-          const [first, second] = [other.get(b), other.get(a)];
+          const first = other.get(b);
+          const second = other.get(a);
           if (first === undefined || second === undefined) continue;
           if (here < later && first < second) reordered.add(`reordered ${b} ${a}`);
         }

@@ -19,7 +19,9 @@ describe('valid', () => {
 
   test('an operation that was sent before the recovery counts with its outcome, even if that comes later', () => {
     const script = new NemesisScript().success();
-    const [late, denied, unsent] = [script.begin('acquire'), script.begin('acquire'), script.begin('acquire')];
+    const late = script.begin('acquire');
+    const denied = script.begin('acquire');
+    const unsent = script.begin('acquire');
     script.record({ process: 'nemesis', type: 'invoke', f: 'recovery' });
     script.end(late, 'ok').end(denied, 'info').success();
     script.record({ process: unsent, type: 'fail', f: 'acquire', error: { code: 'not-sent', message: '' } });

@@ -79,7 +79,7 @@ export class CorrectSystem {
   }
 
   #nodeStep(choices: Choices): void {
-    const node = choices.pick(this.nodes) as Node;
+    const node = choices.pick(this.nodes)!;
     const step = choices.below(6);
     if (step > 1) {
       node.delivered += choices.below(this.log.length - node.delivered + 1);
@@ -101,7 +101,7 @@ export class CorrectSystem {
   }
 
   #clientStep(choices: Choices): void {
-    const client = choices.pick(this.#clients) as Client;
+    const client = choices.pick(this.#clients)!;
     const { process, node, underWay } = client;
     if (underWay === null) {
       this.#invoke(client, choices);

@@ -18,7 +18,7 @@ export class Script {
 
   /** The completion of the operation invoked at an index. */
   end(invoked: number, completion: Pick<NewOperation, 'type' | 'value'>): number {
-    const { process, f, node = 'n1' } = this.history[invoked] as Operation;
+    const { process, f, node = 'n1' } = this.history[invoked]!;
     return this.record({ process, f, node, ...completion });
   }
 

@@ -45,7 +45,8 @@ describe('valid', () => {
 
   test('concurrent broadcasts may be delivered in either order', () => {
     const script = new Script();
-    const [first, second] = [script.begin('a'), script.begin('b')];
+    const first = script.begin('a');
+    const second = script.begin('b');
     script.end(first, { type: 'ok', value: { message: 'a', position: 2 } });
     script.end(second, { type: 'ok', value: { message: 'b', position: 1 } });
     script.read('n1', ['b', 'a']);
@@ -163,7 +164,8 @@ describe('total order', () => {
 
   test('two messages are acknowledged at one position', () => {
     const script = fourMessages();
-    const [first, second] = [script.begin('x', 'n1'), script.begin('y', 'n2')];
+    const first = script.begin('x', 'n1');
+    const second = script.begin('y', 'n2');
     script.end(first, { type: 'ok', value: { message: 'x', position: 5 } });
     script.end(second, { type: 'ok', value: { message: 'y', position: 5 } });
     expect(anomaliesOf(script, 'split-brain')[0]?.sentence).toBe(
@@ -235,7 +237,8 @@ describe('integrity', () => {
 
   test('an acknowledgement with another position, or of another message', () => {
     const script = new Script();
-    const [a, b] = [script.begin('a'), script.begin('b')];
+    const a = script.begin('a');
+    const b = script.begin('b');
     const wrong = script.end(a, { type: 'ok', value: { message: 'a', position: 2 } });
     const other = script.end(b, { type: 'ok', value: { message: 'a', position: 2 } });
     const read = script.read('n1', ['a', 'b']);

@@ -26,7 +26,9 @@ export default defineWorkload({
 `;
 
 /** The number of commits, the commit that introduces the bug, and one that fails to load. */
-const [count, firstBad, unloadable] = [30, 17, 15];
+const count = 30;
+const firstBad = 17;
+const unloadable = 15;
 
 it.runIf(isLong)('finds the commit that introduced a bug, and skips one that cannot be loaded', async () => {
   await withDirectory(async (directory) => {

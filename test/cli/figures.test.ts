@@ -19,7 +19,9 @@ function countFigures(history: readonly Operation[]) {
   }
   latencies.sort((a, b) => a - b);
   const ofType = (type: string) => events.filter((event) => event.type === type);
-  const [operations, ok, fail] = [ofType('invoke').length, ofType('ok').length, ofType('fail').length];
+  const operations = ofType('invoke').length;
+  const ok = ofType('ok').length;
+  const fail = ofType('fail').length;
   const acks = ofType('ok').filter(({ f }) => f === 'broadcast');
   const reads = ofType('ok').filter(({ f }) => f === 'deliveries');
   const delivered = new Set(reads.flatMap(({ value }) => (value as DeliveriesValue).messages));
@@ -56,7 +58,8 @@ it('all outputs of a run have the figures of its history, and every partition th
     const report = read('report.html');
     const terminal = stdout.replace(/\s+/g, ' ');
     const page = report.replace(/<(script|style)[^>]*>.*?<\/\1>/gs, '').replace(/(<[^>]+>|\s)+/g, ' ');
-    const [summary, junit] = [read('summary.md').replaceAll('\\', ''), read('junit.xml')];
+    const summary = read('summary.md').replaceAll('\\', '');
+    const junit = read('junit.xml');
     for (const text of [terminal, page, summary, junit, results.summary]) {
       expect(new Set(text.match(/[\d,]+ of [\d,]+ acknowledged writes were lost/g))).toEqual(new Set([title]));
     }

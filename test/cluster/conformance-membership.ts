@@ -28,7 +28,7 @@ export function membershipConformance(subject: () => Cluster): void {
 
   scenario('reports the peer addresses of its nodes', async (cluster) => {
     const addresses = Object.fromEntries(cluster.plan.nodes.map(({ name, host }) => [name, `${host}:7000`]));
-    const status = await nodeStatus(cluster, cluster.nodes[0] as string, 2000);
+    const status = await nodeStatus(cluster, cluster.nodes[0]!, 2000);
     expect(Object.fromEntries(status?.members?.map(({ id, address }) => [id, address]) ?? [])).toEqual(addresses);
   });
 
@@ -72,8 +72,8 @@ export function membershipConformance(subject: () => Cluster): void {
   scenario('transfers leadership, whichever node receives the request', async (cluster) => {
     for (const asked of cluster.nodes.slice(0, 3)) {
       const leader = await leaderStatus(cluster, 2000);
-      const transferee = cluster.nodes.find((node) => node !== leader?.node) as string;
-      const observer = cluster.nodes.find((node) => node !== transferee) as string;
+      const transferee = cluster.nodes.find((node) => node !== leader?.node)!;
+      const observer = cluster.nodes.find((node) => node !== transferee)!;
       const [to] = plannedNodes(cluster, [transferee]);
       await until(cluster, `${asked} hands over to ${transferee}`, async () => {
         await runAdmin(

@@ -69,7 +69,7 @@ export function untilDelivered(cluster: Cluster, node: string, expected: readonl
 
 /** Calls every method that needs a started cluster. */
 export function everyOrder(cluster: Cluster): Promise<unknown>[] {
-  const node = cluster.nodes[0] as string;
+  const node = cluster.nodes[0]!;
   return [
     cluster.partitions.cut('fault', []),
     cluster.partitions.heal('fault'),

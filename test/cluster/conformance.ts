@@ -193,7 +193,8 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
     scenario('terminates a node gracefully without reporting a crash, even a paused one', async () => {
       const [node, paused] = named(nodes);
       await untilBroadcast(cluster, node, 'written before the end');
-      const [starts, pausedStarts] = [cluster.startCount(node), cluster.startCount(paused)];
+      const starts = cluster.startCount(node);
+      const pausedStarts = cluster.startCount(paused);
       await cluster.terminate(node);
       await expectExited(node, starts, /^exited with 0$/);
       await cluster.terminate(node);
@@ -272,13 +273,13 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
 
     scenario('keeps acknowledged writes when all nodes are killed and restarted', async () => {
       const message = 'before all die';
-      await untilBroadcast(cluster, nodes[0] as string, message);
+      await untilBroadcast(cluster, nodes[0]!, message);
       const starts = new Map(nodes.map((node) => [node, cluster.startCount(node)]));
       await Promise.all(nodes.map((node) => cluster.kill(node)));
       await Promise.all([...starts].map(([node, count]) => expectExited(node, count)));
       await Promise.all(nodes.map((node) => cluster.restart(node)));
       for (const node of nodes) await untilResponds(cluster, node);
-      await untilBroadcast(cluster, nodes[1] as string, 'after all died');
+      await untilBroadcast(cluster, nodes[1]!, 'after all died');
       for (const node of nodes) await untilDelivered(cluster, node, [message, 'after all died']);
     });
 
@@ -384,7 +385,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       const other = make();
       const codes = await other.cluster.drive(Promise.all(everyOrder(other.cluster).map(codeOf)));
       expect(new Set(codes)).toEqual(new Set(['not-started']));
-      const early = callNode(other.cluster, other.cluster.nodes[0] as string, status, 500);
+      const early = callNode(other.cluster, other.cluster.nodes[0]!, status, 500);
       expect(await other.cluster.drive(codeOf(early))).toBe('connection-refused');
       await other.cluster.drive(other.cluster.stop());
     });

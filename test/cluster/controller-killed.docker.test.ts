@@ -100,7 +100,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
     async (signal) => {
       const { child, runId, started } = startController();
       await started;
-      process.kill(-(child.pid as number), signal);
+      process.kill(-child.pid!, signal);
       await expectGone(runId, `group killed by ${signal}`);
     },
   );
@@ -135,7 +135,8 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
   });
 
   it('leaves the rest to `clean` if the watchdog was killed too', async () => {
-    const [idle, busy] = [startController('nothing'), startController('faults')];
+    const idle = startController('nothing');
+    const busy = startController('faults');
     await Promise.all([idle.started, busy.started]);
     await lockClean();
     const containersOf = ({ runId }: Controller) =>

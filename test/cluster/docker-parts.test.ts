@@ -24,7 +24,7 @@ import {
 import { needsProgram } from '../support/needs.ts';
 
 describe('subnets', () => {
-  const subnet = (text: string) => parseSubnet(text) as Subnet;
+  const subnet = (text: string) => parseSubnet(text)!;
 
   it.each(['10.9.0.0/28', '0.0.0.0/0', '255.255.255.255/32', '192.168.128.0/17'])('parses and formats %s', (text) => {
     expect(formatSubnet(subnet(text))).toBe(text);
@@ -75,7 +75,7 @@ describe('the table of cut links', () => {
 });
 
 describe.skipIf(process.platform !== 'linux')('the owner in a label', () => {
-  const label = clusterLabels('run', 'cluster')[labelNames.owner] as string;
+  const label = clusterLabels('run', 'cluster')[labelNames.owner]!;
   const other = (change: object) => JSON.stringify({ ...JSON.parse(label), ...change });
 
   it('is alive while its process runs', async () => {

@@ -2,10 +2,8 @@ import { expect, it } from 'vitest';
 import { plannedContainer } from '../../src/cluster/containers/planned-container.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 
-const [node, other] = [
-  { name: 'n1', host: '10.0.0.1' },
-  { name: 'n2', host: '10.0.0.2' },
-];
+const node = { name: 'n1', host: '10.0.0.1' };
+const other = { name: 'n2', host: '10.0.0.2' };
 const plan = { id: 'cluster', nodes: [node, other], seed: 1, dependencies: [], options: {} };
 
 function planned(functions: object) {

@@ -39,7 +39,8 @@ describe.skipIf(!isLong || !(await needsDocker()))('connection resets in Docker'
     clients: { register: () => ({ read: async () => null, write: async () => undefined }) },
   });
   const cluster = new DockerCluster({ runId: newRunId(), nodes: ['n1', 'n2'], seed: 1 }, { log, system });
-  const [client, server] = [new TestedNode('n1', cluster, 10_000), new TestedNode('n2', cluster, 10_000)];
+  const client = new TestedNode('n1', cluster, 10_000);
+  const server = new TestedNode('n2', cluster, 10_000);
   const responses = { from: 'n2', to: 'n1' };
   const inject = (fault: ResetFault) =>
     cluster.network.degrade('reset', [responses, { from: 'n1', to: 'n2' }], { resetRatios: { [fault]: 1 } });

@@ -69,7 +69,7 @@ const histories: Readonly<Record<string, readonly Operation[]>> = {
 
 describe('an unsupported option is rejected, and the error lists checkers that support it', () => {
   it.each(checkerNames.map(({ name }) => name))('%s', (name) => {
-    const history = histories[name] as readonly Operation[];
+    const history = histories[name]!;
     const request = { checker: name, format: 'jsonl', logs: [] } as const;
     for (const [option, given] of Object.entries(options)) {
       const check = () => checkHistory(history, { ...request, ...given });
@@ -80,7 +80,7 @@ describe('an unsupported option is rejected, and the error lists checkers that s
 
   it('an option that a model does not support is rejected too', () => {
     const lock = historyOf(['acquire', null], ['release', null]);
-    expect(() => verdict('mutex', lock, options['initial'] as Options)).toThrow(UsageError);
+    expect(() => verdict('mutex', lock, options['initial']!)).toThrow(UsageError);
     expect(modelNames.map(({ name }) => name)).toContain('mutex');
   });
 });

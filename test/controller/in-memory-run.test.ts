@@ -27,11 +27,9 @@ const quicklyFound = ['unanimous-quorum', 'early-writes'];
 
 describe('a run in memory', () => {
   it('produces the same history for the same seed, and a different one for another seed', async () => {
-    const [first, second, other] = [
-      await runInMemory({ seed: 11, timeLimitMs: briefMs }),
-      await runInMemory({ seed: 11, timeLimitMs: briefMs }),
-      await runInMemory({ seed: 12, timeLimitMs: briefMs }),
-    ];
+    const first = await runInMemory({ seed: 11, timeLimitMs: briefMs });
+    const second = await runInMemory({ seed: 11, timeLimitMs: briefMs });
+    const other = await runInMemory({ seed: 12, timeLimitMs: briefMs });
     expect(first.historySha256).toBe(second.historySha256);
     expect(JSON.stringify(first.operations)).toBe(JSON.stringify(second.operations));
     expect(first.historySha256).not.toBe(other.historySha256);

@@ -155,10 +155,8 @@ describe('traces of other systems', () => {
       { event: 'append', index: 1, entries: [{ term: 1 }] },
       { event: 'durable', index: 1 },
     ];
-    const [accepted, commit] = [
-      { kind: 'append-accepted', term: 1 },
-      { event: 'commit', term: 1, commitIndex: 1 },
-    ];
+    const accepted = { kind: 'append-accepted', term: 1 };
+    const commit = { event: 'commit', term: 1, commitIndex: 1 };
     const sent = [{ kind: 'vote', term: 1 }, accepted].map((message) => ({ event: 'send', to: 'n1', ...message }));
     const result = await check({
       n1: [recovered, members, role('leader', 1), ...stored, { event: 'receive', from: 'n2', ...accepted }, commit],

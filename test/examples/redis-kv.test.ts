@@ -109,7 +109,8 @@ describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchma
       nodes.names.find((name) => name !== leader),
       'another node',
     );
-    let [done, unknown] = [0, 0];
+    let done = 0;
+    let unknown = 0;
     const count = async (name: Name, times: number) => {
       for (let time = 0; time < times; time++) {
         const reply = await nodes.cli(name, 'INCR', 'survivor');

@@ -58,7 +58,7 @@ const texts: Readonly<
 };
 
 function textOf(name: string): Buffer {
-  const { line, around: [before, after] = ['', ''] } = texts[name] as (typeof texts)[string];
+  const { line, around: [before, after] = ['', ''] } = texts[name]!;
   return Buffer.from(`${before}${Array.from({ length: 2 * pairs }, (_, at) => line(at)).join('')}${after}`);
 }
 
@@ -82,7 +82,7 @@ const property = <T>(damage: fc.Arbitrary<T>, judge: (damage: T) => void): void 
 
 describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
   const whole = textOf(name);
-  const { format } = texts[name] as (typeof texts)[string];
+  const { format } = texts[name]!;
 
   it('is parsed, and its format is detected', () => {
     const found = read(whole, 'auto');
@@ -106,7 +106,7 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
   it('with flipped bits, is parsed or rejected with a location', () => {
     property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(7)), { minLength: 1, maxLength: 4 }), (flips) => {
       const damaged = Buffer.from(whole);
-      for (const [at, bit] of flips) damaged[at] = (damaged[at] as number) ^ (1 << bit);
+      for (const [at, bit] of flips) damaged[at] = damaged[at]! ^ (1 << bit);
       for (const requestedFormat of [format, 'auto'] as const) {
         const found = read(damaged, requestedFormat);
         if (found instanceof UsageError) continue;

@@ -90,7 +90,8 @@ describe('round trip', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 6 }), (steps) => {
         const history = historyOf(steps, keyed);
-        const [parser, drained] = [new EdnHistoryParser('history.edn'), new EdnHistoryParser('history.edn')];
+        const parser = new EdnHistoryParser('history.edn');
+        const drained = new EdnHistoryParser('history.edn');
         const parts: Operation[] = [];
         for (const line of ednLines(history, isIndependent(history))) {
           parser.push(line);
@@ -107,7 +108,8 @@ describe('round trip', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 6 }), (steps) => {
         const history = historyOf(steps, keyed);
-        const [parser, drained] = [new JsonlParser('history.jsonl'), new JsonlParser('history.jsonl')];
+        const parser = new JsonlParser('history.jsonl');
+        const drained = new JsonlParser('history.jsonl');
         const parts: Operation[] = [];
         for (const operation of history) {
           const line = formatOperation(operation).trimEnd();

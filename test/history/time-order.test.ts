@@ -168,10 +168,8 @@ it('warns of a file without times in which no calls overlap', () => {
 });
 
 describe('a file that cannot be ordered is rejected with a remedy', () => {
-  const [begin, end] = [
-    { type: 'invoke', process: 'a', f: 'read' },
-    { type: 'ok', process: 'a' },
-  ];
+  const begin = { type: 'invoke', process: 'a', f: 'read' };
+  const end = { type: 'ok', process: 'a' };
 
   it.each([
     [

@@ -233,7 +233,7 @@ describe('the server', () => {
       .toMatch(/^Failed: the model failed: the ball is somewhere/);
     const path = searchBreadthFirst({
       ...healthy,
-      properties: [healthy.properties[1] as (typeof healthy.properties)[0]],
+      properties: [healthy.properties[1]!],
     });
     const fingerprints =
       what === 'an invariant' ? fingerprintsOf(healthy, present(path.findings[0]?.path, 'seen')) : [];

@@ -25,7 +25,7 @@ export function inverse(permutation: Permutation): Permutation {
 
 /** `key` is the property that holds the value. If `requests` is true, request IDs and payloads are one-based node IDs. */
 export function renamed(value: unknown, permutation: Permutation, requests: boolean, key = ''): unknown {
-  const node = (id: number): number => permutation[id] as number;
+  const node = (id: number): number => permutation[id]!;
   if (typeof value === 'string') return value.replace(/\bn([1-9])\b/g, (_, id) => `n${node(Number(id) - 1) + 1}`);
   if (typeof value === 'number') {
     if (['id', 'node', 'from', 'to'].includes(key)) return node(value);
@@ -55,7 +55,8 @@ function isMember(item: unknown): item is { readonly id: string } {
 /** Effects that wait for the same write are in the order of their receivers, if they have any. */
 function byReceiver(a: unknown, b: unknown): number {
   const [first, second] = [a, b] as [Held, Held];
-  const [to, other] = [first.to ?? '', second.to ?? ''];
+  const to = first.to ?? '';
+  const other = second.to ?? '';
   return first.afterWrite - second.afterWrite || (to < other ? -1 : to > other ? 1 : 0);
 }
 
@@ -108,14 +109,11 @@ export class Renamer {
   }
 
   renamed(state: SystemState, order: number): SystemState {
-    const permutation = permutations[order] as Permutation;
-    const words = [
-      state[stateLayout.crashes] as number,
-      this.#inputs(state[stateLayout.inputs] as number, permutation),
-    ];
+    const permutation = permutations[order]!;
+    const words = [state[stateLayout.crashes]!, this.#inputs(state[stateLayout.inputs]!, permutation)];
     const parts = this.partsOf(state).map((part) => this.#part(part, order));
-    words.push(parts[0] as number);
-    for (let id = 0; id < this.#nodes; id++) words.push(parts[1 + permutation.indexOf(id)] as number);
+    words.push(parts[0]!);
+    for (let id = 0; id < this.#nodes; id++) words.push(parts[1 + permutation.indexOf(id)]!);
     return [...words, ...this.#sortMessages(parts.slice(1 + this.#nodes))];
   }
 
@@ -129,11 +127,11 @@ export class Renamer {
 
   #part(part: number, order: number): number {
     const cached = this.#cache.get(part);
-    if (cached !== undefined) return cached[order] as number;
+    if (cached !== undefined) return cached[order]!;
     const value = this.value(part);
     const ids = permutations.map((permutation) => this.#store.idOf(renamed(value, permutation, this.#requests)));
     this.#cache.set(part, ids);
-    return ids[order] as number;
+    return ids[order]!;
   }
 
   /** If each node has its own input, node `id` has input `id`. */

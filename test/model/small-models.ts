@@ -21,7 +21,7 @@ export function permutations(count: number) {
     properties: [],
     initialStates: () => [Array.from({ length: count }, (_, item) => item)],
     actions: () => Array.from({ length: count - 1 }, (_, index) => index),
-    next: (state, index) => state.with(index, state[index + 1] as number).with(index + 1, state[index] as number),
+    next: (state, index) => state.with(index, state[index + 1]!).with(index + 1, state[index]!),
   });
 }
 
@@ -41,7 +41,7 @@ export function slidingPuzzle(width: number, height: number) {
       const from = hole + by;
       const wraps = Math.abs(by) === 1 && Math.floor(hole / width) !== Math.floor(from / width);
       if (from < 0 || from >= cells || wraps) return null;
-      return state.with(hole, state[from] as number).with(from, 0);
+      return state.with(hole, state[from]!).with(from, 0);
     },
   });
 }

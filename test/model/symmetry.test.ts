@@ -60,7 +60,7 @@ function sampleStates(model: RaftModel, steps: number): SystemState[] {
   const path = searchBreadthFirst(withProperties(model, elected)).findings[0]?.path;
   const starts = [...model.initialStates(), ...(path?.steps.slice(-1) ?? []).map(({ state }) => state)];
   for (let walk = 0; walk < walks; walk++) {
-    let state = starts[walk % starts.length] as SystemState;
+    let state = starts[walk % starts.length]!;
     for (let step = 0; step < steps; step++) {
       states.push(state);
       const next = successors(model, state);

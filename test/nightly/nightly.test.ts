@@ -3,13 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { buildOverview } from '../../src/checker/overview.ts';
-import {
-  appendBatch,
-  createNightly,
-  lockNightly,
-  readNightly,
-  writeBatches,
-} from '../../src/nightly/folder.ts';
+import { appendBatch, createNightly, lockNightly, readNightly, writeBatches } from '../../src/nightly/folder.ts';
 import { type BatchRecord, summarizeBatch } from '../../src/nightly/outcome.ts';
 import {
   checkWritable,
@@ -134,7 +128,9 @@ function batch(
   runs: readonly RunSummary[],
   change: Partial<BatchRecord> = {},
 ): BatchRecord {
-  const [index, startedAt, seconds] = [0, metadata.startedAt, 40];
+  const index = 0;
+  const startedAt = metadata.startedAt;
+  const seconds = 40;
   const others = { inconclusive: [], recoveryMs: [], duringFaults: {}, wasOverloaded: false, wasInterrupted: false };
   return { test: name, index, startedAt, seconds, valid, invalid: runs.length, runs, ...others, ...change };
 }

@@ -179,7 +179,8 @@ const role = { type: 'timeout', timer: 'election', nowMs: 1000 } as const;
 it('reports a leader whose votes were not stored', () => {
   const reported: RuleViolation[] = [];
   const monitor = new ProtocolMonitor((violations) => reported.push(violations));
-  const [candidate, voter] = [monitoredNode(monitor, {}, 'n1'), monitoredNode(monitor, {}, 'n2')];
+  const candidate = monitoredNode(monitor, {}, 'n1');
+  const voter = monitoredNode(monitor, {}, 'n2');
   candidate(role);
   candidate({ type: 'persisted', write: 1 });
   const request = { kind: 'request-vote', term: 1, transfer: false, lastLogIndex: 0, lastLogTerm: 0 } as const;

@@ -13,7 +13,8 @@ type Files = ReadonlyMap<string, Uint8Array>;
 
 const alone = { peers: { n1: 'n1:7000' }, self: 'n1' };
 const target = { from: 'backup', path: 'new', self: 'n1', address: 'n1:7000' };
-const [manifest, log] = ['backup-manifest', 'log-00000001.wal'];
+const manifest = 'backup-manifest';
+const log = 'log-00000001.wal';
 
 /** A backup with a snapshot and entries after it. */
 let backup: Files;
@@ -32,7 +33,7 @@ beforeAll(async () => {
     await raft.backup('backup');
   };
   await world.clock.drive(work());
-  backup = new Map(host.disk.names('backup').map((name) => [name, host.disk.content(`backup/${name}`) as Uint8Array]));
+  backup = new Map(host.disk.names('backup').map((name) => [name, host.disk.content(`backup/${name}`)!]));
   expect([...backup.keys()]).toEqual([manifest, 'boot', log, expect.stringMatching(/\.snap$/)]);
 });
 

@@ -117,7 +117,8 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
 
   it('lose nothing that is written when connections are replaced', async () => {
     const authority = makeAuthority();
-    const [a, b] = [nodeWith(authority.member('a')), nodeWith(authority.member('b'))];
+    const a = nodeWith(authority.member('a'));
+    const b = nodeWith(authority.member('b'));
     const received: number[] = [];
     const accept = (connection: Connection): void =>
       connection.observe({ opened: () => {}, received: (bytes) => void received.push(...bytes), closed: () => {} });
@@ -166,7 +167,8 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
   });
 
   it('stay in use if the new ones cannot be used', async () => {
-    const [own, other] = [makeAuthority().member('a'), makeAuthority().member('a')];
+    const own = makeAuthority().member('a');
+    const other = makeAuthority().member('a');
     const node = nodeWith(own);
     node.tls = { ...own, certificate: other.certificate };
     await until(() => node.notices.length === 1);

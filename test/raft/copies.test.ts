@@ -66,7 +66,7 @@ describe('one log', () => {
     await sleep(nodes.clock, 100);
     const back = await nodes.start('n1', peers);
     expect(await back.read()).toBe(3);
-    expect(await received(late[0] as Raft, 3)).toEqual(['old 1', 'old 2', 'old 3']);
+    expect(await received(late[0]!, 3)).toEqual(['old 1', 'old 2', 'old 3']);
     await expect(late[1]?.read(1000)).rejects.toMatchObject(noLeader);
   });
 
@@ -91,7 +91,7 @@ describe('one log', () => {
     }
     expect(await copies[1]?.read()).toBe(6);
     expect(await originals[1]?.read()).toBe(4);
-    expect(await received(originals[1] as Raft, 4)).toEqual(['both 1', 'both 2', 'original 1', 'original 1']);
+    expect(await received(originals[1]!, 4)).toEqual(['both 1', 'both 2', 'original 1', 'original 1']);
   });
 });
 
@@ -140,7 +140,7 @@ describe('a database that is ahead of the cluster', () => {
   });
 
   scenario('is reported by `deliveries`', async (nodes) => {
-    const [n1] = [await nodes.start('n1', at('n1'))];
+    const n1 = await nodes.start('n1', at('n1'));
     await broadcast(n1, 3, 'm');
     await expect(n1.deliveries(51).next()).rejects.toMatchObject({ code: 'cluster-mismatch' });
     const next = n1.deliveries(4).next();

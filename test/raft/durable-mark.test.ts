@@ -24,7 +24,7 @@ function diskOf(files: Iterable<readonly [string, Uint8Array]>): PlainDisk {
 describe('a log that lost synced data', () => {
   it('is rejected at every length, also at record boundaries, and is left unchanged', async () => {
     const files = await killed();
-    const content = files.get(log) as Uint8Array;
+    const content = files.get(log)!;
     for (let length = 512; length < content.length; length++) {
       const disk = diskOf([...files, [log, content.subarray(0, length)]]);
       await expect(incarnationOn(disk).open(), `length ${length}`).rejects.toMatchObject({
@@ -45,7 +45,7 @@ describe('a log that lost synced data', () => {
 describe('the mark', () => {
   it('is ignored and rewritten if it is torn', async () => {
     const files = await killed();
-    const mark = files.get('durable') as Uint8Array;
+    const mark = files.get('durable')!;
     for (let at = 0; at < mark.length; at++) {
       for (const torn of [mark.subarray(0, at), mark.slice().fill(255, at)]) {
         const disk = diskOf([...files, ['durable', torn]]);
@@ -75,7 +75,7 @@ describe('the mark', () => {
     };
     await world.clock.drive(work());
     expect(markWrites).toBeLessThan(110);
-    const content = (name: string) => host.disk.content(`data/${name}`) as Uint8Array;
+    const content = (name: string) => host.disk.content(`data/${name}`)!;
     const truncated = diskOf([
       ['durable', content('durable')],
       [log, content(log).subarray(0, -1)],

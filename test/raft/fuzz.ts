@@ -40,7 +40,7 @@ const mutations: readonly Mutation[] = [
     const mutant = bytes.slice();
     for (let flips = random.integer(1, 3); flips > 0; flips--) {
       const at = random.integer(0, mutant.length - 1);
-      mutant[at] = (mutant[at] as number) ^ (1 << random.integer(0, 7));
+      mutant[at] = mutant[at]! ^ (1 << random.integer(0, 7));
     }
     return mutant;
   },
@@ -81,7 +81,7 @@ export function mutated(bytes: Uint8Array, random: Random): Uint8Array {
 export function flipped(frame: Uint8Array, random: Random): Uint8Array {
   const mutant = frame.slice();
   const bits = new Set([1, 2, 3].map(() => random.integer(8 * headerBytes, 8 * frame.length - 1)));
-  for (const bit of bits) mutant[bit >> 3] = (mutant[bit >> 3] as number) ^ (1 << (bit & 7));
+  for (const bit of bits) mutant[bit >> 3] = mutant[bit >> 3]! ^ (1 << (bit & 7));
   return mutant;
 }
 

@@ -15,7 +15,7 @@ async function nodes(count: number, more: (index: number) => Partial<RaftConfig>
 async function restarted(raft: Raft, config: RaftConfig): Promise<Raft> {
   await raft.stop({ graceful: false });
   const [again] = await started([config]);
-  return again as Raft;
+  return again!;
 }
 
 const idsOf = (raft: Raft) => raft.status().members.map(({ id }) => id);
@@ -25,7 +25,7 @@ describe('the initial membership', () => {
     const { all, notices } = await nodes(3);
     const [first, second] = (await started(all)) as [Raft, Raft, Raft];
     expect(await first.broadcast(bytes('of three'))).toBe(1);
-    const n1 = all[0].peers['n1'] as string;
+    const n1 = all[0].peers['n1']!;
     const again = await restarted(first, { ...all[0], peers: { n1 } });
     expect(idsOf(again)).toEqual(['n1', 'n2', 'n3']);
     expect(notices.filter((description) => description.includes('`peers` lists'))).toEqual([
@@ -42,7 +42,7 @@ describe('the initial membership', () => {
     const { all, notices } = await nodes(2, (index) => ({ join: index === 1 }));
     const [joining] = (await started([all[1]])) as [Raft];
     expect(notices).toEqual([]);
-    const again = await restarted(joining, { ...all[1], join: false, peers: { n2: all[1].peers['n2'] as string } });
+    const again = await restarted(joining, { ...all[1], join: false, peers: { n2: all[1].peers['n2']! } });
     await expect(again.broadcast(bytes('of one'), 1000)).rejects.toMatchObject({ code: 'no-leader' });
     expect(idsOf(again)).toEqual([]);
     expect(notices).toEqual([expect.stringContaining('waits until `changeMembership` adds it')]);
@@ -68,7 +68,7 @@ describe('the initial membership', () => {
     const rafts = (await started(all.slice(0, 2))) as [Raft, Raft];
     await rafts[0].broadcast(bytes('m'));
     await Promise.all(rafts.map((raft) => raft.stop({ graceful: false })));
-    const peers = { n1: all[0].peers['n1'] as string, n2: elsewhere.peers['n2'] as string };
+    const peers = { n1: all[0].peers['n1']!, n2: elsewhere.peers['n2']! };
     const moved = (await started(all.slice(0, 2).map((config) => ({ ...config, peers })))) as [Raft, Raft];
     expect(await moved[0].broadcast(bytes('m'))).toBe(2);
     expect(notices.filter((description) => description.includes('first start'))).toEqual([]);

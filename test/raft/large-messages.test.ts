@@ -30,7 +30,7 @@ async function onSlowLinks(
         world.host(self).start(),
       ),
   );
-  const nameOf = (raft: Raft) => names[all.indexOf(raft)] as string;
+  const nameOf = (raft: Raft) => names[all.indexOf(raft)]!;
   const limit = (from: Raft, to: Raft, mbit: number) =>
     world.network.degrade('slow', nameOf(from), nameOf(to), { bandwidthBytesPerS: (mbit * 1e6) / 8 });
   const timed = async (action: () => Promise<unknown>) => {
@@ -92,7 +92,8 @@ describe('a message of 4 MiB', () => {
 
   it('arrives although the connection breaks more often than the message takes', () =>
     onSlowLinks(async ({ rafts: [leader, slow], world, limit }) => {
-      const [from, to] = [leader.status().self, slow.status().self];
+      const from = leader.status().self;
+      const to = slow.status().self;
       limit(leader, slow, 10);
       await leader.broadcast(new Uint8Array(4 * MiB));
       for (let cuts = 0; cuts < 4; cuts++) {
@@ -136,11 +137,11 @@ it.runIf(isLong)(
     const scenario = async (): Promise<void> => {
       await Promise.all(rafts.map((raft) => raft.start()));
       await Promise.all(rafts.map((raft) => raft.read()));
-      const { term } = (rafts[0] as Raft).status();
+      const { term } = rafts[0]!.status();
       const client = async (raft: Raft, index: number): Promise<void> => {
         for (let time = 0; time < 4; time++) await raft.broadcast(new Uint8Array(100_000).fill(index));
       };
-      await Promise.all(Array.from({ length: 64 }, (_, index) => client(rafts[index % 3] as Raft, index)));
+      await Promise.all(Array.from({ length: 64 }, (_, index) => client(rafts[index % 3]!, index)));
       for (const raft of rafts) {
         await raft.read();
         expect(raft.status()).toMatchObject({ term, position: 256 });
@@ -154,7 +155,7 @@ it.runIf(isLong)('a follower takes more bytes of requests than the queue to its 
   await inMemory(3, {}, async (rafts) => {
     await Promise.all(rafts.map((raft) => raft.start()));
     await Promise.all(rafts.map((raft) => raft.read()));
-    const follower = rafts.find((raft) => raft.status().role === 'follower') as Raft;
+    const follower = rafts.find((raft) => raft.status().role === 'follower')!;
     // The queue to the leader has room for eight of them.
     const positions = Array.from({ length: 11 }, () => follower.broadcast(new Uint8Array(1_000_000)));
     expect(new Set(await Promise.all(positions)).size).toBe(11);

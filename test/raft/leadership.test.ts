@@ -59,7 +59,7 @@ it('a leader-only job moves to the next leader, and the former leader is fenced'
   const scenario = async () => {
     await workers.start();
     const first = await workers.next();
-    const old = workers.leaderships.get(first) as Leadership;
+    const old = workers.leaderships.get(first)!;
     await sleep(world.clock, 200);
 
     // The first leader does not know at once that it has been deposed.
@@ -80,7 +80,7 @@ it('a leader-only job moves to the next leader, and the former leader is fenced'
     await deposed(old.apply(bytes('too late')));
     // Not even if the same node leads again.
     await workers.node(second).raft.transferLeadership(first);
-    await workers.next((workers.leaderships.get(second) as Leadership).term);
+    await workers.next(workers.leaderships.get(second)!.term);
     await deposed(old.apply(bytes('too late')));
 
     const { texts } = workers.node(second);

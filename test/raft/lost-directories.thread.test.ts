@@ -52,7 +52,8 @@ it.runIf(isLong)(
 );
 
 it.runIf(isLong)('a directory of another cluster with the same names changes neither cluster', async () => {
-  const [ours, theirs] = [await cluster(), await cluster()];
+  const ours = await cluster();
+  const theirs = await cluster();
   const clusters = [];
   for (const [{ all }, text] of [
     [ours, 'ours'],
@@ -77,10 +78,7 @@ it.runIf(isLong)('a directory of another cluster with the same names changes nei
   );
   expect(n3.status()).toMatchObject({ leader: null });
   await n3.stop();
-  const [home] = (await started([
-    { ...(theirs.all[2] as RaftConfig), path: mixedUp.path },
-    ...theirs.all.slice(0, 2),
-  ])) as [Raft];
+  const [home] = (await started([{ ...theirs.all[2]!, path: mixedUp.path }, ...theirs.all.slice(0, 2)])) as [Raft];
   await home.read();
   expect(await received(home, 2)).toEqual(['theirs 1', 'theirs 2']);
 });

@@ -26,7 +26,8 @@ it('metrics count the actions of the nodes', async () => {
       for (let at = 0; at < 30; at++) await first.broadcast(new Uint8Array(1000));
       await second.read();
       const { term, commitIndex } = first.status();
-      const [ofFirst, ofSecond] = [first.metrics(), second.metrics()];
+      const ofFirst = first.metrics();
+      const ofSecond = second.metrics();
       expect(ofFirst).toMatchObject({
         up: 1,
         isLeader: 1,

@@ -85,7 +85,8 @@ it('stop does not wait for a descriptor, and ends the calls that do', async () =
     expect(await ended).toBe('stopped');
   };
   const work = async () => {
-    const [running, starting] = [make(), make()];
+    const running = make();
+    const starting = make();
     await running.start();
     failing.add('open');
     await load(running);

@@ -29,7 +29,7 @@ export class Nodes {
     step?: Step,
     home = self,
   ): Promise<Raft> {
-    const host = (peers[self] as string).split(':')[0] as string;
+    const host = peers[self]!.split(':')[0]!;
     const ports = this.world.host(home).start();
     const { network } = host === home ? ports : this.world.host(host).start();
     const onNotice = (description: string) => void this.notices.push(`${self} ${description}`);

@@ -121,7 +121,7 @@ describe('a user callback that throws', () => {
       const [first] = (await started([
         {
           ...(all[0] as RaftConfig),
-          peers: { n1: (all[0] as { peers: Record<string, string> }).peers['n1'] as string },
+          peers: { n1: (all[0] as { peers: Record<string, string> }).peers['n1']! },
           onNotice: () => {
             throw new Error('the notice board is full');
           },

@@ -23,7 +23,7 @@ describe('reads issued in one event loop turn', () => {
     const { waiting, heard, hears } = setUp();
     expect(waiting.takeReads()).toBeNull();
     for (const name of ['a', 'b']) waiting.addRead(100, hears(name));
-    const requestId = waiting.takeReads() as number;
+    const requestId = waiting.takeReads()!;
     waiting.addRead(100, hears('c'));
     waiting.complete(requestId, index);
     expect(heard).toEqual(['a at 5', 'b at 5']);
@@ -34,7 +34,7 @@ describe('reads issued in one event loop turn', () => {
     const { clock, waiting, givenUp: abandoned, heard, hears } = setUp();
     waiting.addRead(100, hears('a'));
     waiting.addRead(300, hears('b'));
-    const requestId = waiting.takeReads() as number;
+    const requestId = waiting.takeReads()!;
     await clock.run(200e6);
     expect([heard, abandoned]).toEqual([['a timeout'], []]);
     await clock.run(400e6);
@@ -54,7 +54,8 @@ describe('reads issued in one event loop turn', () => {
 describe('requests', () => {
   it('are answered once, time out, or end with the node', async () => {
     const { clock, waiting, givenUp: abandoned, heard, hears } = setUp();
-    const [first, second] = [waiting.add(100, hears('first')), waiting.add(100, hears('second'))];
+    const first = waiting.add(100, hears('first'));
+    const second = waiting.add(100, hears('second'));
     waiting.complete(first, index);
     waiting.complete(first, index);
     await clock.run(200e6);

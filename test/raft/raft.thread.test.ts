@@ -19,7 +19,7 @@ describe('messages', () => {
     expect(orders[2]).toEqual(orders[0]);
     await rafts[0]?.stop();
     const [again] = await started(all.slice(0, 1));
-    expect(await received(again as Raft, 3)).toEqual(orders[0]);
+    expect(await received(again!, 3)).toEqual(orders[0]);
   });
 
   it('do not change if the caller reuses their bytes', async () => {
@@ -29,12 +29,12 @@ describe('messages', () => {
     await first?.broadcast(message);
     message.fill(120);
     const [late] = await started(all.slice(2));
-    for (const raft of [first, second, late]) expect(await received(raft as Raft, 1)).toEqual(['pay 100 to A']);
+    for (const raft of [first, second, late]) expect(await received(raft!, 1)).toEqual(['pay 100 to A']);
   });
 
   it('are rejected if they are too large or not bytes, and the cluster continues', async () => {
     const [raft] = await started(await configs(1));
-    const session = await (raft as Raft).openSession();
+    const session = await raft!.openSession();
     const large = new Uint8Array(4 * 1024 * 1024 + 1);
     await expect(session.broadcast(large)).rejects.toMatchObject({ code: 'too-large', definite: true });
     await expect(raft?.broadcast(large)).rejects.toMatchObject({ code: 'too-large', definite: true });
@@ -50,7 +50,7 @@ describe('messages', () => {
     for (let number = 1; number <= 20; number++) await raft?.broadcast(bytes(`m${number}`));
     // The snapshot is written concurrently with the broadcasts, and takes as long as the disk does.
     await eventually(() => (raft?.status().snapshotIndex ?? 0) > 0);
-    await expect(received(raft as Raft, 1)).rejects.toMatchObject({ code: 'compacted' });
+    await expect(received(raft!, 1)).rejects.toMatchObject({ code: 'compacted' });
     await raft?.stop();
     const before = texts.splice(0);
     await (await started(all))[0]?.read();
@@ -80,7 +80,7 @@ describe('a node', () => {
   it('can be added as a voter, become the leader, and remain as the only member', async () => {
     const all = await configs(2, (index) => ({ join: index === 1 }));
     const [first, second] = await started([
-      { ...(all[0] as RaftConfig), peers: { n1: (all[0] as { peers: Record<string, string> }).peers['n1'] as string } },
+      { ...(all[0] as RaftConfig), peers: { n1: (all[0] as { peers: Record<string, string> }).peers['n1']! } },
       all[1] as RaftConfig,
     ]);
     await first?.broadcast(bytes('before'));
@@ -132,7 +132,7 @@ describe('a node', () => {
     const reason = { code: 'stopped', message, cause: { code: 'state-machine-failed' } };
     await expect(raft?.broadcast(bytes('more'))).rejects.toMatchObject({ ...reason, definite: true });
     expect(() => raft?.status()).toThrow(expect.objectContaining({ message }));
-    await expect(received(raft as Raft, 1)).rejects.toMatchObject(reason);
+    await expect(received(raft!, 1)).rejects.toMatchObject(reason);
     await raft?.stop();
     await expect(raft?.read()).rejects.toMatchObject(reason);
   });

@@ -6,7 +6,6 @@ import { freeAddresses } from '../../examples/addresses.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 
-
 /** Nodes on real sockets and disks, which are stopped when their test has finished. */
 const running: Raft[] = [];
 const directories: string[] = [];
@@ -67,8 +66,8 @@ export function inMemory<T>(
 /** The same with one node, which has been started. */
 export function aloneInMemory<T>(more: Partial<RaftConfig>, work: (raft: Raft) => Promise<T>): Promise<T> {
   return inMemory(1, more, async ([raft]) => {
-    await (raft as Raft).start();
-    return await work(raft as Raft);
+    await raft!.start();
+    return await work(raft!);
   });
 }
 

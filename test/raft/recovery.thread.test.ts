@@ -115,7 +115,8 @@ describe('a backup', () => {
     const compaction = { snapshotEvery: 20, keptEntries: 0 };
     const [config] = (await configs(1, () => ({ stateMachine: recorder().machine, compaction }))) as [RaftConfig];
     const [raft] = (await started([config])) as [Raft];
-    let [count, isDone] = [0, false];
+    let count = 0;
+    let isDone = false;
     const load = (async () => {
       for (; !isDone; count++) await raft.broadcast(bytes(`m${count + 1}`));
     })();

@@ -107,7 +107,7 @@ describe('a broadcast of a session', () => {
     expect(sent).toHaveLength(count);
     cluster.silent = false;
     const waiting = session.broadcast(bytes('waits'), 3000);
-    await clock.drive((retained[0] as (typeof retained)[number]).broadcast());
+    await clock.drive(retained[0]!.broadcast());
     expect(await clock.drive(waiting)).toBe(2);
     expect(Math.max(...sent.map(({ sequence }) => sequence))).toBe(101);
   });

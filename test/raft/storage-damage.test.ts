@@ -230,7 +230,8 @@ function damage(files: Map<string, Uint8Array>, random: Random): string {
     }
     case 'swap sectors':
     case 'copy a sector': {
-      const [[item, oneEnd], [other, otherEnd]] = [sector(), sector()];
+      const [item, oneEnd] = sector();
+      const [other, otherEnd] = sector();
       const held = content.slice(item, oneEnd);
       if (kind === 'swap sectors') content.copyWithin(item, other, Math.min(otherEnd, other + held.length));
       content.set(held.subarray(0, otherEnd - other), other);

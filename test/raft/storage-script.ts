@@ -116,7 +116,7 @@ export class Script {
       else if (choice < 16) await this.#saveWhileWriting();
       else if (choice < 18) await this.#receive();
       else await this.#restart();
-      if (this.#life.failed.length > 0) throw this.#life.failed[0] as ChaosError;
+      if (this.#life.failed.length > 0) throw this.#life.failed[0]!;
     }
   }
 

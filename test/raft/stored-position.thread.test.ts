@@ -144,7 +144,7 @@ describe('a matching database', () => {
   it('can store the log id with its first message', async () => {
     const all = (await configs(2)) as [RaftConfig, RaftConfig];
     const [first] = (await started([
-      { ...all[0], peers: { n1: (all[0].peers as Record<string, string>)['n1'] as string } },
+      { ...all[0], peers: { n1: (all[0].peers as Record<string, string>)['n1']! } },
     ])) as [Raft];
     await first.broadcast(bytes('m'));
     const logIds: (number | null)[] = [];

@@ -21,7 +21,7 @@ function inMemory(): TransportSubject {
   const ports = new Map(hosts.map((host): [string, HostPorts] => [host, world.host(host).start()]));
   const make: TransportSubject['make'] = (settings) => {
     const listen = parseAddress(settings.address);
-    const { clock, network } = ports.get(listen.host) as HostPorts;
+    const { clock, network } = ports.get(listen.host)!;
     return new PeerTransport(clock, network, { ...settings, listen }, directories(clock));
   };
   return { clock: world.clock, addresses, make, run: world.clock.drive, dispose };

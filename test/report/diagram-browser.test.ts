@@ -75,7 +75,8 @@ describe.skipIf(!isLong || chromiumPath === false)('the diagram in a browser', (
   const boxOf = async (locator: Locator) => (await locator.boundingBox()) ?? expect.fail('the element is hidden');
 
   async function expectInSight(page: Page, locator: Locator): Promise<void> {
-    const [outer, inner] = [await boxOf(page.locator('#diagram-steps')), await boxOf(locator)];
+    const outer = await boxOf(page.locator('#diagram-steps'));
+    const inner = await boxOf(locator);
     expect(inner.y).toBeGreaterThanOrEqual(outer.y);
     expect(inner.y + inner.height).toBeLessThanOrEqual(outer.y + outer.height + 1);
   }
@@ -146,7 +147,8 @@ describe.skipIf(!isLong || chromiumPath === false)('the diagram in a browser', (
 
   it('dashes a lifeline from an earlier crash until the restart, and keeps long names apart', async () => {
     const { page } = await open('#at=15');
-    const [down, restart] = [await boxOf(page.locator('#diagram line.down')), await boxOf(current(page))];
+    const down = await boxOf(page.locator('#diagram line.down'));
+    const restart = await boxOf(current(page));
     expect(down.y).toBeLessThan((await boxOf(page.locator('#diagram li').first())).y);
     expect(Math.abs(down.y + down.height - restart.y - restart.height / 2)).toBeLessThan(4);
     const overflowing = `[...document.querySelectorAll('#diagram .names span')].filter((name) => name.scrollWidth > name.clientWidth).length`;

@@ -112,7 +112,8 @@ it('lists a transaction under each of its keys', () => {
 
 describe('a run that does not fit in the page', () => {
   it('keeps what anomalies cite and the lines around faults, and counts the rest', () => {
-    const [plain, text] = [lostRun(), noise(20)];
+    const plain = lostRun();
+    const text = noise(20);
     const operations = plain.operations.map((operation) => ({ ...operation, value: text() }));
     const logs = output(5000, 30, text);
     const cited = {
@@ -188,7 +189,8 @@ describe.skipIf(!isLong || chromiumPath === false)('operations and logs in a bro
   const cursor = (page: Page, id: string) => page.locator(`#${id} tr[aria-current="true"]`);
 
   async function isCursorInView(page: Page, id: string): Promise<boolean> {
-    const [row, box] = [await cursor(page, id).boundingBox(), await page.locator(`#${id} .list`).boundingBox()];
+    const row = await cursor(page, id).boundingBox();
+    const box = await page.locator(`#${id} .list`).boundingBox();
     return row !== null && box !== null && row.y >= box.y && row.y < box.y + box.height;
   }
 

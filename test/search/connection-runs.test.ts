@@ -71,7 +71,8 @@ it('resets and cuts the links between programs, but not those of the built-in no
 
 describe.runIf(isFull)('after an outage', { timeout: 120_000 }, () => {
   /** The seeds that kill the dependency for 20 and for 70 seconds. */
-  const [short, long] = [6, 54];
+  const short = 6;
+  const long = 54;
   async function anomaliesOf(style: string, seed: number, request: Partial<TestRequest> = {}) {
     const system = await loadSystem(join(root, 'bench/accuracy/systems/worker.mjs'));
     const spec = drawnSpecOf({ backend: 'sim', system, systemOptions: { style }, ...request }, seed);

@@ -34,7 +34,8 @@ const run = runWith(removal, { bug: 'hasty-membership', workload: 'broadcast', s
 
 describe('random numbers', () => {
   it('change completely when renewed, including streams forked earlier', () => {
-    const [fixed, reseedable] = [seekableRandom(7), reseedableRandom(7)];
+    const fixed = seekableRandom(7);
+    const reseedable = reseedableRandom(7);
     const streams = [fixed, reseedable].map((random) => random.fork('a').fork('b'));
     const drawn = () => streams.map((stream) => stream.integer(0, 1e9));
     expect(new Set(drawn()).size).toBe(1);
@@ -54,11 +55,9 @@ describe('a continuation', () => {
     const untilNs = 600e6;
     const early = (history: Awaited<ReturnType<typeof historyOf>>): string[] =>
       history.filter(({ time = 0 }) => time < untilNs).map(formatOperation);
-    const [original, one, other] = [
-      await historyOf(),
-      await historyOf({ atMs: 600, branch: 1 }),
-      await historyOf({ atMs: 600, branch: 2 }),
-    ];
+    const original = await historyOf();
+    const one = await historyOf({ atMs: 600, branch: 1 });
+    const other = await historyOf({ atMs: 600, branch: 2 });
     expect(early(original).length).toBeGreaterThan(20);
     expect(early(one)).toEqual(early(original));
     expect(early(other)).toEqual(early(original));

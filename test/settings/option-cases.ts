@@ -210,7 +210,8 @@ export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> =
   'lease-clock-drift': nodeOptionCase('--option lease-clock-drift=0.1 --workload unique-ids', async (_, { raft }) => {
     // A leader with a lease serves reads without a round of messages.
     const args = '--workload register --rate 200';
-    const [leased, other] = [await raft(`${args} --option lease-clock-drift=0.1`), await raft(args)];
+    const leased = await raft(`${args} --option lease-clock-drift=0.1`);
+    const other = await raft(args);
     const perOperation = (outcome: Outcome) => count(outcome, 'send') / invocations(outcome).length;
     expect(perOperation(leased)).toBeLessThan(0.85 * perOperation(other));
   }),

@@ -14,7 +14,8 @@ export function makeAuthority(): Authority {
   return withTempFolder((openssl, read) => {
     const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
     openssl('req', '-x509', ...curve, '-keyout', 'key', '-out', 'certificate', '-days', '1', '-subj', '/CN=authority');
-    const [authority, authorityKey] = [read('certificate'), read('key')];
+    const authority = read('certificate');
+    const authorityKey = read('key');
     return {
       member: (name, naming = 'alternative') =>
         withTempFolder((run, readOutput, write) => {

@@ -40,7 +40,8 @@ describe("a client's HTTP requests", () => {
   });
 
   it('send forms, text and bytes, and refuse what would be sent as {}', async () => {
-    const [form, csv] = [new URLSearchParams({ a: 'b c' }), { 'Content-Type': 'text/csv' }];
+    const form = new URLSearchParams({ a: 'b c' });
+    const csv = { 'Content-Type': 'text/csv' };
     expect(await node.post('/', form)).toEqual(['POST', 'application/x-www-form-urlencoded', 'a=b+c']);
     for (const body of ['ä,b', Buffer.from('ä,b')])
       expect(await node.post('/', body, csv)).toEqual(['POST', 'text/csv', 'ä,b']);

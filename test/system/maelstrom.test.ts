@@ -34,7 +34,8 @@ async function bridges(command: readonly string[], names: readonly string[]) {
   const cluster = clusterOf(names);
   const nodes = await Promise.all(cluster.nodes.map(async (node) => ({ ...node, port: await freePort() })));
   const create = async (name: string) => {
-    const [port, dataFolder] = [await freePort(), temporaryFolder()];
+    const port = await freePort();
+    const dataFolder = temporaryFolder();
     const post = async (path: string, body?: unknown) => {
       const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST', body: JSON.stringify(body) });
       if (!response.ok) throw new ResponseError(path, response.status, await response.text());

@@ -84,7 +84,8 @@ function line(
 }
 
 function drawRecovery(): void {
-  const [median, longest] = [nightlies.map((nightly) => nightly.median), nightlies.map((nightly) => nightly.max)];
+  const median = nightlies.map((nightly) => nightly.median);
+  const longest = nightlies.map((nightly) => nightly.max);
   drawTrend('recovery', {
     type: 'line',
     series: [line('p99', median, { label: 'median' }), line('p50', longest, { label: 'longest', borderDash: [6, 3] })],

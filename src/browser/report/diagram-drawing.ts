@@ -65,7 +65,8 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
     size,
   );
   const top = (layout.rows[1]?.y ?? 0) - rowMiddle;
-  const [width, height] = [gap * columns.length, heights.reduce((sum, each) => sum + each, 0)];
+  const width = gap * columns.length;
+  const height = heights.reduce((sum, each) => sum + each, 0);
   const lines = box.querySelector('.lines');
   if (lines === null) return;
   lines.innerHTML =
@@ -77,7 +78,7 @@ function diagramStep(
   index: number,
   lifelineOf: (node: string) => number,
 ): DiagramStep {
-  const { kind, nodes, text, from, client, sentNs, timeNs } = steps[index] as ExplanationStep;
+  const { kind, nodes, text, from, client, sentNs, timeNs } = steps[index]!;
   // Some faults, such as a leadership transfer, list no nodes, so fall back to the names in their description.
   const lifelines = (nodes.length > 0 ? nodes : text.split(/[\s,;]+/))
     .map(lifelineOf)

@@ -86,7 +86,8 @@ class Diagram {
   }
 
   #draw(): void {
-    const [all, explanation] = [this.#steps, this.#explanation];
+    const all = this.#steps;
+    const explanation = this.#explanation;
     this.#first = Math.max(0, Math.min(this.#current - pageSize / 2, all.length - pageSize));
     const steps = all.slice(this.#first, this.#first + pageSize);
     const noReturnNs = explanation?.noReturn?.timeNs ?? Number.POSITIVE_INFINITY;

@@ -31,7 +31,8 @@ export function enablePointer({ element, timeAt, click }: TimeSurface): void {
     const ends = [startX ?? event.clientX, event.clientX];
     startX = null;
     if (Math.max(...ends) - Math.min(...ends) < minDragPx) return click(event);
-    const [from, to] = [roundTime(timeAt(Math.min(...ends))), roundTime(timeAt(Math.max(...ends)))];
+    const from = roundTime(timeAt(Math.min(...ends)));
+    const to = roundTime(timeAt(Math.max(...ends)));
     if (from < to) select({ at: from, range: [from, to], item: null });
   });
 }

@@ -17,7 +17,8 @@ export class RowList {
   #cursor: number | null = null;
 
   constructor(section: HTMLElement, faults: PanelData['faults'], onChoose: (row: Row) => void) {
-    const [box, body] = [section.querySelector<HTMLElement>('.list'), section.querySelector('tbody')];
+    const box = section.querySelector<HTMLElement>('.list');
+    const body = section.querySelector('tbody');
     if (box === null || body === null) throw new Error(`the panel ${section.id} has no list`);
     this.#box = box;
     this.#body = body;

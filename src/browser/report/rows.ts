@@ -14,7 +14,9 @@ export function enableRows(): void {
 }
 
 function enablePanel(section: HTMLElement, data: PanelData): void {
-  const [form, output, showAll] = [find(section, 'form'), find(section, 'output'), find(section, 'button')];
+  const form = find(section, 'form');
+  const output = find(section, 'output');
+  const showAll = find(section, 'button');
   const controls = [...form.querySelectorAll<HTMLInputElement | HTMLSelectElement>('input, select')];
   const entries = data.rows.filter(({ note }) => note === undefined);
   removeUnusedColumns(section, data, entries);

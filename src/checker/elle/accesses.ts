@@ -49,7 +49,7 @@ export function extractAccesses(
     const key = versions.keys.at(version);
     stateKeys[version] = key;
     const mop = versions.writers.at(version);
-    if (mop !== none && intermediate[mop] !== 1 && excluded[key] === 0) writers[version] = owners[mop] as number;
+    if (mop !== none && intermediate[mop] !== 1 && excluded[key] === 0) writers[version] = owners[mop]!;
   }
   for (let key = 0; key < keyCount; key++) stateKeys[versions.count + key] = key;
 
@@ -58,14 +58,14 @@ export function extractAccesses(
   const wasRead = new Uint8Array(count);
   const writtenBy = new Int32Array(keyCount).fill(none);
   for (let transaction = 0; transaction < count; transaction++) {
-    for (let mop = starts[transaction] as number; mop < (starts[transaction + 1] as number); mop++) {
-      const key = keys[mop] as number;
+    for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
+      const key = keys[mop]!;
       if (isWrite[mop] === 1) {
         writtenBy[key] = transaction;
         continue;
       }
-      const version = operands[mop] as number;
-      const writer = version === none ? none : (writers[version] as number);
+      const version = operands[mop]!;
+      const writer = version === none ? none : writers[version]!;
       // Whether the read observed the initial state or another transaction's final write. Reads of intermediate or never-written values are reported
       // as separate anomalies.
       const isKnown = version === none || (writer !== none && writer !== transaction);
@@ -79,12 +79,12 @@ export function extractAccesses(
   // The final writes of all transactions that took effect, grouped by writer and sorted by key.
   const installed = new IntList(versions.count);
   for (let version = 0; version < versions.count; version++) {
-    const writer = writers[version] as number;
+    const writer = writers[version]!;
     if (writer !== none && (isCommitted(transactions, writer) || wasRead[writer] === 1)) installed.push(version);
   }
-  const installedKeys = installed.view().map((version) => stateKeys[version] as number);
+  const installedKeys = installed.view().map((version) => stateKeys[version]!);
   const byKey = buildGraph(keyCount, installedKeys, installed.view()).edges;
-  const installers = byKey.map((version) => writers[version] as number);
+  const installers = byKey.map((version) => writers[version]!);
   const { starts: writeStarts, edges: writes } = buildGraph(count, installers, byKey);
   return { readStarts, reads: reads.view(), writeStarts, writes, writers, keys: stateKeys, keyCount };
 }
@@ -96,12 +96,12 @@ export function updatesOnly(accesses: Accesses): Accesses {
   const keptReads = new IntList(reads.length);
   const writtenBy = new Int32Array(keyCount).fill(none);
   for (let transaction = 0; transaction + 1 < readStarts.length; transaction++) {
-    for (let i = writeStarts[transaction] as number; i < (writeStarts[transaction + 1] as number); i++) {
-      writtenBy[keys[writes[i] as number] as number] = transaction;
+    for (let i = writeStarts[transaction]!; i < writeStarts[transaction + 1]!; i++) {
+      writtenBy[keys[writes[i]!]!] = transaction;
     }
-    for (let i = readStarts[transaction] as number; i < (readStarts[transaction + 1] as number); i++) {
-      const state = reads[i] as number;
-      if (writtenBy[keys[state] as number] === transaction) keptReads.push(state);
+    for (let i = readStarts[transaction]!; i < readStarts[transaction + 1]!; i++) {
+      const state = reads[i]!;
+      if (writtenBy[keys[state]!] === transaction) keptReads.push(state);
     }
     starts[transaction + 1] = keptReads.length;
   }

@@ -70,8 +70,8 @@ export interface Analysis {
 /** Returns the number that identifies a transaction in reports: its completion index, or its invocation index if it never completed. */
 export function transactionId(transactions: Transactions, transaction: number): number {
   const { completions, invocations, indices } = transactions;
-  const completed = completions[transaction] as number;
-  return indices[completed === none ? (invocations[transaction] as number) : completed] as number;
+  const completed = completions[transaction]!;
+  return indices[completed === none ? invocations[transaction]! : completed]!;
 }
 
 /** The name of a transaction in reports, such as `T12`. */
@@ -84,11 +84,8 @@ export function operationIndices(
   { invocations, completions, indices }: Transactions,
   txns: readonly number[],
 ): number[] {
-  const positions = txns.flatMap((transaction) => [
-    invocations[transaction] as number,
-    completions[transaction] as number,
-  ]);
-  const operations = positions.filter((position) => position !== none).map((position) => indices[position] as number);
+  const positions = txns.flatMap((transaction) => [invocations[transaction]!, completions[transaction]!]);
+  const operations = positions.filter((position) => position !== none).map((position) => indices[position]!);
   return [...new Set(operations)].sort((a, b) => a - b);
 }
 
@@ -100,7 +97,7 @@ export function completionIndex(transactions: Transactions, transaction: number)
 /** Returns the transaction that wrote a version, or `none` if the version was never written or was written only by a failed transaction. */
 export function writerOf({ versions, owners }: Transactions, version: number): number {
   const mop = versions.writers.at(version);
-  return mop === none ? none : (owners[mop] as number);
+  return mop === none ? none : owners[mop]!;
 }
 
 export function isCommitted(transactions: Transactions, transaction: number): boolean {
@@ -118,12 +115,12 @@ export function describeSession(
   suffix = '',
 ): Omit<Anomaly, 'kind'> {
   const { owners, keys, versions, processes, processNames } = transactions;
-  const members = mops.map((mop) => owners[mop] as number);
-  const steps = mops.map((mop, i) => `${describeOp(mop)} in ${txnName(transactions, members[i] as number)}`);
+  const members = mops.map((mop) => owners[mop]!);
+  const steps = mops.map((mop, i) => `${describeOp(mop)} in ${txnName(transactions, members[i]!)}`);
   return {
-    sentence: `Process ${processNames[processes[members[0] as number] as number]} ${steps.join(', then ')}${suffix}.`,
+    sentence: `Process ${processNames[processes[members[0]!]!]} ${steps.join(', then ')}${suffix}.`,
     operations: operationIndices(transactions, members),
-    details: { key: versions.formatKey(keys[mops[0] as number] as number) },
+    details: { key: versions.formatKey(keys[mops[0]!]!) },
   };
 }
 
@@ -133,10 +130,12 @@ export function describeSession(
  */
 export function explainTimeEdge(transactions: Transactions, from: number, to: number, kind: EdgeKindName): string {
   const { indices, processes, processNames, completions, invocations } = transactions;
-  const [first, second] = [txnName(transactions, from), txnName(transactions, to)];
-  const process = processNames[processes[from] as number];
+  const first = txnName(transactions, from);
+  const second = txnName(transactions, to);
+  const process = processNames[processes[from]!];
   if (kind === 'process') return `process ${process} had completed ${first} before it began ${second}`;
-  const [completed, invoked] = [indices[completions[from] as number], indices[invocations[to] as number]];
+  const completed = indices[completions[from]!];
+  const invoked = indices[invocations[to]!];
   const suffix = processes[from] === processes[to] ? `, both by process ${process}` : '';
   return `${first} had completed (operation #${completed}) before ${second} began (operation #${invoked})${suffix}`;
 }

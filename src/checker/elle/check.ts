@@ -160,6 +160,8 @@ function unknownReason(
 
 function countOutcomes({ count, outcomes: allOutcomes, versions }: Transactions) {
   const countOf = (outcome: number): number => allOutcomes.reduce((sum, value) => sum + (value === outcome ? 1 : 0), 0);
-  const [ok, fail, info] = [countOf(outcomes.ok), countOf(outcomes.fail), countOf(outcomes.info)];
+  const ok = countOf(outcomes.ok);
+  const fail = countOf(outcomes.fail);
+  const info = countOf(outcomes.info);
   return { transactions: count, ok, fail, info, keys: versions.keyCount };
 }

@@ -24,18 +24,18 @@ export function checkDurability(analysis: Analysis): Durability {
   const findings = new AnomalyCollector();
   const readsOf = new Map<number, number[]>();
   for (const reader of findFinalReads(transactions)) {
-    for (let mop = starts[reader] as number; mop < (starts[reader + 1] as number); mop++) {
-      addToList(readsOf, keys[mop] as number, mop);
+    for (let mop = starts[reader]!; mop < starts[reader + 1]!; mop++) {
+      addToList(readsOf, keys[mop]!, mop);
     }
   }
   let checked = 0;
   let unchecked = 0;
   const survivesByKey = new Map([...readsOf].map(([key, reads]) => [key, analysis.survivalPredicate(key, reads)]));
   for (let mop = 0; mop < owners.length; mop++) {
-    const writer = owners[mop] as number;
+    const writer = owners[mop]!;
     if (writes[mop] === 0 || !isCommitted(transactions, writer)) continue;
-    const key = keys[mop] as number;
-    const version = operands[mop] as number;
+    const key = keys[mop]!;
+    const version = operands[mop]!;
     const survives = survivesByKey.get(key);
     if (!survives) {
       unchecked++;
@@ -45,7 +45,7 @@ export function checkDurability(analysis: Analysis): Durability {
     if (survives(version)) continue;
     findings.add('lost', completionIndex(transactions, writer), () => {
       const read = readsOf.get(key)?.at(-1) as number;
-      const reader = owners[read] as number;
+      const reader = owners[read]!;
       const labels = versions.labels(version);
       const [name, last] = [writer, reader].map((txn) => txnName(transactions, txn));
       return {
@@ -77,16 +77,15 @@ function findFinalReads(transactions: Transactions): number[] {
   const isWriter = markWriters(transactions);
   let lastWrite = none;
   for (let writer = 0; writer < count; writer++) {
-    if (isWriter[writer] === 1)
-      lastWrite = Math.max(lastWrite, invocations[writer] as number, completions[writer] as number);
+    if (isWriter[writer] === 1) lastWrite = Math.max(lastWrite, invocations[writer]!, completions[writer]!);
   }
   const readers: number[] = [];
   for (let reader = 0; reader < count; reader++) {
-    if (isWriter[reader] === 1 || (invocations[reader] as number) <= lastWrite) continue;
+    if (isWriter[reader] === 1 || invocations[reader]! <= lastWrite) continue;
     if (isCommitted(transactions, reader)) readers.push(reader);
   }
   if (readers.length === 0) return readers;
-  if (finalReadsFrom !== none) return readers.filter((reader) => (invocations[reader] as number) >= finalReadsFrom);
+  if (finalReadsFrom !== none) return readers.filter((reader) => invocations[reader]! >= finalReadsFrom);
   const timeAt = (position: number | undefined): number => times[position ?? none] ?? Number.NaN;
   let maxDelay = 0;
   for (let transaction = 0; transaction < count; transaction++) {

@@ -56,9 +56,9 @@ export class IsolationChecker {
   get dependencies(): number {
     const { reads, writes, writers, keys, keyCount } = this.#accesses;
     const isWritten = new Uint8Array(keyCount);
-    for (const version of writes) isWritten[keys[version] as number] = 1;
+    for (const version of writes) isWritten[keys[version]!] = 1;
     return reads.reduce((sum, state) => {
-      const depends = writers[state] !== none || isWritten[keys[state] as number] === 1;
+      const depends = writers[state] !== none || isWritten[keys[state]!] === 1;
       return sum + (depends ? 1 : 0);
     }, 0);
   }
@@ -136,7 +136,7 @@ export class IsolationChecker {
         refuted ??= forced;
         continue;
       }
-      const sorted = topologicalSort(forced) as Int32Array;
+      const sorted = topologicalSort(forced)!;
       const inOrder = this.#writesInOrder(sorted);
       const decision = this.#checkCausal(withEdges(forced, inOrder), scope, { ...budget, steps });
       if (decision.kind !== 'violated') return decision;
@@ -187,9 +187,9 @@ export class IsolationChecker {
     const edges: Edge[] = [];
     for (const node of sorted) {
       if (node >= this.#transactions.count) continue;
-      for (let i = writeStarts[node] as number; i < (writeStarts[node + 1] as number); i++) {
-        const key = keys[writes[i] as number] as number;
-        if (last[key] !== none) edges.push({ from: last[key] as number, to: node, kind: edgeKinds.ww });
+      for (let i = writeStarts[node]!; i < writeStarts[node + 1]!; i++) {
+        const key = keys[writes[i]!]!;
+        if (last[key] !== none) edges.push({ from: last[key]!, to: node, kind: edgeKinds.ww });
         last[key] = node;
       }
     }
@@ -253,7 +253,7 @@ export class IsolationChecker {
   #endPositions(): Int32Array {
     const { outcomes: allOutcomes, invocations, completions, txnAt } = this.#transactions;
     return completions.map((position, i) =>
-      allOutcomes[i] === outcomes.ok ? position : txnAt.length + (invocations[i] as number),
+      allOutcomes[i] === outcomes.ok ? position : txnAt.length + invocations[i]!,
     );
   }
 
@@ -268,13 +268,14 @@ export class IsolationChecker {
     const { count } = this.#transactions;
     const builder = new GraphBuilder(count, reads.length + 3 * count);
     for (let reader = 0; reader < count; reader++) {
-      for (let i = readStarts[reader] as number; i < (readStarts[reader + 1] as number); i++) {
-        const writer = writers[reads[i] as number] as number;
+      for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
+        const writer = writers[reads[i]!]!;
         if (writer !== none) builder.add(writer, reader, edgeKinds.wr);
       }
     }
     for (const { from, to } of this.#versionEdges) {
-      const [first, second] = [from === none ? none : (writers[from] as number), writers[to] as number];
+      const first = from === none ? none : writers[from]!;
+      const second = writers[to]!;
       if (first !== none && second !== none && first !== second) builder.add(first, second, edgeKinds.ww);
     }
     if (scope === 'process') addProcessOrder(this.#transactions, builder);
@@ -291,11 +292,11 @@ export class IsolationChecker {
     if (scope === 'data') return sessions;
     const last = new Int32Array(processNames.length).fill(none);
     for (const position of recordedOrder(this.#transactions) ?? this.#transactions.txnAt.keys()) {
-      const transaction = txnAt[position] as number;
+      const transaction = txnAt[position]!;
       if (transaction === none || allOutcomes[transaction] === outcomes.fail) continue;
-      const process = processes[transaction] as number;
-      const invoked = invocations[transaction] as number;
-      if (invoked === position || invoked === none) sessions[transaction] = last[process] as number;
+      const process = processes[transaction]!;
+      const invoked = invocations[transaction]!;
+      if (invoked === position || invoked === none) sessions[transaction] = last[process]!;
       if (invoked !== position && allOutcomes[transaction] === outcomes.ok) last[process] = transaction;
     }
     return sessions;
@@ -326,8 +327,11 @@ export class IsolationChecker {
     const { writers } = this.#accesses;
     const edges: InferredEdge[] = [];
     for (let i = 0; i < before.length; i++) {
-      const [first, second, reader] = [before.at(i), after.at(i), readers.at(i)];
-      const [from, to] = [writers[first] as number, writers[second] as number];
+      const first = before.at(i);
+      const second = after.at(i);
+      const reader = readers.at(i);
+      const from = writers[first]!;
+      const to = writers[second]!;
       // The ordering says that a write precedes the value that was read. If that value is the key's initial value, it has no writer to draw a ww edge
       // to. Instead, add an rw edge from the reader to the write that it missed.
       edges.push(

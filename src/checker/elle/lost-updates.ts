@@ -41,7 +41,7 @@ export class LostUpdateDetector {
   addWrite(write: number, previous: Int32Array): number {
     const { writes } = this.#transactions;
     let read = none;
-    for (let before = previous[write] as number; before !== none; before = previous[before] as number) {
+    for (let before = previous[write]!; before !== none; before = previous[before]!) {
       // A transaction has at most one update per key: its first write to the key, paired with the last read before that write.
       if (writes[before] === 1) return none;
       if (read === none) read = before;
@@ -54,7 +54,7 @@ export class LostUpdateDetector {
       return read;
     }
     const conflicts = this.#conflicts.get(slot);
-    const first = { read: this.#reads[slot] as number, write: this.#writes[slot] as number };
+    const first = { read: this.#reads[slot]!, write: this.#writes[slot]! };
     if (conflicts === undefined) this.#conflicts.set(slot, [first, { read, write }]);
     else conflicts.push({ read, write });
     return read;
@@ -76,10 +76,10 @@ export function describeLostUpdate(
   verb: string,
 ): Omit<Anomaly, 'kind'> {
   const { owners, keys, operands, versions } = transactions;
-  const writers = updates.map(({ write }) => owners[write] as number);
+  const writers = updates.map(({ write }) => owners[write]!);
   const names = abbreviate(writers, maxListed, (writer) => txnName(transactions, writer));
-  const values = updates.slice(0, maxListed).map(({ write }) => versions.format(operands[write] as number));
-  const key = versions.formatKey(keys[updates[0]?.write ?? 0] as number);
+  const values = updates.slice(0, maxListed).map(({ write }) => versions.format(operands[write]!));
+  const key = versions.formatKey(keys[updates[0]?.write ?? 0]!);
   return {
     sentence: `${formatList(names)} ${updates.length === 2 ? 'both' : 'all'} read ${key} = ${readText} and then ${verb} (${values.join(', ')}), so at most one of them saw the version that it overwrote.`,
     operations: operationIndices(transactions, writers),

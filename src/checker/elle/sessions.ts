@@ -24,16 +24,18 @@ export function reportSessionAnomalies(order: ListOrder, report: ReportAnomaly):
   const sessions = new Map<number, Session>();
   for (let transaction = 0; transaction < count; transaction++) {
     if (!isCommitted(transactions, transaction)) continue;
-    const [start, end] = [starts[transaction] as number, starts[transaction + 1] as number];
+    const start = starts[transaction]!;
+    const end = starts[transaction + 1]!;
     const writtenKeys = new Set<number>();
     const updates: (() => void)[] = [];
     for (let mop = start; mop < end; mop++) {
-      const [key, operand] = [keys[mop] as number, operands[mop] as number];
+      const key = keys[mop]!;
+      const operand = operands[mop]!;
       if (isAmbiguous(versions, key)) continue;
-      const id = (processes[transaction] as number) * versions.keyCount + key;
+      const id = processes[transaction]! * versions.keyCount + key;
       const session = getOrCreate(sessions, id, () => ({ read: none, length: 0, append: none, position: none }));
       if (writes[mop] === 1) {
-        const position = positions[operand] as number;
+        const position = positions[operand]!;
         // Skip an element that appears only in reads that contradict the key's longest list. Its position in the append order is unknown.
         if (position === none && lists.isSeen(operand)) continue;
         const rank = position === none ? Number.POSITIVE_INFINITY : position;
@@ -65,10 +67,8 @@ function reportViolation(order: ListOrder, report: ReportAnomaly, kind: string, 
   const { keys, operands, writes, versions } = transactions;
   const describeOp = (mop: number): string => {
     if (writes[mop] === 0) return `read ${formatRead(order, mop)}`;
-    return `appended ${versions.format(operands[mop] as number)} to ${versions.formatKey(keys[mop] as number)}`;
+    return `appended ${versions.format(operands[mop]!)} to ${versions.formatKey(keys[mop]!)}`;
   };
   const suffix = writes[second] === 1 ? ', which is ordered earlier in the list' : '';
-  report(kind, transactions.owners[second] as number, () =>
-    describeSession(transactions, [first, second], describeOp, suffix),
-  );
+  report(kind, transactions.owners[second]!, () => describeSession(transactions, [first, second], describeOp, suffix));
 }

@@ -254,9 +254,9 @@ export function intermediateWrites({ owners, writes, keys, versions }: Transacti
   const writtenBy = new Int32Array(versions.keyCount).fill(none);
   for (let mop = owners.length - 1; mop >= 0; mop--) {
     if (writes[mop] === 0) continue;
-    const key = keys[mop] as number;
+    const key = keys[mop]!;
     if (writtenBy[key] === owners[mop]) intermediate[mop] = 1;
-    writtenBy[key] = owners[mop] as number;
+    writtenBy[key] = owners[mop]!;
   }
   return intermediate;
 }

@@ -20,7 +20,8 @@ export function finalRestartIndex(history: readonly Operation[]): number {
  */
 export function aroundFinalRestart(checker: Checker, isPrefixClosed: boolean): Checker {
   return (history) => {
-    const [whole, index] = [checker(history), finalRestartIndex(history)];
+    const whole = checker(history);
+    const index = finalRestartIndex(history);
     if (index < 0 || (isPrefixClosed && whole.valid !== false)) return whole;
     const before = checker(history.slice(0, index));
     if (before.valid !== true) return before.valid === 'unknown' && whole.valid === false ? whole : before;

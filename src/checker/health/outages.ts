@@ -58,10 +58,12 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
   const periods: Omit<Outage, 'faults'>[] = [];
   let next = 0;
   for (const [beginNs, endNs] of busyPeriods(requests, Math.max(minOutageNs, longGapNs))) {
-    let [fromNs, sinceLast, hasEnded] = [beginNs, 0, true];
+    let fromNs = beginNs;
+    let sinceLast = 0;
+    let hasEnded = true;
     while (hasEnded) {
       hasEnded = (served[next] ?? Number.POSITIVE_INFINITY) <= endNs;
-      const toNs = hasEnded ? (served[next++] as number) : endNs;
+      const toNs = hasEnded ? served[next++]! : endNs;
       if (toNs - fromNs >= longGapNs) {
         const last = periods.at(-1);
         const count = (last?.served ?? 0) + sinceLast;
@@ -93,7 +95,7 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
 export function withPauses(faults: readonly FaultRecord[], requests: RequestTimes): FaultRecord[] {
   const served = Float64Array.from(requests.served).sort();
   return faults.map((fault) => {
-    const after = (time: number): number => binarySearch(0, served.length, (index) => (served[index] as number) > time);
+    const after = (time: number): number => binarySearch(0, served.length, (index) => served[index]! > time);
     const around = served.subarray(Math.max(0, after(fault.startTime) - 1), after(endOf(fault)) + 1);
     if (around.length < 2) return fault;
     return {
@@ -119,8 +121,8 @@ function busyPeriods({ began, ended }: RequestTimes, idleNs: number): [beginNs: 
   const periods: [number, number][] = [];
   for (const [index, beginNs] of Float64Array.from(began).sort().entries()) {
     const last = periods.at(-1);
-    if (last !== undefined && beginNs - last[1] <= idleNs) last[1] = ends[index] as number;
-    else periods.push([beginNs, ends[index] as number]);
+    if (last !== undefined && beginNs - last[1] <= idleNs) last[1] = ends[index]!;
+    else periods.push([beginNs, ends[index]!]);
   }
   return periods;
 }
@@ -137,7 +139,7 @@ export function describeOutage({ fromNs, toNs, served }: Outage): string {
 
 /** Says what clients saw of the fault at `index`: its outages, the other faults that had a part in them, and the time to recover. */
 export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'outages'>, index: number): string {
-  const fault = faults[index] as FaultRecord;
+  const fault = faults[index]!;
   const own = outages.filter((outage) => outage.faults.includes(index));
   const last = own.at(-1);
   if (last === undefined) {
@@ -164,7 +166,7 @@ function describeRecovery({ startTime, stopTime }: FaultRecord, { toNs, hasEnded
  * example `no, together with F2 (kill)`.
  */
 export function describeQuorum(faults: readonly FaultRecord[], index: number): string {
-  const fault = faults[index] as FaultRecord;
+  const fault = faults[index]!;
   if (!fault.leavesQuorum) return 'no';
   let answer = 'yes';
   // The set of active faults grows only when a fault starts.

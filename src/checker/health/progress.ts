@@ -177,7 +177,8 @@ function withoutLockWaits(attempts: readonly Attempt[], maxOutageNs: number): At
 
 function toAttempt({ invocation, completion }: Pair): Attempt {
   const outcome = completion === null ? 'denied' : attemptOutcome(completion);
-  const [beginNs, endNs] = [invocation.time ?? 0, completion?.time ?? Number.POSITIVE_INFINITY];
+  const beginNs = invocation.time ?? 0;
+  const endNs = completion?.time ?? Number.POSITIVE_INFINITY;
   const hungAt = completion?.type === 'info' ? completion.node : undefined;
   return { invocation, beginNs, endNs, outcome, error: completion?.error, hungAt };
 }

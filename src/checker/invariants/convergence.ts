@@ -81,7 +81,8 @@ export class Convergence {
 
   /** Reports a `not-converged` anomaly for the node that served a final read. `problem` describes what is wrong with the read. */
   reportNode(read: Success, problem: Omit<Anomaly, 'kind'>): void {
-    const [node, { time = 0 }] = [nodeOf(read), read.invocation];
+    const node = nodeOf(read);
+    const { time = 0 } = read.invocation;
     const when = time - this.#startNs < 1e6 ? '' : ` ${formatDuration(time - this.#startNs)} into the final reads`;
     const sentence = `No convergence on ${readerOf(read)}${when}: ${problem.sentence.replace(/^./, (first) => first.toLowerCase())}`;
     const anomaly = { ...problem, kind: 'not-converged', sentence, ...(node === undefined ? {} : { nodes: [node] }) };

@@ -51,7 +51,8 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
   const { reads: finals, last } = convergence;
   const impossible = impossibleSums(isEventual ? finals : reads, filterCalls(calls, 'add'), first, last);
   const problemOf = (read: Success, mayBeStale = false): Anomaly | undefined => {
-    const [found, bounds] = [countOf(read), additions.boundsOf(read, mayBeStale)];
+    const found = countOf(read);
+    const bounds = additions.boundsOf(read, mayBeStale);
     if (found >= bounds.lower && found <= bounds.upper) return mayBeStale ? undefined : impossible.get(read);
     return outOfBounds(read, found, bounds, additions, additions.explainByFailedAdds(read, found, bounds));
   };
@@ -164,7 +165,8 @@ function indexAdditions(calls: readonly Pair[], initial: Numeric): Additions {
     up: runningSum(additions.filter(({ amount }) => amount >= 0)),
     down: runningSum(additions.filter(({ amount }) => amount < 0)),
   });
-  const [acknowledged, invoked] = [bySign(certain), bySign(possible)];
+  const acknowledged = bySign(certain);
+  const invoked = bySign(possible);
   return {
     count: calls.length,
     acknowledged: certain.length,

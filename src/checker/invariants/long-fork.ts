@@ -228,7 +228,8 @@ function checkForks(
 }
 
 function longFork(pair: Success, seen: { key: unknown; value: unknown }, reverse: PartialRead, other: unknown) {
-  const [x, y] = [displayValue(seen.key), displayValue(other)];
+  const x = displayValue(seen.key);
+  const y = displayValue(other);
   const firstRead = `Operation #${pair.completion.index} read ${displayValue(seen.value)} of key ${x} and nothing of key ${y}`;
   const secondRead = `operation #${reverse.pair.completion.index} read ${displayValue(reverse.value)} of key ${y} and nothing of key ${x}`;
   return {

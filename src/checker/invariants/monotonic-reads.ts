@@ -47,7 +47,8 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
 }
 
 function nonMonotonic(previous: Success, read: Success) {
-  const [first, second] = [previous.completion, read.completion];
+  const first = previous.completion;
+  const second = read.completion;
   return {
     sentence: `Process ${sessionOf(second)} read ${first.value} (operation #${first.index}) and later ${second.value ?? 'nothing'} (operation #${second.index}).`,
     operations: sortedIndices(first.index, second.index),

@@ -159,7 +159,7 @@ function trackElements(
       const elementIndex = elementIndices.get(id);
       if (elementIndex !== undefined) {
         unresolved.mark(elementIndex, readNumber);
-        markPresent(elements[elementIndex] as TrackedElement, read);
+        markPresent(elements[elementIndex]!, read);
       }
       if (isPossible(attempts.get(id), read) || reported.has(id)) continue;
       reported.add(id);
@@ -215,15 +215,15 @@ class UnresolvedElements {
   markAbsent(read: Success, readNumber: number): void {
     const count = this.#elements.length;
     let before = count;
-    for (let index = this.#next[before] as number; index < count; index = this.#next[index] as number) {
-      const element = this.#elements[index] as TrackedElement;
+    for (let index = this.#next[before]!; index < count; index = this.#next[index]!) {
+      const element = this.#elements[index]!;
       if (element.attempt.invoked > read.completion.index) return;
       if (this.#marks[index] === readNumber) {
         before = index;
         continue;
       }
       element.absent = read;
-      this.#next[before] = this.#next[index] as number;
+      this.#next[before] = this.#next[index]!;
     }
   }
 }
@@ -320,6 +320,6 @@ function elementName({ element }: Attempt, { noun }: SetLabels): string {
 function quantilesOf(values: readonly number[]) {
   if (values.length === 0) return null;
   const sorted = Float64Array.from(values).sort();
-  const at = (q: number): number => quantile(sorted, q) as number;
+  const at = (q: number): number => quantile(sorted, q)!;
   return { min: at(0), p50: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) };
 }

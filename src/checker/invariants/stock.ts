@@ -13,7 +13,8 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
   const findings = new AnomalyCollector();
   const recovery = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery');
   const isFinal = ({ invocation }: Pair): boolean => recovery !== undefined && invocation.index > recovery.index;
-  let [soldOut, stuck] = [0, 0];
+  let soldOut = 0;
+  let stuck = 0;
   for (const [item, operations] of splitByKey(history.filter(({ process }) => process !== 'nemesis'))) {
     const calls = validatedCalls(operations, { name: 'stock', functions: ['create', 'take'], needsInvocations: true });
     const [create] = filterCalls(calls, 'create');

@@ -39,7 +39,8 @@ export function isMarkedFinal({ invocation, completion }: Pair): boolean {
 
 /** For each read, yields the updates acknowledged between the previous read's start and its own, and the uncertain ones that it may also reflect. */
 export function* updatesByRead(reads: readonly Success[], updates: readonly Pair[]) {
-  let [open, next] = [[] as Pair[], 0];
+  let open = [] as Pair[];
+  let next = 0;
   for (const read of reads) {
     const isInvoked = (update?: Pair): update is Pair => (update?.invocation.index ?? Infinity) < read.completion.index;
     for (let update = updates[next]; isInvoked(update); update = updates[++next]) open.push(update);

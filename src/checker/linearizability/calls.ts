@@ -88,7 +88,7 @@ function partitionGroup(keyGroup: Group, model: SequentialModel): readonly Group
     const name = partitionKey(pair);
     const group = getOrCreate(byName, name, () => ({ pairs: [], calls: [], failed: keyGroup.failed }));
     group.pairs.push(pair);
-    group.calls.push(keyGroup.calls[index] as Call);
+    group.calls.push(keyGroup.calls[index]!);
   }
   return [...byName.values()];
 }

@@ -85,7 +85,7 @@ function check(
   if (required === 0) {
     return { valid: 'unknown', reason: 'no operation succeeded with a result to check', anomalies: [], stats };
   }
-  const keySuffix = keys === 1 ? formatKeySuffix(parts[0] as ObjectCalls) : ` on ${pluralize(keys, 'key')}`;
+  const keySuffix = keys === 1 ? formatKeySuffix(parts[0]!) : ` on ${pluralize(keys, 'key')}`;
   const subject = operations === 1 ? 'the one operation' : `all ${pluralize(operations, 'operation')}`;
   const reason = `${subject}${keySuffix} ${operations === 1 ? 'is' : 'are'} linearizable`;
   return { valid: true, reason, anomalies: [], stats };
@@ -132,7 +132,7 @@ function checkParts(parts: readonly ObjectCalls[], budget: Budget): readonly Par
           };
         }
         const unplaced = findUnplaced(problem, result, budget);
-        const mark = operationIndex(part.pairs[unplaced] as Pair);
+        const mark = operationIndex(part.pairs[unplaced]!);
         return { kind: 'invalid', unlisted: { kind: violationKind(part, unplaced), mark } };
       }
       case 'gave-up': {

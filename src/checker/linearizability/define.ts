@@ -101,7 +101,8 @@ function checkedStep<State>(
         );
       }
     };
-    const [next, repeated] = [runStep(), runStep()];
+    const next = runStep();
+    const repeated = runStep();
     if (stateKey(state) !== before) throw stepError('mutated its state argument', 'Return a new state instead.');
     if (typeof recordOf(next)['then'] === 'function') throw stepError('returned a promise', 'Make step synchronous.');
     const after = next === undefined ? undefined : stateKey(next);

@@ -14,7 +14,7 @@ export function findDoubleAcquire({ problem, pairs }: ObjectCalls): readonly Cal
   const holds: { readonly item: CallRef; releasedAt: number }[] = [];
   const open = new Map<unknown, (typeof holds)[number]>();
   for (const [id, call] of problem.calls.entries()) {
-    const { value, process } = (pairs[id] as Pair).invocation;
+    const { value, process } = pairs[id]!.invocation;
     const owner = value ?? process;
     const hold = open.get(owner);
     if (call.action === 'acquire') {
@@ -44,12 +44,14 @@ export function describeDoubleAcquire(
   const areBothAcquires = calls.length === 2 && calls.every(({ action, required }) => action === 'acquire' && required);
   const [first, second] = [1 - unplaced, unplaced].map((index) => pairs[ids[index] ?? -1]);
   if (model.name !== mutex.name || !areBothAcquires || first === undefined || second === undefined) return null;
-  const [holder, next] = [formatOwner(first), formatOwner(second)];
+  const holder = formatOwner(first);
+  const next = formatOwner(second);
   if (holder === next) return null;
   const node = nodeOf(second);
   const grant =
     node === undefined ? `${key ?? 'The lock'} went to ${next}` : `${node} granted ${key ?? 'the lock'} to ${next}`;
-  const [heldSince, acquiredAt] = [first.completion?.time, second.completion?.time];
+  const heldSince = first.completion?.time;
+  const acquiredAt = second.completion?.time;
   if (heldSince === undefined || acquiredAt === undefined) return `${grant}, while ${holder} held it.`;
   // The times get enough digits to tell them apart.
   const digits = [1, 3, 6].find((count) => acquiredAt - heldSince >= Number(`1e${9 - count}`)) ?? 9;

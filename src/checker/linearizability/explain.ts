@@ -18,17 +18,17 @@ import type { Witness } from './witness.ts';
 /** Explains why part of a history is not linearizable, citing the operations that prove it. */
 export function describeViolation(part: ObjectCalls, witness: Witness): Anomaly {
   const { model, calls, initial } = witness.problem;
-  const pairOf = (index: number): Pair => part.pairs[witness.ids[index] as number] as Pair;
+  const pairOf = (index: number): Pair => part.pairs[witness.ids[index]!]!;
   const required = [...calls.keys()].filter((index) => calls[index]?.required);
   const operations = required.flatMap((index) => indicesOf(pairOf(index))).sort((a, b) => a - b);
   const optionalCalls = [...calls.keys()].filter((index) => !calls[index]?.required).map((index) => pairOf(index));
   const node = nodeOf(pairOf(witness.unplaced));
   const failed = findFailedWrite(part, pairOf(witness.unplaced));
-  const origin = findSource(part, witness.ids[witness.unplaced] as number);
+  const origin = findSource(part, witness.ids[witness.unplaced]!);
   const sentence = `${summarize(part, witness, required, origin)}${witness.isTruncated ? truncationNote : ''}`;
   const sources = [failed, origin?.pair].flatMap((pair) => (pair == null ? [] : indicesOf(pair)));
   return {
-    kind: violationKind(part, witness.ids[witness.unplaced] as number),
+    kind: violationKind(part, witness.ids[witness.unplaced]!),
     sentence: failed === undefined ? sentence : `${sentence} ${describeFailedWrite(failed)}`,
     operations: [...new Set([...operations, ...sources])].sort((a, b) => a - b),
     ...(node === undefined ? {} : { nodes: [node] }),
@@ -146,21 +146,21 @@ function summarize(
   const { unplaced, problem, ids } = witness;
   const { calls, model } = problem;
   const call = calls[unplaced];
-  const pair = part.pairs[ids[unplaced] as number];
+  const pair = part.pairs[ids[unplaced]!];
   if (call === undefined || pair === undefined) return '';
   const { name, outcome } = model.describe(call.action);
   const keySuffix = part.key === undefined ? '' : ` of ${stringify(part.key)}`;
   const read = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${clientOf(pair)} ${outcome} (operation #${operationIndex(pair)})`;
   if (origin?.isKnown === false) return `${read}, but that value was never written.`;
   const subject = `${read}${describeSource(origin, pair)}`;
-  const pairOf = (index: number): Pair => part.pairs[ids[index] as number] as Pair;
+  const pairOf = (index: number): Pair => part.pairs[ids[index]!]!;
   const others = required.filter((index) => index !== unplaced);
   others.sort((a, b) => operationIndex(pairOf(a)) - operationIndex(pairOf(b)));
-  const descriptions = others.map((index) => describeCall(part, problem, index, ids[index] as number));
+  const descriptions = others.map((index) => describeCall(part, problem, index, ids[index]!));
   const [other] = others;
   const earlier = others.length === 1 && other !== undefined ? pairOf(other) : null;
   if (earlier !== null && other !== undefined && isBefore(earlier, pair)) {
-    const { brief } = model.describe((calls[other] as Call).action);
+    const { brief } = model.describe(calls[other]!.action);
     const [end, begin] = formatInOrder(earlier.completion, pair.invocation);
     return `${subject}, but ${brief} by ${clientOf(earlier)} (operation #${operationIndex(earlier)}) had completed${end && `${end},`} before it began${begin}.`;
   }
@@ -210,8 +210,8 @@ function describeStates({ states, problem }: Witness): string {
 
 /** Describes a call, such as `write of 2 (operation #30)`. */
 function describeCall(part: ObjectCalls, { model, calls }: Problem, index: number, id: number): string {
-  const { brief } = model.describe((calls[index] as Call).action);
-  return `${brief} (operation #${operationIndex(part.pairs[id] as Pair)})`;
+  const { brief } = model.describe(calls[index]!.action);
+  return `${brief} (operation #${operationIndex(part.pairs[id]!)})`;
 }
 
 function isBefore({ completion }: Pair, { invocation }: Pair): boolean {

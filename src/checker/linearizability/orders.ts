@@ -93,14 +93,12 @@ function explore(
       visit(config);
       const firstEnd = earliestCompletion(calls, config.remaining);
       for (const index of config.remaining) {
-        const { action, invoked, required } = calls[index] as Call;
+        const { action, invoked, required } = calls[index]!;
         if (firstEnd < invoked) continue;
         const nextStates = step(config.state, action);
         if (nextStates.length === 0) continue;
         // The calls that can still take effect. An optional call that completed before the chosen call began has missed its chance, so it is dropped.
-        const remaining = config.remaining.filter(
-          (other) => other !== index && (calls[other] as Call).completed > invoked,
-        );
+        const remaining = config.remaining.filter((other) => other !== index && calls[other]!.completed > invoked);
         const counts = { length: config.length + 1, required: config.required + (required ? 1 : 0) };
         for (const state of nextStates)
           stack.push({ remaining, state, path: { index, state, previous: config.path }, ...counts });
@@ -121,7 +119,7 @@ function pathToSteps(last: Path | null): OrderStep[] {
 function earliestCompletion(calls: readonly Call[], indices: readonly number[]): number {
   let first = Number.POSITIVE_INFINITY;
   for (const index of indices) {
-    const { required, completed } = calls[index] as Call;
+    const { required, completed } = calls[index]!;
     if (required && completed < first) first = completed;
   }
   return first;

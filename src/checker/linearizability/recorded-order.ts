@@ -31,7 +31,7 @@ interface RecordedState {
 export function withRecordedOrder({ pairs, problem: { model, initial, calls } }: ObjectCalls): Problem | null {
   if (pairs[0]?.invocation.recorded === undefined) return null;
   const recorded = calls.map((call, i) => {
-    const { invocation, completion } = pairs[i] as Pair;
+    const { invocation, completion } = pairs[i]!;
     const { position: begin = 0, process, node } = invocation.recorded ?? {};
     const end = Number.isFinite(call.completed) ? completion?.recorded?.position : undefined;
     const clocks = [`process ${process}`, ...(node === undefined ? [] : [`node ${node}`])];

@@ -41,7 +41,8 @@ export function truncateMiddle(text: string, maxLength = 60): string {
 
 /** Compares two values in string form. Numbers sort first, in numeric order. */
 export function compareValues(a: string, b: string): number {
-  const [left, right] = [Number(a), Number(b)];
+  const left = Number(a);
+  const right = Number(b);
   if (Number.isNaN(left) || Number.isNaN(right)) {
     if (Number.isNaN(left) !== Number.isNaN(right)) return Number.isNaN(left) ? 1 : -1;
     return a < b ? -1 : a > b ? 1 : 0;

@@ -16,7 +16,7 @@ export function verifyLinearization(
   let states: readonly unknown[] = [initial];
   let latestInvocation = Number.NEGATIVE_INFINITY;
   for (let index = 0; index < order.length; index++) {
-    const id = order[index] as number;
+    const id = order[index]!;
     const call = calls[id];
     if (call === undefined) return `there is no call ${id}`;
     if (seen[id] === 1) return `call ${id} takes effect twice`;

@@ -175,7 +175,7 @@ function orderOfOthers(problem: Problem, unplaced: number, searcher: BoundedSear
   const steps: OrderStep[] = [];
   let state = initial;
   for (const index of Array.from(result.order, (id) => idAt(others, id))) {
-    const [next, ...more] = searcher.isExhausted ? [] : model.step(state, (calls[index] as Call).action);
+    const [next, ...more] = searcher.isExhausted ? [] : model.step(state, calls[index]!.action);
     if (next === undefined || more.length > 0) return null;
     state = next;
     steps.push({ index, state });
@@ -234,7 +234,8 @@ class BoundedSearch {
  * once it is true, it stays true for all larger numbers.
  */
 function gallopingSearch(low: number, high: number, predicate: (id: number) => boolean): number {
-  let [from, to] = [low, high];
+  let from = low;
+  let to = high;
   for (let step = 1; from + step <= to; step *= 2) {
     if (predicate(from + step - 1)) to = from + step - 1;
     else from += step;

@@ -65,8 +65,7 @@ function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, n
   const members = new Map<string, number[]>();
   for (const node of nodes) if (!departed.has(node)) members.set(node, []);
   reads.forEach(({ node }, index) => void members.get(node)?.push(index));
-  for (const readIndices of members.values())
-    readIndices.sort((a, b) => (reads[a] as Read).boot - (reads[b] as Read).boot || a - b);
+  for (const readIndices of members.values()) readIndices.sort((a, b) => reads[a]!.boot - reads[b]!.boot || a - b);
   return members;
 }
 
@@ -94,7 +93,7 @@ class FinalState {
     this.#observations = observations;
     this.#readIndices = readIndices;
     const lastBoot = reads[readIndices.at(-1) ?? -1]?.boot;
-    const last = readIndices.map((index) => reads[index] as Read).filter((read) => read.boot === lastBoot);
+    const last = readIndices.map((index) => reads[index]!).filter((read) => read.boot === lastBoot);
     this.#finals = new FinalReads(last.filter((read) => read.final));
     this.#restored = last.reduce((restored, read) => Math.max(restored, read.restored), 0);
     this.#maxPosition = last.reduce(
@@ -103,7 +102,7 @@ class FinalState {
     );
     this.#readByPosition = new PositionTable(messages.length);
     for (const index of readIndices) {
-      const { from, end } = reads[index] as Read;
+      const { from, end } = reads[index]!;
       this.#readByPosition.fill(from, Math.min(end, this.#maxPosition), index);
     }
   }
@@ -116,9 +115,9 @@ class FinalState {
       if (last !== null) return { node: this.#node, read: last, replacedBy: null };
     }
     if (coveringRead === undefined) return position <= this.#restored ? 'restored' : 'unknown';
-    const deliveredId = coveringRead.ids[position - coveringRead.from] as number;
+    const deliveredId = coveringRead.ids[position - coveringRead.from]!;
     if (deliveredId === id || this.#hasAnywhere(id)) return 'delivered';
-    return { node: this.#node, read: coveringRead, replacedBy: messages[deliveredId] as string };
+    return { node: this.#node, read: coveringRead, replacedBy: messages[deliveredId]! };
   }
 
   /** Whether the node delivered the message at any position. */
@@ -131,7 +130,7 @@ class FinalState {
     const { reads, messages } = this.#observations;
     const delivered = new Uint8Array(messages.length);
     for (const index of this.#readIndices) {
-      const { ids, from } = reads[index] as Read;
+      const { ids, from } = reads[index]!;
       ids.forEach((id, offset) => {
         if (this.#readByPosition.get(from + offset) === index) delivered[id] = 1;
       });
@@ -165,7 +164,7 @@ class FinalReads {
    * there is none.
    */
   endingBefore(position: number, afterIndex: number): Read | null {
-    const first = binarySearch(0, this.#reads.length, (offset) => (this.#reads[offset] as Read).invoked > afterIndex);
+    const first = binarySearch(0, this.#reads.length, (offset) => this.#reads[offset]!.invoked > afterIndex);
     const shortest = this.#shortest[first];
     return shortest !== undefined && shortest.end < position ? shortest : null;
   }
@@ -174,7 +173,7 @@ class FinalReads {
 function lost({ reads }: Observations, log: Log, ack: Ack, losses: readonly Loss[]) {
   const { message, position } = ack;
   const delivery = log.firstDelivery(ack.id);
-  const seen = delivery === null ? null : (reads[delivery.read] as Read);
+  const seen = delivery === null ? null : reads[delivery.read]!;
   const nodeList = formatList(losses.map((loss) => loss.node));
   const acknowledged = `Message ${JSON.stringify(message)} was acknowledged${formatAckNode(ack)} at position ${position} (operation #${ack.completed})`;
   const outcome =
@@ -228,14 +227,14 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
     const other = ackAt.get(ack.position);
     if (other < 0) ackAt.set(ack.position, index);
     else if (!log.hasConflict(ack.position))
-      findings.add('split-brain', ack.completed, () => sharedPosition(acks[other] as Ack, ack));
+      findings.add('split-brain', ack.completed, () => sharedPosition(acks[other]!, ack));
   });
   const confirmed = confirmedBy(reads, positions);
   for (const ack of acks) {
     if (confirmed[ack.id] === 1) continue;
     const delivery = log.firstDelivery(ack.id);
     if (delivery === null) continue;
-    const read = reads[delivery.read] as Read;
+    const read = reads[delivery.read]!;
     findings.add('wrong-ack', ack.completed, () => ({
       sentence: `Message ${JSON.stringify(ack.message)} was acknowledged${formatAckNode(ack)} at position ${ack.position} (operation #${ack.completed}), but ${read.node} delivered it at position ${delivery.position} (operation #${read.completed}).`,
       operations: sortedIndices(ack.completed, read.completed),
@@ -250,7 +249,7 @@ function confirmedBy(reads: readonly Read[], positions: Float64Array): Uint8Arra
   const confirmed = new Uint8Array(positions.length);
   for (const { ids, from } of reads) {
     for (let offset = 0; offset < ids.length; offset++) {
-      const id = ids[offset] as number;
+      const id = ids[offset]!;
       if (positions[id] === from + offset) confirmed[id] = 1;
     }
   }

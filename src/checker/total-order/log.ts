@@ -32,7 +32,8 @@ export class Log {
 
   #addRead({ ids, from }: Read, readIndex: number): void {
     for (let offset = 0; offset < ids.length; offset++) {
-      const [id, position] = [ids[offset] as number, from + offset];
+      const id = ids[offset]!;
+      const position = from + offset;
       const entry = this.#entries.get(position);
       if (entry < 0) this.#append(position, id, readIndex);
       else if (this.ids[entry] !== id && this.#conflictingReads[entry] === -1) {
@@ -70,13 +71,13 @@ export class Log {
 
   /** Returns the index of the first read that found a different message at this position than an earlier read did. Such a read must exist. */
   conflictingReadAt(position: number): number {
-    return this.#conflictingReads[this.#entries.get(position)] as number;
+    return this.#conflictingReads[this.#entries.get(position)]!;
   }
 
   /** Returns the first observed delivery of a message, or null if there is none. */
   firstDelivery(id: number): FirstDelivery | null {
     const read = this.#firstReads[id] ?? -1;
-    return read === -1 ? null : { read, position: this.#firstPositions[id] as number };
+    return read === -1 ? null : { read, position: this.#firstPositions[id]! };
   }
 }
 
@@ -104,10 +105,10 @@ function checkIntegrity(
   delivery: FirstDelivery,
   findings: AnomalyCollector,
 ): void {
-  const read = observations.reads[delivery.read] as Read;
+  const read = observations.reads[delivery.read]!;
   const broadcast = observations.broadcasts[id];
   const describe = (problem: string, operations: number[]) => {
-    const message = observations.messages[id] as string;
+    const message = observations.messages[id]!;
     const { position } = delivery;
     const delivered = `${read.node} delivered ${JSON.stringify(message)} at position ${position} (operation #${read.completed})`;
     return { sentence: `${delivered}, ${problem}.`, operations, nodes: [read.node], details: { message, position } };
@@ -131,7 +132,7 @@ export function isPremature(observations: Observations, log: Log, id: number): b
   const delivery = log.firstDelivery(id);
   const broadcast = observations.broadcasts[id];
   if (delivery === null || broadcast === undefined) return false;
-  return broadcast.invoked > (observations.reads[delivery.read] as Read).completed;
+  return broadcast.invoked > observations.reads[delivery.read]!.completed;
 }
 
 /**
@@ -149,9 +150,9 @@ function toRanges(positions: readonly number[]): (readonly [first: number, last:
 }
 
 function splitBrain({ reads, messages }: Observations, log: Log, position: number, last: number) {
-  const first = reads[log.reads[log.entryAt(position)] as number] as Read;
-  const other = reads[log.conflictingReadAt(position)] as Read;
-  const messageOf = (read: Read): string => messages[read.ids[position - read.from] as number] as string;
+  const first = reads[log.reads[log.entryAt(position)]!]!;
+  const other = reads[log.conflictingReadAt(position)]!;
+  const messageOf = (read: Read): string => messages[read.ids[position - read.from]!]!;
   const describe = (read: Read): string =>
     `${JSON.stringify(messageOf(read))} (boot ${read.boot}, operation #${read.completed})`;
   const second =

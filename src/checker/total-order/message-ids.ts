@@ -18,7 +18,7 @@ export class MessageIds {
   toIds(delivered: readonly string[], from: number, expected: PositionTable): Int32Array {
     const ids = new Int32Array(delivered.length);
     for (let offset = 0; offset < delivered.length; offset++) {
-      const message = delivered[offset] as string;
+      const message = delivered[offset]!;
       let id = expected.get(from + offset);
       if (id < 0) {
         id = this.#intern(message);

@@ -11,7 +11,7 @@ export class PositionTable {
   }
 
   get(position: number): number {
-    return position < this.#dense.length ? (this.#dense[position] as number) : (this.#sparse.get(position) ?? -1);
+    return position < this.#dense.length ? this.#dense[position]! : (this.#sparse.get(position) ?? -1);
   }
 
   set(position: number, value: number): void {

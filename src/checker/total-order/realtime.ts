@@ -53,20 +53,21 @@ export class PositionClaims {
   }
 
   completed(index: number): number {
-    return index < this.length ? (this.#completions[index] as number) : Number.POSITIVE_INFINITY;
+    return index < this.length ? this.#completions[index]! : Number.POSITIVE_INFINITY;
   }
 
   position(index: number): number {
-    return this.#positions[index] as number;
+    return this.#positions[index]!;
   }
 
   claim(index: number): PositionClaim {
     const { completedAcks: acks, reads, messages } = this.#observations;
-    const [source, position] = [this.#sources[index] as number, this.position(index)];
+    const source = this.#sources[index]!;
+    const position = this.position(index);
     const ack = acks[source];
     if (ack !== undefined) return { ...ack, deliveredBy: null };
-    const { completed, ids, from, node } = reads[source - acks.length] as Read;
-    return { completed, position, message: messages[ids[position - from] as number] as string, deliveredBy: node };
+    const { completed, ids, from, node } = reads[source - acks.length]!;
+    return { completed, position, message: messages[ids[position - from]!]!, deliveredBy: node };
   }
 }
 
@@ -96,10 +97,10 @@ export function checkRealtimeOrder(
     proofs[id] = completed;
   }
   log.positions.forEach((position, entry) => {
-    const id = log.ids[entry] as number;
-    if (position >= (lowest[id] as number) || log.hasConflict(position)) return;
+    const id = log.ids[entry]!;
+    if (position >= lowest[id]! || log.hasConflict(position)) return;
     lowest[id] = position;
-    proofs[id] = (reads[log.reads[entry] as number] as Read).completed;
+    proofs[id] = reads[log.reads[entry]!]!.completed;
   });
   let highest = -1;
   let scannedCount = 0;
@@ -107,7 +108,7 @@ export function checkRealtimeOrder(
     for (; claims.completed(scannedCount) < invoked; scannedCount++) {
       if (highest < 0 || claims.position(scannedCount) > claims.position(highest)) highest = scannedCount;
     }
-    const position = lowest[id] as number;
+    const position = lowest[id]!;
     if (highest < 0 || position > claims.position(highest)) continue;
     // Skip a message that was delivered before it was broadcast, because it has already been reported as a phantom.
     if (isPremature(observations, log, id)) continue;
@@ -116,7 +117,7 @@ export function checkRealtimeOrder(
       before.deliveredBy === null
         ? `${JSON.stringify(before.message)} had been acknowledged at position ${before.position} (operation #${before.completed})`
         : `${before.deliveredBy} had delivered ${JSON.stringify(before.message)} at position ${before.position} (operation #${before.completed})`;
-    const operation = proofs[id] as number;
+    const operation = proofs[id]!;
     findings.add('realtime', operation, () => ({
       sentence: `Message ${JSON.stringify(message)} was broadcast (operation #${invoked}) after ${earlier}, but it is at position ${position} (operation #${operation}).`,
       operations: sortedIndices(before.completed, invoked, operation),

@@ -20,7 +20,8 @@ export function checkViews(observations: Observations, log: Log, findings: Anoma
   checkDuplicates(observations, log, new Set(views.values()), findings);
   // If the reads agree on the message at every position, all nodes delivered in the same order, so there is nothing to compare.
   if (log.conflictCount === 0) return;
-  const [inThisView, inOtherView] = [new FirstDeliveries(observations), new FirstDeliveries(observations)];
+  const inThisView = new FirstDeliveries(observations);
+  const inOtherView = new FirstDeliveries(observations);
   for (const [conflictingView, others] of pairConflictingViews(observations, log, views)) {
     inOtherView.load(conflictingView);
     for (const view of others) {
@@ -71,7 +72,7 @@ function checkDuplicates(
     if (found.has(id)) return;
     found.add(id);
     findings.add('duplicated', observations.broadcasts[id]?.invoked ?? second.read.completed, () =>
-      duplicate(observations.messages[id] as string, first, second),
+      duplicate(observations.messages[id]!, first, second),
     );
   };
   duplicatesInViews(observations, views, report);
@@ -91,13 +92,14 @@ function duplicatesInViews({ messages }: Observations, views: ReadonlySet<View>,
     reads.forEach((read, readIndex) => {
       const { ids, from } = read;
       for (let offset = 0; offset < ids.length; offset++) {
-        const [id, position] = [ids[offset] as number, from + offset];
+        const id = ids[offset]!;
+        const position = from + offset;
         if (lastView[id] !== viewId) {
           lastView[id] = viewId;
           positionOf[id] = position;
           readOf[id] = readIndex;
         } else if (positionOf[id] !== position) {
-          const first = { position: positionOf[id] as number, read: reads[readOf[id] as number] as Read };
+          const first = { position: positionOf[id]!, read: reads[readOf[id]!]! };
           report(id, first, { position, read });
         }
       }
@@ -109,8 +111,8 @@ function duplicatesInLog({ messages, reads }: Observations, log: Log, report: Re
   const entryOf = new Int32Array(messages.length).fill(-1);
   log.positions.forEach((position, entry) => {
     if (log.hasConflict(position)) return;
-    const id = log.ids[entry] as number;
-    const other = entryOf[id] as number;
+    const id = log.ids[entry]!;
+    const other = entryOf[id]!;
     if (other < 0) entryOf[id] = entry;
     else report(id, deliveryOf(reads, log, other), deliveryOf(reads, log, entry));
   });
@@ -123,7 +125,7 @@ interface Delivery {
 }
 
 function deliveryOf(reads: readonly Read[], log: Log, entry: number): Delivery {
-  return { position: log.positions[entry] as number, read: reads[log.reads[entry] as number] as Read };
+  return { position: log.positions[entry]!, read: reads[log.reads[entry]!]! };
 }
 
 function duplicate(message: string, first: Delivery, second: Delivery) {
@@ -149,7 +151,7 @@ function pairConflictingViews({ reads }: Observations, log: Log, viewOf: Readonl
   for (const view of new Set(viewOf.values())) {
     const entry = firstDifference(view, log);
     if (entry === null) continue;
-    const conflictingView = viewOf.get(reads[log.reads[entry] as number] as Read) as View;
+    const conflictingView = viewOf.get(reads[log.reads[entry]!]!)!;
     if (conflictingView === view) continue;
     addToList(viewsByConflict, conflictingView, view);
   }
@@ -200,11 +202,11 @@ class FirstDeliveries {
 
   /** Returns the position at which the node first delivered a message during this boot, or 0 if it did not deliver it. */
   position(id: number): number {
-    return this.#positions[id] as number;
+    return this.#positions[id]!;
   }
 
   delivery(id: number): Delivery {
-    return { position: this.position(id), read: this.#reads[id] as Read };
+    return { position: this.position(id), read: this.#reads[id]! };
   }
 }
 
@@ -227,7 +229,7 @@ function checkOrder(
   const shared = inThisView.ids.filter((id) => inOtherView.position(id) !== 0);
   shared.sort((a, b) => inThisView.position(a) - inThisView.position(b));
   const sharedOf = (id: number): SharedMessage => ({
-    message: messages[id] as string,
+    message: messages[id]!,
     inThisView: inThisView.delivery(id),
     inOtherView: inOtherView.delivery(id),
   });
@@ -245,7 +247,8 @@ function checkOrder(
 }
 
 function reordered(view: View, conflictingView: View, previous: SharedMessage, next: SharedMessage) {
-  const [x, y] = [JSON.stringify(previous.message), JSON.stringify(next.message)];
+  const x = JSON.stringify(previous.message);
+  const y = JSON.stringify(next.message);
   const inThisView = `${viewName(view, conflictingView)} delivered ${x} at position ${previous.inThisView.position} and then ${y} at ${next.inThisView.position}`;
   const inOtherView = `${viewName(conflictingView, view)} delivered ${y} at ${next.inOtherView.position} and then ${x} at ${previous.inOtherView.position}`;
   return {

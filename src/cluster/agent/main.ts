@@ -54,7 +54,8 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
   },
   dropped: filter.dropped,
   traffic: async () => {
-    const [traffic, duplicated] = [await linkShaper.traffic(), await filter.duplicated()];
+    const traffic = await linkShaper.traffic();
+    const duplicated = await filter.duplicated();
     const entries = Object.keys({ ...traffic, ...duplicated }).map((address) => [
       address,
       { ...(traffic[address] ?? noTraffic), duplicated: duplicated[address] ?? 0 },

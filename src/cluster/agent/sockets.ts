@@ -31,7 +31,8 @@ function parseSockets(table: string) {
   return table.split('\n').flatMap((line) => {
     const [, local, remote, state] =
       /^ *\d+: ([\dA-F]+:[\dA-F]{4}) ([\dA-F]+:[\dA-F]{4}) ([\dA-F]{2}) /.exec(line) ?? [];
-    const [from, to] = [parseEndpoint(local), parseEndpoint(remote)];
+    const from = parseEndpoint(local);
+    const to = parseEndpoint(remote);
     return from === null || to === null ? [] : [{ from, to, state }];
   });
 }

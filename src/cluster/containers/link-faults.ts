@@ -102,7 +102,8 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   }
 
   async traffic({ from, to }: Link): Promise<LinkTraffic> {
-    const [sender, receiver] = [this.#nodeByName(from), this.#nodeByName(to)];
+    const sender = this.#nodeByName(from);
+    const receiver = this.#nodeByName(to);
     const [bySender, byReceiver] = await Promise.all([
       sender.link.request('traffic', {}),
       receiver.link.request('traffic', {}),
@@ -127,7 +128,8 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
       await Promise.all(this.#nodes.map(async ({ node, link }) => [node, await link.request('dropped', {})] as const)),
     );
     return cut.map(({ from, to }) => {
-      const [sender, receiver] = [this.#nodeByName(from), this.#nodeByName(to)];
+      const sender = this.#nodeByName(from);
+      const receiver = this.#nodeByName(to);
       const packetCounts = [
         ...sharedAddresses(sender, receiver).map((address) => counts.get(from)?.outbound[address] ?? 0),
         ...sharedAddresses(receiver, sender).map((address) => counts.get(to)?.inbound[address] ?? 0),

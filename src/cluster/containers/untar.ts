@@ -26,7 +26,7 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
     if (header === null || header.every((byte) => byte === 0)) return;
     const size = parseSize(header);
     const padding = (blockSize - (size % blockSize)) % blockSize;
-    const kind = String.fromCharCode(header[156] as number);
+    const kind = String.fromCharCode(header[156]!);
     if (kind === 'x' || kind === 'L') {
       const content = await reader.readExactly(size);
       if (content === null) return;
@@ -119,7 +119,7 @@ async function create(path: string): Promise<OutputFile> {
 
 /** Reads the file size from a tar header. The size is stored in octal or, for files of 8 GiB or more, in binary with the high bit set. */
 function parseSize(header: Buffer): number {
-  if (((header[124] as number) & 0x80) !== 0) return Number(header.readBigUInt64BE(128));
+  if ((header[124]! & 0x80) !== 0) return Number(header.readBigUInt64BE(128));
   return Number.parseInt(cString(header.subarray(124, 136)).trim() || '0', 8);
 }
 

@@ -140,7 +140,12 @@ const correctedMarker = 0x72616674;
 
 /** Builds the seccomp filter as classic BPF. */
 function buildSeccompFilter(processor: Processor, { disks, clocks }: InterceptedSyscalls): readonly Buffer[] {
-  const [load, and, isEqual, isGreater, hasBit, returnOpcode] = [0x20, 0x54, 0x15, 0x25, 0x45, 0x06];
+  const load = 0x20;
+  const and = 0x54;
+  const isEqual = 0x15;
+  const isGreater = 0x25;
+  const hasBit = 0x45;
+  const returnOpcode = 0x06;
   const allow = instruction(returnOpcode, 0x7fff0000);
   const notify = instruction(returnOpcode, 0x7fc00000);
   const failWithEnosys = instruction(returnOpcode, 0x00050000 + 38);

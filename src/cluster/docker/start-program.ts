@@ -8,7 +8,7 @@ import { createJiti } from 'jiti';
  * imported.
  */
 process.argv.splice(1, 1);
-const program = process.argv[1] as string;
+const program = process.argv[1]!;
 const main = new nodeModule.Module(program);
 process.mainModule = main;
 // Make `require.main === module` true in the program. jiti constructs a `Module` for each file that it loads, so intercept the constructor and return

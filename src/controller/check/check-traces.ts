@@ -26,7 +26,8 @@ export async function recordRuleViolations(
   record({ type: 'invoke', process: 'nemesis', f: 'node-traces' });
   const found = new Map<string, RuleViolation>();
   const distancesNs = new Map<string, number>();
-  let [lines, timeNs] = [0, 0];
+  let lines = 0;
+  let timeNs = 0;
   const onViolation = (each: RuleViolation) => getOrCreate(found, each.rule, () => ({ ...each, timeNs }));
   const monitor = observer.check(onViolation, test.options.nodes);
   for (let next = await traces.next(); next !== null; next = await traces.next()) {

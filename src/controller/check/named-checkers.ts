@@ -224,7 +224,7 @@ export function semanticsOf(request: CheckerOptions, modelDefaults: Partial<Sema
 const transactionCandidates: readonly Candidate[] = transactionCheckers.map(({ name }) => ({
   name,
   functions: null,
-  checker: (request) => independently(transactionChecker(name, request) as StreamChecker),
+  checker: (request) => independently(transactionChecker(name, request)!),
 }));
 
 const totalOrder: Candidate = { ...totalOrderVocabulary, checker: () => checkTotalOrder };
@@ -319,7 +319,7 @@ function inferTransactionChecker(history: readonly Operation[]): Candidate {
     microOperations(value).some(({ 0: f }) => f === 'read' || f === 'write'),
   );
   if (name === undefined && usesLongNames) return modelCandidate(inferModel(history));
-  return transactionCandidates.find((checker) => checker.name === (name ?? 'list-append')) as Candidate;
+  return transactionCandidates.find((checker) => checker.name === (name ?? 'list-append'))!;
 }
 
 /** Picks the checker for these transactions based on their first write. Undefined if there are no writes. */

@@ -237,7 +237,8 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
 /** Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing or does not support it. */
 export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const { backend, concurrency, kubernetes, latencyUs, recoveryTimeoutMs } = spec;
-  const [system, workload] = [systemOf(spec, definitions), workloadOf(spec, definitions)];
+  const system = systemOf(spec, definitions);
+  const workload = workloadOf(spec, definitions);
   const label = `--system ${spec.system.module ?? system.name}`;
   const usageError = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
   validateWorkloadOptions(workload, spec.workload.options);

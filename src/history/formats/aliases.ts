@@ -183,7 +183,8 @@ function omitField(fields: Fields, name: string): Fields {
     return Object.fromEntries(Object.entries(fields).filter(([candidate]) => candidate !== name));
   }
   for (let dotIndex = name.indexOf('.'); dotIndex >= 0; dotIndex = name.indexOf('.', dotIndex + 1)) {
-    const [parentName, part] = [name.slice(0, dotIndex), name.slice(dotIndex + 1)];
+    const parentName = name.slice(0, dotIndex);
+    const part = name.slice(dotIndex + 1);
     const parent = recordOf(fields[parentName]);
     if (valueAt(parent, part) === undefined) continue;
     const rest = omitField(parent, part);

@@ -77,7 +77,9 @@ export function parseJsonToken(token: string, location: EdnLocation): EdnValue {
   return value;
 }
 
-const [zero, nine, colon] = [0x30, 0x39, 0x3a];
+const zero = 0x30;
+const nine = 0x39;
+const colon = 0x3a;
 
 /** Interns a name. This saves memory, because a file repeats a few names many times. */
 function intern(name: string): string {
@@ -105,7 +107,8 @@ export function taggedValue(tag: string, form: EdnValue): EdnValue {
   if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || typeof form !== 'object' || form === null) return form;
   if (Array.isArray(form)) return form;
   const { key, k, value, val, v } = form as { readonly [key: string]: EdnValue };
-  const [name, entryValue] = [key ?? k, value ?? val ?? v];
+  const name = key ?? k;
+  const entryValue = value ?? val ?? v;
   return name === undefined ? form : [name, entryValue ?? null];
 }
 

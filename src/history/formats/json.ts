@@ -35,7 +35,8 @@ const minBigintDigits = 16;
 function mayContainBigint(text: string): boolean {
   for (let offset = minBigintDigits - 1; offset < text.length; offset += minBigintDigits) {
     if (!isDigit(text, offset)) continue;
-    let [first, end] = [offset, offset + 1];
+    let first = offset;
+    let end = offset + 1;
     while (isDigit(text, first - 1)) first--;
     while (isDigit(text, end)) end++;
     if (end - first >= minBigintDigits) return true;

@@ -16,7 +16,7 @@ export class LineMap {
   }
 
   get(index: number): number {
-    const next = binarySearch(0, this.#rangeStarts.length, (range) => (this.#rangeStarts[range] as number) > index);
+    const next = binarySearch(0, this.#rangeStarts.length, (range) => this.#rangeStarts[range]! > index);
     return index + (this.#offsets[next - 1] ?? 1);
   }
 }

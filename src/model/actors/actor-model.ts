@@ -65,12 +65,12 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     const actions: ActorAction[] = [];
     for (let index = this.#messagesStart; index < state.length; index++) {
       if (!this.#network.isDeliverable(state, this.#messagesStart, index)) continue;
-      const envelope = state[index] as number;
+      const envelope = state[index]!;
       const { to } = this.envelope(envelope);
       if (this.#transitions.enabledEvents(this.#nodeOf(state, to)).up) actions.push({ kind: 'deliver', envelope });
       if (lossy) actions.push({ kind: 'drop', envelope });
     }
-    const canCrash = (state[stateLayout.crashes] as number) < maxCrashes;
+    const canCrash = state[stateLayout.crashes]! < maxCrashes;
     for (let node = 0; node < names.length; node++) {
       const { up, events, crashes } = this.#transitions.enabledEvents(this.#nodeOf(state, node));
       for (const event of events) actions.push(event);
@@ -92,8 +92,8 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     const { kind, node, index } = action;
     const outcome = this.#transitions.applyEvent(this.#nodeOf(state, node), kind, index);
     if (outcome === null) return null;
-    if (kind === 'crash') words[stateLayout.crashes] = (words[stateLayout.crashes] as number) + 1;
-    if (kind === 'input') words[stateLayout.inputs] = (words[stateLayout.inputs] as number) | (1 << index);
+    if (kind === 'crash') words[stateLayout.crashes] = words[stateLayout.crashes]! + 1;
+    if (kind === 'input') words[stateLayout.inputs] = words[stateLayout.inputs]! | (1 << index);
     this.#apply(words, node, outcome);
     return words;
   }
@@ -114,7 +114,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     words[stateLayout.nodes + id] = node;
     for (const envelope of sent) this.#network.send(words, this.#messagesStart, envelope);
     if (observed !== 0)
-      words[stateLayout.history] = this.#transitions.observe(words[stateLayout.history] as number, id, observed);
+      words[stateLayout.history] = this.#transitions.observe(words[stateLayout.history]!, id, observed);
   }
 
   /**
@@ -123,7 +123,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
    */
   #canReceiveInput(state: SystemState, id: number, input: number): boolean {
     const { to, after } = present(this.#system.inputs[input], 'the input index must be in range');
-    const deliveredInputs = state[stateLayout.inputs] as number;
+    const deliveredInputs = state[stateLayout.inputs]!;
     if ((deliveredInputs & (1 << input)) !== 0 || (to !== 'any' && to !== id)) return false;
     return after === null || (deliveredInputs & (1 << after)) !== 0;
   }
@@ -147,8 +147,8 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   /** Decodes a system state into the form that the model's properties inspect: the actors' local states and the history. */
   view(state: SystemState): SystemView<Local, History> {
     if (state === this.#cachedState && this.#cachedView !== null) return this.#cachedView;
-    const nodes = this.#system.names.map((_, id) => this.#transitions.node(state[stateLayout.nodes + id] as number));
-    const { history } = this.#store.value(state[stateLayout.history] as number) as { history: History };
+    const nodes = this.#system.names.map((_, id) => this.#transitions.node(state[stateLayout.nodes + id]!));
+    const { history } = this.#store.value(state[stateLayout.history]!) as { history: History };
     this.#cachedState = state;
     this.#cachedView = { nodes, history };
     return this.#cachedView;
@@ -192,7 +192,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   }
 
   #nodeOf(state: SystemState, id: number): number {
-    return state[stateLayout.nodes + id] as number;
+    return state[stateLayout.nodes + id]!;
   }
 
   #channelOf(envelope: number): number {

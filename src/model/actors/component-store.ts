@@ -64,8 +64,8 @@ export class ComponentStore {
   /** Interns an actor state, message or history and returns its ID. A new value is assigned the next free ID. */
   idOf(value: unknown): number {
     hashPlain(value, this.#hash);
-    const high = this.#hash[0] as number;
-    const low = this.#hash[1] as number;
+    const high = this.#hash[0]!;
+    const low = this.#hash[1]!;
     const existingId = this.#find(high, low);
     if (existingId !== 0) return existingId;
     if (this.size >= maxUnpublishedParts) this.#publish();
@@ -86,8 +86,8 @@ export class ComponentStore {
     const cached = this.#values[id];
     if (cached !== undefined) return cached;
     const recordStart = recordWords * id;
-    const offset = this.#records[recordStart + record.offset] as number;
-    const length = this.#records[recordStart + record.length] as number;
+    const offset = this.#records[recordStart + record.offset]!;
+    const length = this.#records[recordStart + record.length]!;
     // Copy the bytes, because text decoders reject shared memory.
     const value = decodePlain(this.#bytes.slice(offset, offset + length));
     this.#cache(id, value);
@@ -96,11 +96,11 @@ export class ComponentStore {
 
   /** Returns the high 32 bits of an interned value's content hash, which is stable across runs. */
   high(id: number): number {
-    return this.#records[recordWords * id + record.high] as number;
+    return this.#records[recordWords * id + record.high]!;
   }
 
   low(id: number): number {
-    return this.#records[recordWords * id + record.low] as number;
+    return this.#records[recordWords * id + record.low]!;
   }
 
   #find(high: number, low: number): number {
@@ -124,7 +124,7 @@ export class ComponentStore {
   }
 
   #write(id: number, bytes: Uint8Array): void {
-    const offset = this.#control[control.used] as number;
+    const offset = this.#control[control.used]!;
     if (offset + bytes.length > maxBytes) throw tooLargeError();
     this.#bytes.set(bytes, offset);
     this.#control[control.used] = offset + bytes.length;

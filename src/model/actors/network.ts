@@ -32,7 +32,7 @@ export function createModelNetwork(kind: NetworkKind, channelOf: (envelope: numb
         deliver: remove,
         drop: remove,
         isDeliverable: (words, start, index) =>
-          index === start || channelOf(words[index] as number) !== channelOf(words[index - 1] as number),
+          index === start || channelOf(words[index]!) !== channelOf(words[index - 1]!),
       };
   }
 }
@@ -40,8 +40,8 @@ export function createModelNetwork(kind: NetworkKind, channelOf: (envelope: numb
 function insertSorted(words: number[], start: number, envelope: number): void {
   let index = words.length;
   words.push(envelope);
-  while (index > start && (words[index - 1] as number) > envelope) {
-    words[index] = words[index - 1] as number;
+  while (index > start && words[index - 1]! > envelope) {
+    words[index] = words[index - 1]!;
     index--;
   }
   words[index] = envelope;
@@ -64,8 +64,8 @@ function appendToChannel(
   const channel = channelOf(envelope);
   let index = words.length;
   words.push(envelope);
-  while (index > start && channelOf(words[index - 1] as number) > channel) {
-    words[index] = words[index - 1] as number;
+  while (index > start && channelOf(words[index - 1]!) > channel) {
+    words[index] = words[index - 1]!;
     index--;
   }
   words[index] = envelope;
@@ -74,7 +74,7 @@ function appendToChannel(
 function remove(words: number[], start: number, envelope: number): void {
   let index = start;
   while (words[index] !== envelope) index++;
-  for (; index < words.length - 1; index++) words[index] = words[index + 1] as number;
+  for (; index < words.length - 1; index++) words[index] = words[index + 1]!;
   words.pop();
 }
 

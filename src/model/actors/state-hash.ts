@@ -44,10 +44,10 @@ export class StateHasher<Local, Message, Input, History> {
   #hashPlain(state: SystemState, into: Fingerprint): void {
     const store = this.#store;
     const isOrdered = this.#channelOf !== null;
-    let high = mixBits((state[stateLayout.crashes] as number) + 1);
-    let low = mixBits(state[stateLayout.inputs] as number);
+    let high = mixBits(state[stateLayout.crashes]! + 1);
+    let low = mixBits(state[stateLayout.inputs]!);
     for (let index = stateLayout.history; index < state.length; index++) {
-      const part = state[index] as number;
+      const part = state[index]!;
       const queuePosition = isOrdered ? this.#queuePosition(state, index) : 0;
       high = (high + mixQueuePosition(store.high(part), queuePosition)) | 0;
       low = (low + mixQueuePosition(store.low(part), queuePosition)) | 0;
@@ -61,25 +61,24 @@ export class StateHasher<Local, Message, Input, History> {
     into: Fingerprint,
   ): void {
     const sums = this.#sums;
-    const crashes = mixBits((state[stateLayout.crashes] as number) + 1);
-    const inputs = permutations.inputs(state[stateLayout.inputs] as number);
+    const crashes = mixBits(state[stateLayout.crashes]! + 1);
+    const inputs = permutations.inputs(state[stateLayout.inputs]!);
     for (let index = 0; index < sums.length; index += 2) {
       sums[index] = crashes;
-      sums[index + 1] = mixBits(inputs[index >> 1] as number);
+      sums[index + 1] = mixBits(inputs[index >> 1]!);
     }
     for (let index = stateLayout.history; index < state.length; index++) {
-      const offset = permutations.hashesOf(state[index] as number);
+      const offset = permutations.hashesOf(state[index]!);
       const { hashes } = permutations;
       const queuePosition = this.#queuePosition(state, index);
-      for (let i = 0; i < sums.length; i++)
-        sums[i] = (sums[i] as number) + mixQueuePosition(hashes[offset + i] as number, queuePosition);
+      for (let i = 0; i < sums.length; i++) sums[i] = sums[i]! + mixQueuePosition(hashes[offset + i]!, queuePosition);
     }
     let high = 0;
     let low = 0;
     for (let index = 0; index < sums.length; index += 2) {
-      finalizeHash(sums[index] as number, sums[index + 1] as number, into);
-      const nextHigh = into[0] as number;
-      const nextLow = into[1] as number;
+      finalizeHash(sums[index]!, sums[index + 1]!, into);
+      const nextHigh = into[0]!;
+      const nextLow = into[1]!;
       if (index > 0 && (nextHigh > high || (nextHigh === high && nextLow >= low))) continue;
       high = nextHigh;
       low = nextLow;
@@ -95,9 +94,9 @@ export class StateHasher<Local, Message, Input, History> {
   #queuePosition(state: SystemState, index: number): number {
     const channelOf = this.#channelOf;
     if (channelOf === null || index <= this.#start) return 0;
-    const channel = channelOf(state[index] as number);
+    const channel = channelOf(state[index]!);
     let aheadCount = 0;
-    for (let i = index - 1; i >= this.#start && channelOf(state[i] as number) === channel; i--) aheadCount++;
+    for (let i = index - 1; i >= this.#start && channelOf(state[i]!) === channel; i--) aheadCount++;
     return aheadCount;
   }
 }

@@ -160,7 +160,7 @@ function requestOf(entry: Entry, { changes }: RaftScope): number | null {
   if (entry.kind !== 'configuration') return null;
   const target = finalConfiguration(entry.configuration);
   const matches = changes.flatMap((members, index) => (sameConfiguration(members, target) ? [index] : []));
-  return matches.length === 1 ? changeRequestId(matches[0] as number) : null;
+  return matches.length === 1 ? changeRequestId(matches[0]!) : null;
 }
 
 function recordResponse(

@@ -31,8 +31,8 @@ export class PlainLog implements LogView {
   }
 
   #entryAt(index: number): LoggedEntry<Entry> {
-    const entry = this.#entries[index - this.start - 1] as Entry;
-    return { node: '', entry, previousTerm: this.termAt(index - 1) as number };
+    const entry = this.#entries[index - this.start - 1]!;
+    return { node: '', entry, previousTerm: this.termAt(index - 1)! };
   }
 }
 

@@ -177,8 +177,8 @@ function leadersAreComplete({ nodes, history: { committed } }: View): boolean {
 function hasOneLeaderPerTerm({ nodes }: View): boolean {
   for (let a = 0; a < nodes.length; a++) {
     for (let b = a + 1; b < nodes.length; b++) {
-      const first = nodes[a] as ActorView<RaftLocal>;
-      const second = nodes[b] as ActorView<RaftLocal>;
+      const first = nodes[a]!;
+      const second = nodes[b]!;
       if (isLeader(first) && isLeader(second) && first.local.state.term === second.local.state.term) return false;
     }
   }
@@ -187,7 +187,7 @@ function hasOneLeaderPerTerm({ nodes }: View): boolean {
 
 /** As in raft-lite's model: any two nodes agree on every position that both have delivered. */
 function deliveriesAgree({ nodes }: View): boolean {
-  let longest = nodes[0] as ActorView<RaftLocal>;
+  let longest = nodes[0]!;
   for (const node of nodes) if (node.local.state.commitIndex > longest.local.state.commitIndex) longest = node;
   const { log } = longest.local.state;
   return nodes.every(({ local: { state } }) => {

@@ -32,7 +32,7 @@ export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message
     input: permute,
     history: (history, permutation) => ({
       ...permute(history, permutation),
-      leaders: history.leaders.map(({ term, node }) => ({ term, node: permutation[node] as number })),
+      leaders: history.leaders.map(({ term, node }) => ({ term, node: permutation[node]! })),
     }),
   };
 }
@@ -63,7 +63,7 @@ class NodePermutation {
     const names = nodeNames(permutation.length);
     this.#permutation = permutation;
     this.#permutesRequests = permutesRequests;
-    this.#names = new Map(names.map((name, id) => [name, names[permutation[id] as number] as string]));
+    this.#names = new Map(names.map((name, id) => [name, names[permutation[id]!]!]));
   }
 
   /**
@@ -89,6 +89,6 @@ class NodePermutation {
    * If node `i` becomes node `j`, request `i + 1` becomes `j + 1`. Payloads are mapped the same way, because a payload is its request's ID.
    */
   #permuteRequestId(requestId: number): number {
-    return this.#permutesRequests ? (this.#permutation[requestId - 1] as number) + 1 : requestId;
+    return this.#permutesRequests ? this.#permutation[requestId - 1]! + 1 : requestId;
   }
 }

@@ -126,7 +126,8 @@ function describeDrift(
   to: Readings,
 ): string[] {
   return nodes.flatMap((node, index) => {
-    const [start, end] = [from[index] ?? null, to[index] ?? null];
+    const start = from[index] ?? null;
+    const end = to[index] ?? null;
     const { sentence, matchesRequest, isAccurate } = compareClocks(node, changes[index] ?? {}, start, start, end);
     return matchesRequest && !isAccurate ? [sentence] : [];
   });

@@ -42,7 +42,8 @@ export const httpErrors: NemesisKind = {
   createFault: (target, cluster) => {
     const nodes = targetedNodes(target, cluster);
     const when = parseChoice(target['when'], moments, 'when');
-    const [status, percent] = [Number(target['status']), Number(target['percent'])];
+    const status = Number(target['status']);
+    const percent = Number(target['percent']);
     return {
       description: `${status} from ${nodes.join(' ')} ${when} it acts`,
       leavesQuorum: false,

@@ -67,7 +67,7 @@ export const membership: NemesisKind = {
 function createFault(shape: string, stages: readonly MemberNames[], cluster: Cluster): Fault {
   const nodes = servingNodes(cluster);
   const hit = nonVoters(nodes, stages);
-  const last = stages.at(-1) as MemberNames;
+  const last = stages.at(-1)!;
   /**
    * The nodes that are killed once they have been removed. They stay down during the first attempt to add them back. Empty unless the shape is
    * `offline`.

@@ -1,14 +1,7 @@
 import { shellQuote } from '../../base/escape.ts';
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { readBrowserAsset } from '../../base/real/browser-asset.ts';
-import type {
-  FailureGroup,
-  NightlyRecord,
-  NightlyTest,
-  PastNightly,
-  ReportLink,
-  RunCounts,
-} from '../record.ts';
+import type { FailureGroup, NightlyRecord, NightlyTest, PastNightly, ReportLink, RunCounts } from '../record.ts';
 import { sumCounts, toPastNightly } from '../triage.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { describeAnomalyKind } from '../../report/anomaly-descriptions.ts';

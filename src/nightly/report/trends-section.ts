@@ -9,7 +9,8 @@ import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 
 /** Charts recent nightly runs, oldest first: verdicts, recovery times and the operation success rate during each kind of fault. */
 export function trendsSection(nightlyRuns: readonly PastNightly[]): Html {
-  const [hasRecovery, kinds] = [nightlyRuns.some(({ recoveryMs }) => recoveryMs !== null), faultKinds(nightlyRuns)];
+  const hasRecovery = nightlyRuns.some(({ recoveryMs }) => recoveryMs !== null);
+  const kinds = faultKinds(nightlyRuns);
   return html`<section id="trends" aria-labelledby="trends-title"><h2 id="trends-title">The last ${formatCount(nightlyRuns.length)} nightly runs</h2>
 <noscript><p class="note">The charts need JavaScript. The table below does not.</p></noscript>
 ${chart('verdicts', 'Verdicts', 'the verdict of each nightly run, and how many of its runs failed or were inconclusive', ['failed', 'inconclusive'])}

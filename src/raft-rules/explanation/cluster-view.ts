@@ -157,7 +157,8 @@ export class ClusterView {
   /** Returns the first index up to `upTo` at which the node's log and the leader's log have different terms, or null if there is none. */
   findConflict(node: NodeView, leader: NodeView, upTo: number): number | null {
     for (let index = Math.max(node.matchedIndex, upTo - maxEntries) + 1; index <= upTo; index++) {
-      const [nodeEntry, leaderEntry] = [node.log.get(index), leader.log.get(index)];
+      const nodeEntry = node.log.get(index);
+      const leaderEntry = leader.log.get(index);
       if (nodeEntry !== undefined && leaderEntry !== undefined && nodeEntry.term !== leaderEntry.term) return index;
       node.matchedIndex = index;
     }

@@ -184,7 +184,8 @@ function describeRejection(
 ): MessageDescription {
   const leader = view.node(to);
   const prevIndex = index ?? 0;
-  const [followerTerm, leaderTerm] = [log.get(prevIndex)?.term, leader?.log.get(prevIndex)?.term];
+  const followerTerm = log.get(prevIndex)?.term;
+  const leaderTerm = leader?.log.get(prevIndex)?.term;
   let reason = `does not have entry ${prevIndex}`;
   if (prevIndex === 0 || (leader !== undefined && (leader.term < term || leader.role !== 'leader')))
     reason = `is already in term ${term}`;

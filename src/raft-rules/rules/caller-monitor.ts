@@ -274,7 +274,7 @@ function sessionKey({ session, sequence }: SessionStamp): number {
 function fingerprintOf(payload: Uint8Array): number {
   let hash = 0x811c9dc5 ^ payload.length;
   const add = (from: number, to: number): void => {
-    for (let index = from; index < to; index++) hash = Math.imul(hash ^ (payload[index] as number), 0x01000193);
+    for (let index = from; index < to; index++) hash = Math.imul(hash ^ payload[index]!, 0x01000193);
   };
   const prefixLength = Math.min(payload.length, 48);
   add(0, prefixLength);

@@ -155,7 +155,8 @@ export class ProtocolMonitor {
     // of that log the vote was based on.
     if (votedFor === null || candidate?.role.name !== 'candidate' || candidate.term !== term || log !== before.log)
       return;
-    const [voterLog, candidateLog] = [new StateLog(after), new StateLog(candidate)];
+    const voterLog = new StateLog(after);
+    const candidateLog = new StateLog(candidate);
     this.#history.check(checkElectionRestriction(voter, voterLog, votedFor, candidateLog, term));
   }
 
@@ -189,7 +190,8 @@ export class ProtocolMonitor {
   /** Checks each matchIndex that changed during the leader's step. */
   #checkProgress(leader: NodeId, before: State, after: State): void {
     const members = latestConfiguration(after);
-    const [previous, current] = [progressOf(before), progressOf(after)];
+    const previous = progressOf(before);
+    const current = progressOf(after);
     if (previous === current) return;
     // Whether the configuration is unchanged. A leader stores follower progress in an array in configuration order, so only then does an array index
     // refer to the same member before and after the step.
@@ -213,7 +215,8 @@ export class ProtocolMonitor {
 
   #checkLog(node: NodeId, before: State, after: State): void {
     const { term } = after;
-    const [previous, current] = [new StateLog(before), new StateLog(after)];
+    const previous = new StateLog(before);
+    const current = new StateLog(after);
     if (before.term === term) this.#history.check(checkTruncation(node, term, previous, current));
     const isLeader = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
     this.#history.check(

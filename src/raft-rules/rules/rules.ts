@@ -50,7 +50,8 @@ export function checkElectionRestriction(
   candidateLog: LogView,
   term: number,
 ): Verdict {
-  const [voterTerm, candidateTerm] = [voterLog.termAt(voterLog.last) ?? 0, candidateLog.termAt(candidateLog.last) ?? 0];
+  const voterTerm = voterLog.termAt(voterLog.last) ?? 0;
+  const candidateTerm = candidateLog.termAt(candidateLog.last) ?? 0;
   if (candidateTerm > voterTerm || (candidateTerm === voterTerm && candidateLog.last >= voterLog.last)) return null;
   const comparison = `ends at entry ${candidateLog.last} of term ${candidateTerm}, but the voter has entry ${voterLog.last} of term ${voterTerm}`;
   const sentence = `${voter} votes for ${candidate} in term ${term}, whose log ${comparison}`;
@@ -345,7 +346,8 @@ export function checkSnapshotMembers(
 
 /** Whether the two logs have entries with different terms at this index. */
 function differAt(first: LogView, other: LogView, index: number): boolean {
-  const [a, b] = [first.termAt(index), other.termAt(index)];
+  const a = first.termAt(index);
+  const b = other.termAt(index);
   return a !== null && b !== null && a !== b;
 }
 

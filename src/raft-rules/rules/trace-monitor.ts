@@ -159,7 +159,8 @@ export class TraceMonitor {
   }
 
   #recordEntry({ name, log }: TracedNode, index: number): void {
-    const [entry, previousTerm] = [log.get(index), log.termAt(index - 1)];
+    const entry = log.get(index);
+    const previousTerm = log.termAt(index - 1);
     if (entry !== undefined && previousTerm !== null) this.#history.recordEntry(name, index, entry, previousTerm);
   }
 

@@ -136,7 +136,7 @@ export function oneOf<T extends object, Tag extends keyof T>(
     minBytes: 1 + Math.min(...codecs.map(({ minBytes }) => minBytes)),
     write: (writer, value) => {
       const code = names.indexOf(value[tag] as string);
-      (codecs[code] as Codec<T>).write(writer.u8(code), value);
+      codecs[code]!.write(writer.u8(code), value);
     },
     read: (reader) => readVariant(codecs, reader).read(reader),
   };

@@ -77,7 +77,8 @@ export class SnapshotStore {
   /** Coalesces the application's chunks, which may be very small, into larger ones for storage. Pauses after each write to let log writes through. */
   async #saveInChunks(snapshot: SnapshotMeta, state: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
     let buffer = new Uint8Array(initialBufferBytes);
-    let [offset, length] = [0, 0];
+    let offset = 0;
+    let length = 0;
     const save = async (last: boolean): Promise<void> => {
       const chunk = { snapshot, offset, data: buffer.subarray(0, length), last };
       await toPromise<void>(this.#clock, (done) => this.#storage.saveSnapshot(chunk, done));

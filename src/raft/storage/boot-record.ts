@@ -108,7 +108,8 @@ export async function storeCluster(
     logId: cluster.logId,
     peerIncarnations: new Map(peerIncarnations),
   });
-  const [old, peerDirectoryIds] = [directoryIdsOf(previous.cluster), directoryIdsOf(cluster)];
+  const old = directoryIdsOf(previous.cluster);
+  const peerDirectoryIds = directoryIdsOf(cluster);
   const isSame =
     old.size === peerDirectoryIds.size &&
     [...old].every(([id, peerDirectoryId]) => peerDirectoryIds.get(id) === peerDirectoryId);

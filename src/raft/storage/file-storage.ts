@@ -187,7 +187,9 @@ export class FileStorage implements Storage {
   }
 
   async #closeFiles(): Promise<void> {
-    const [log, mark, unlock] = [this.#log, this.#mark, this.#unlock];
+    const log = this.#log;
+    const mark = this.#mark;
+    const unlock = this.#unlock;
     this.#log = null;
     this.#mark = null;
     this.#unlock = null;

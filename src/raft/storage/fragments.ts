@@ -116,10 +116,10 @@ export class FragmentReader {
       return isZeros(file, position, end) ? 'torn' : 'damaged';
     }
     this.dataStart = position + fragmentHeaderBytes;
-    this.dataEnd = this.dataStart + (file[position + 12] as number) + 256 * (file[position + 13] as number);
+    this.dataEnd = this.dataStart + file[position + 12]! + 256 * file[position + 13]!;
     this.number = readU32(file, position + 8);
-    this.isFirst = ((file[position + 14] as number) & firstFragmentFlag) !== 0;
-    this.isLast = ((file[position + 14] as number) & lastFragmentFlag) !== 0;
+    this.isFirst = (file[position + 14]! & firstFragmentFlag) !== 0;
+    this.isLast = (file[position + 14]! & lastFragmentFlag) !== 0;
     if (this.dataEnd > sectorEnd) return 'damaged';
     if (this.dataEnd > file.length) return 'cut';
     if (readU32(file, position + 4) !== checksum(file, this.dataStart, this.dataEnd)) return 'damaged';

@@ -75,7 +75,7 @@ export function encodeGroup(
 }
 
 export function sealGroup(group: Uint8Array): void {
-  group[0] = (group[0] as number) | sealsFlag;
+  group[0] = group[0]! | sealsFlag;
 }
 
 /** Decodes a group produced by `encodeGroup`. Payloads are views into `bytes`. Throws `malformed` if the bytes are not a valid group. */

@@ -53,7 +53,9 @@ export class LogReplay {
     checkSegmentHeader(path, number, file);
     if (this.segments.length === 0 && number > 1) this.lastGroup = null;
     const reader = new FragmentReader(file, { segment: number, offset: segmentHeaderBytes });
-    let [start, end, sealed] = [0, segmentHeaderBytes, false];
+    let start = 0;
+    let end = segmentHeaderBytes;
+    let sealed = false;
     for (
       let bytes = this.#nextGroup(reader, path);
       bytes !== null;
@@ -71,7 +73,8 @@ export class LogReplay {
 
   /** Throws if the first or the last segment of the log is missing. */
   finish(): void {
-    const [first, last] = [this.segments[0], this.segments.at(-1)];
+    const first = this.segments[0];
+    const last = this.segments.at(-1);
     if (first !== undefined && first.last === null && first.number > 1) {
       throw logFile.corruptionError(first.path, first.end, 'has no record, and the segment before it is missing');
     }

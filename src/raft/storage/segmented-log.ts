@@ -111,7 +111,7 @@ export class SegmentedLog {
       if (seals) this.#switchSegment();
       this.#prepareNextSegment();
       this.#busy = false;
-      this.#events.onDurable((writes.at(-1) as Write).write);
+      this.#events.onDurable(writes.at(-1)!.write);
       if (!this.#busy) this.#commitGroup();
       finish();
     });

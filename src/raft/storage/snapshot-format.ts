@@ -61,7 +61,8 @@ function decodeHeader(path: string, bytes: Uint8Array): SnapshotHeader {
   }
   try {
     const reader = new ByteReader(bytes, headerLengthEnd, end);
-    const [dataBytes, chunkBytes] = [reader.u53(), reader.u32()];
+    const dataBytes = reader.u53();
+    const chunkBytes = reader.u32();
     const snapshot = snapshotMeta.read(reader);
     reader.finish();
     return { snapshot, dataBytes, chunkBytes };

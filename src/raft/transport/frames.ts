@@ -154,7 +154,8 @@ export class FrameReader {
   /** Returns the next complete frame, or null if more bytes are needed. */
   next(): Frame | null {
     if (this.#partialBytes > 0) return this.#continuePartialFrame();
-    const [bytes, start] = [this.#chunk, this.#offset];
+    const bytes = this.#chunk;
+    const start = this.#offset;
     const remaining = bytes.length - start;
     if (remaining === 0) return null;
     const length = remaining < headerBytes ? headerBytes : this.#lengthAt(bytes, start);

@@ -90,7 +90,8 @@ export class PeerIdentities {
 
   /** Returns a rejection if either node's directory is a copy or an old backup. */
   checkIncarnations({ from, to, boot, incarnationIds, toIncarnation }: Hello): ConnectionRejection | null {
-    const [sender, receiver] = [formatName(from), formatName(to)];
+    const sender = formatName(from);
+    const receiver = formatName(to);
     if (!includesIncarnation(boot, incarnationIds, this.#cluster.peers.get(from)?.start ?? null)) {
       const description = `the data directory of ${sender} is a copy or an old backup: it lacks the latest incarnation. ${rejoinRemedy(from)}`;
       return { code: 'directory-mismatch', description };

@@ -71,7 +71,8 @@ export class SendWindow {
 
   /** Records a ping and returns its sequence number. */
   onPing(nowMs: number, wasBacklogged: boolean): number {
-    const [sequence, position] = [++this.#sequence, this.#sent];
+    const sequence = ++this.#sequence;
+    const position = this.#sent;
     this.#lastPingOffset = position;
     this.#pings.push({
       sequence,

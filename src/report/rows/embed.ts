@@ -43,7 +43,8 @@ export function embedRows(source: RowSource): { readonly packed: string; readonl
 
 /** Returns the position of the first row at or after `time`, or of the last row if there is none. */
 export function positionAt(times: RowSource['times'], time: number): number {
-  let [low, high] = [0, times.length - 1];
+  let low = 0;
+  let high = times.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((times[middle] ?? time) < time) low = middle + 1;
@@ -77,7 +78,8 @@ function faultRows(faults: readonly FaultRecord[]): (Row & { readonly time: numb
 /** Sorts all positions by their distance, in rows, from the nearest cited or notable one. */
 function byImportance({ times, cited, notable }: RowSource, notes: readonly { readonly time: number }[]): number[] {
   const others = [0, times.length - 1, ...notable, ...notes.map(({ time }) => positionAt(times, time))];
-  const [fromCited, fromOthers] = [distanceFrom(cited), distanceFrom(others)];
+  const fromCited = distanceFrom(cited);
+  const fromOthers = distanceFrom(others);
   const ranks = Float64Array.from(times.keys(), (at) => Math.min(fromCited(at), 20 + 4 * fromOthers(at)));
   return [...times.keys()].sort((a, b) => (ranks[a] ?? 0) - (ranks[b] ?? 0));
 }

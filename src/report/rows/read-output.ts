@@ -18,7 +18,8 @@ export function readOutput(folder: string, nodes: readonly string[]): NodeOutput
     for (const stream of ['stdout', 'stderr']) {
       const path = `${runFiles.nodes}/${node}/${stream}`;
       const origins = linesOf(folder, `${path}.origins.jsonl`);
-      let [line, chars] = [0, 0];
+      let line = 0;
+      let chars = 0;
       try {
         for (const text of linesOf(folder, `${path}.log`)) {
           if (line * nodes.length >= maxLines || chars * nodes.length >= maxChars) {

@@ -103,7 +103,8 @@ function drawConnection(
   boxes: ReadonlyMap<string, Box>,
   linkFaults: ReadonlyMap<string, readonly FaultSpan[]>,
 ): Content {
-  const [fromBox, toBox] = [boxes.get(from), boxes.get(to)];
+  const fromBox = boxes.get(from);
+  const toBox = boxes.get(to);
   if (fromBox === undefined || toBox === undefined) return null;
   const faults = new Set([`${from} ${to}`, `${to} ${from}`, from, to].flatMap((link) => linkFaults.get(link) ?? []));
   const colours = [...new Set([...faults].map(({ colour }) => colour))];

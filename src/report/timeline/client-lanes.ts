@@ -127,7 +127,7 @@ class Axis {
       column = to;
       return [gap, operationCell(operation, to - from)];
     });
-    return html`<tr><th scope="row">${describeClient((lane[0] as LaneOperation).pair)}</th>${cells}${gapUntil(this.#events.length)}</tr>
+    return html`<tr><th scope="row">${describeClient(lane[0]!.pair)}</th>${cells}${gapUntil(this.#events.length)}</tr>
 `;
   }
 
@@ -149,7 +149,7 @@ function assignLanes(operations: readonly LaneOperation[], axis: Axis): LaneOper
     const [from] = axis.span(operation.pair);
     const client = describeClient(operation.pair);
     const freeLane = lanes.find((lane) => {
-      const { pair } = lane.at(-1) as LaneOperation;
+      const { pair } = lane.at(-1)!;
       return describeClient(pair) === client && axis.span(pair)[1] <= from;
     });
     if (freeLane === undefined) lanes.push([operation]);

@@ -160,7 +160,8 @@ export function findTwoLeaders({ traces, test }: ReportInput, { endNs }: Timelin
   terms.sort((a, b) => a.fromNs - b.fromNs);
   return terms.flatMap((later, index) =>
     terms.slice(0, index).flatMap((earlier) => {
-      const [fromNs, toNs] = [later.fromNs, Math.min(earlier.toNs, later.toNs)];
+      const fromNs = later.fromNs;
+      const toNs = Math.min(earlier.toNs, later.toNs);
       if (toNs - fromNs < minOverlapNs) return [];
       const period = `from ${formatTime(fromNs)} to ${formatTime(toNs)}`;
       return {
@@ -203,7 +204,8 @@ export function label(
   y: number,
   style = 'plain',
 ): Html {
-  const [start, width] = [percent(bar.fromNs, endNs), percent(bar.toNs - bar.fromNs, endNs)];
+  const start = percent(bar.fromNs, endNs);
+  const width = percent(bar.toNs - bar.fromNs, endNs);
   const fits = width * 6 > 7 * long.length;
   return html`<text class="${style}${!fits && ' hidden'}" x="${start}%" dx="4" y="${y}" data-at="${start}" data-share="${width}" data-long="${long}" data-short="${short}">${long}</text>`;
 }

@@ -20,7 +20,8 @@ export class TimeBars {
     const from = this.#positions.get(invocation.index) ?? 0;
     const isOpen = completion === null || completion.type === 'info';
     const to = isOpen ? this.#positions.size : (this.#positions.get(completion.index) ?? from);
-    const [x, end] = [this.#percent(from), this.#percent(to)];
+    const x = this.#percent(from);
+    const end = this.#percent(to);
     return html`<svg class="bar${isOpen && ' open'}" height="14" aria-hidden="true"><rect x="${x}%" y="3" width="${round(end - x)}%" height="8" rx="3"/></svg>`;
   }
 

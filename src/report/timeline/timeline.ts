@@ -124,7 +124,8 @@ function placeAnomalies({ operations, results }: AnalyzedHistory): AnomalyMark[]
     indices.flatMap((index, rank) => {
       const anomaly = results.anomalies[index];
       const times = (anomaly?.operations ?? []).flatMap((cited) => operations[cited]?.time ?? []).sort((a, b) => a - b);
-      const [firstNs, lastNs] = [times[0], times.at(-1)];
+      const firstNs = times[0];
+      const lastNs = times.at(-1);
       if (anomaly === undefined || firstNs === undefined || lastNs === undefined) return [];
       const { kind, operations: marked = [] } = results.findings[finding] ?? {};
       const at = anomaly.kind === kind ? marked[rank] : anomaly.operations.at(-1);
@@ -181,6 +182,7 @@ function anomalyZoomRange(mark: AnomalyMark, endNs: number): readonly [number, n
 
 function padRange(fromNs: number, toNs: number, marginNs: number, endNs: number): readonly [number, number] {
   // Whole milliseconds keep the URL short.
-  const [fromMs, toMs] = [Math.floor((fromNs - marginNs) / 1e6), Math.ceil((toNs + marginNs) / 1e6)];
+  const fromMs = Math.floor((fromNs - marginNs) / 1e6);
+  const toMs = Math.ceil((toNs + marginNs) / 1e6);
   return [Math.max(0, fromMs * 1e6), Math.min(endNs, toMs * 1e6)];
 }

@@ -41,7 +41,8 @@ interface NoReturnRequest {
  * How many continuations (reruns that diverge at a given time) the search tries for each candidate time. It starts with four. Unless these already
  * show that the failure is still avoidable, it goes up to eight.
  */
-const [initialSamples, minSamples] = [4, 8];
+const initialSamples = 4;
+const minSamples = 8;
 /**
  * If more than this many reruns that diverge at a given time avoid the failure, the failure counts as still avoidable at that time. The point of no
  * return must then be later.
@@ -76,7 +77,8 @@ export async function findPointOfNoReturn(request: NoReturnRequest): Promise<Poi
     outcomes.filter((hasFailed) => hasFailed === false).length > maxPasses;
   let before: BranchPoint | null = null;
   let after: BranchPoint | null = null;
-  let [earliestMs, latestMs] = [0, Math.ceil(Math.max(run.timeLimitMs, endMs))];
+  let earliestMs = 0;
+  let latestMs = Math.ceil(Math.max(run.timeLimitMs, endMs));
   for (let atMs = 0; earliestMs <= latestMs && !shouldStop(); atMs = Math.floor((earliestMs + latestMs) / 2)) {
     const point: BranchPoint = { atMs, outcomes: [] };
     await sample(point, initialSamples);
@@ -132,7 +134,8 @@ export function createContinuation(run: ScriptedRun, { atMs, branch }: Reseed): 
   if (atMs >= run.timeLimitMs) return run;
   const { faults, operations } = run.script;
   const random = seekableRandom(run.seed).fork(`future ${branch}`);
-  const [fromNs, endNs] = [Math.ceil(atMs * 1e6), run.timeLimitMs * 1e6];
+  const fromNs = Math.ceil(atMs * 1e6);
+  const endNs = run.timeLimitMs * 1e6;
   const { timing } = run.system;
   const extraMs = timing === null ? defaultMaxOutageMs : extraElectionTimeouts * timing.electionTimeoutMs[1];
   const timeLimitMs = run.timeLimitMs + extraMs;

@@ -63,7 +63,8 @@ export function drawConnectionRun(
   if (request.nemeses !== undefined || system.tuning?.swarm !== undefined || !(hasDependencies || hasPeers))
     return null;
   const turns = stubsOf(system).length > 0 ? stubTurns : hasDependencies ? dependencyTurns : peerTurns;
-  const [turn, round] = [cycle(turns, seed), Math.floor(seed / turns.length)];
+  const turn = cycle(turns, seed);
+  const round = Math.floor(seed / turns.length);
   if (turn === 'random') return null;
   if (turn === 'http-errors') return drawHttpErrors(random, config, request.timeLimitMs);
   if (turn !== 'refusing' && turn !== 'silent') return drawResets(random, turn, round, config, request.timeLimitMs);

@@ -20,7 +20,12 @@ import { stepKinds } from '../../system/observer.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
 import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload/workloads.ts';
-import { isAllowedInProfile, type SystemConfig, swarmFaults, withNemesisOptions } from '../../controller/spec/default-faults.ts';
+import {
+  isAllowedInProfile,
+  type SystemConfig,
+  swarmFaults,
+  withNemesisOptions,
+} from '../../controller/spec/default-faults.ts';
 import { type RunRequest, resolveSpec, resolveSystemOptions, systemOverrides } from '../../controller/spec/resolve.ts';
 import { plainOptions } from '../../controller/spec/run-options.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';

@@ -149,7 +149,10 @@ function createServer(
     survives: ['pause', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
     simulate: async (machine) => {
       const kind = present(machine.serverKind ?? server, 'no kind of server was chosen');
-      const { simulateRealPostgres: simulate } = await runInRealTime(machine, () => import('./postgres/installed/simulate.ts'));
+      const { simulateRealPostgres: simulate } = await runInRealTime(
+        machine,
+        () => import('./postgres/installed/simulate.ts'),
+      );
       const config = { port, content: { database, user, migrations, sql }, settings, isDurable };
       await simulate(machine, config, kind === 'container' ? (image ?? defaultImage) : null);
     },

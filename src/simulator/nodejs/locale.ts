@@ -41,7 +41,8 @@ export function patchLocale(
       const { env } = currentProcess() ?? {};
       if (env === undefined) return args;
       // Append the process's default locale as a fallback for unsupported ones. Pass a single string where possible, because V8 has a fast path for it.
-      const [requested, fallback] = [args[localeIndex], localeFromEnv(env)];
+      const requested = args[localeIndex];
+      const fallback = localeFromEnv(env);
       const locales = requested === undefined || requested === fallback ? fallback : [requested, fallback].flat();
       return Object.assign([...args], { [localeIndex]: locales });
     };

@@ -112,7 +112,8 @@ function appendPositions({ types, parseSync }: Babel): object {
   return {
     generatorOverride: (root: SyntaxNode, options: object, source: string, generate: Generate) => {
       const { code } = generate(root, options, source);
-      const [before, after] = [positionsIn(root), positionsInCode(code)];
+      const before = positionsIn(root);
+      const after = positionsInCode(code);
       const table = (before.length === after.length ? after : []).flatMap((to, index) => {
         const from = before[index];
         return to && from ? [[to.line, to.column + 1, from.line, from.column + 1]] : [];

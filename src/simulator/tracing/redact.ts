@@ -44,7 +44,8 @@ export function redact(text: string): string {
 
 /** Replaces the whole value of each secret field, also in JSON that is itself quoted in a string. */
 function redactJson(text: string): string {
-  let [result, end] = ['', 0];
+  let result = '';
+  let end = 0;
   for (const { 0: field, 1: quote = '', 2: name = '', index } of text.matchAll(/(\\*")([^"\\]{1,64})\1\s*:\s*/g)) {
     const start = index + field.length;
     const value = leadingJsonValue(text.slice(start), quote);
@@ -57,7 +58,8 @@ function redactJson(text: string): string {
 
 /** `quote` delimits strings: a quotation mark, after the backslashes that escape it at this level of quoting. */
 function leadingJsonValue(text: string, quote: string): string {
-  let [depth, isInString] = [0, false];
+  let depth = 0;
+  let isInString = false;
   for (const { 0: token, index } of text.matchAll(/\\*"|[[\]{},]/g)) {
     if (token.endsWith('"') && token.length % (2 * quote.length) === quote.length) isInString = !isInString;
     if (isInString || token.endsWith('"')) continue;

@@ -418,7 +418,7 @@ export class Pipe {
   #flush(): void {
     this.#state = 'flowing';
     for (let sent = 0; sent < this.#sendQueue.length; sent++) {
-      const segment = this.#sendQueue[sent] as Segment;
+      const segment = this.#sendQueue[sent]!;
       if (!this.#trySend(segment)) {
         this.#sendQueue.splice(0, sent);
         this.#stall();

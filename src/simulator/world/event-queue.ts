@@ -69,11 +69,10 @@ export class EventQueue {
   remove(event: VirtualEvent): void {
     invariant(event.queue === this, 'the event is not in this queue');
     event.queue = null;
-    const last = this.#heap.pop() as VirtualEvent;
+    const last = this.#heap.pop()!;
     if (last === event) return;
     const freedIndex = event.heapIndex;
-    if (freedIndex > 0 && isBefore(last, this.#heap[(freedIndex - 1) >> 1] as VirtualEvent))
-      this.#siftUp(freedIndex, last);
+    if (freedIndex > 0 && isBefore(last, this.#heap[(freedIndex - 1) >> 1]!)) this.#siftUp(freedIndex, last);
     else this.#siftDown(freedIndex, last);
   }
 
@@ -83,7 +82,7 @@ export class EventQueue {
     let index = startIndex;
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      const parentEvent = heap[parent] as VirtualEvent;
+      const parentEvent = heap[parent]!;
       if (isBefore(parentEvent, event)) break;
       heap[index] = parentEvent;
       parentEvent.heapIndex = index;
@@ -98,7 +97,7 @@ export class EventQueue {
     const heap = this.#heap;
     let index = startIndex;
     for (let child = 2 * index + 1; child < heap.length; child = 2 * index + 1) {
-      let smaller = heap[child] as VirtualEvent;
+      let smaller = heap[child]!;
       const sibling = heap[child + 1];
       if (sibling !== undefined && isBefore(sibling, smaller)) {
         smaller = sibling;

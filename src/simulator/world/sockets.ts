@@ -12,9 +12,11 @@ const kernelBufferBytes = 128 * 1024;
 /** The maximum number of bytes sent or read in one chunk. */
 const maxChunkBytes = 64 * 1024;
 /** The ephemeral port range, used for clients and for listeners on port 0. It matches the range on Linux. */
-const [minEphemeralPort, maxEphemeralPort] = [32_768, 60_999];
+const minEphemeralPort = 32_768;
+const maxEphemeralPort = 60_999;
 /** The values that libuv gives to TCP_KEEPINTVL and TCP_KEEPCNT. */
-const [probeIntervalNs, maxProbes] = [1e9, 10];
+const probeIntervalNs = 1e9;
+const maxProbes = 10;
 
 /** The sockets of one host. */
 export class SocketTable {
@@ -369,7 +371,7 @@ export class SocketEnd implements Socket, PipeEnd {
         break;
       case 'failed':
         this.#isClosed = true;
-        events.failed(this.#error as ChaosError);
+        events.failed(this.#error!);
         break;
     }
   }
@@ -381,18 +383,18 @@ export class SocketEnd implements Socket, PipeEnd {
   #read(): Uint8Array {
     const unread = this.#unread;
     let count = 1;
-    let byteCount = (unread[0] as Uint8Array).length;
+    let byteCount = unread[0]!.length;
     for (let next = unread[1]; next !== undefined && byteCount + next.length <= maxChunkBytes; next = unread[count]) {
       byteCount += next.length;
       count += 1;
     }
-    let bytes = count === 1 ? (unread.shift() as Uint8Array) : concatBytes(unread.splice(0, count));
+    let bytes = count === 1 ? unread.shift()! : concatBytes(unread.splice(0, count));
     const split = this.outbound.wire.pickSplitOffset(byteCount);
     if (split > 0) {
       unread.unshift(bytes.subarray(split));
       bytes = bytes.subarray(0, split);
     }
-    const peer = this.#peer as SocketEnd;
+    const peer = this.#peer!;
     peer.#inFlightBytes -= bytes.length;
     peer.#send();
     return bytes;

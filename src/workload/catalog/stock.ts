@@ -14,7 +14,8 @@ export const stock: Workload<StockClient> = {
   summary: 'creates items with a few units and takes them; checks that no item is oversold',
   options: { quantity: 3 },
   start: ({ keyPrefix, random, options }) => {
-    let [items, buyers] = [0, 0];
+    let items = 0;
+    let buyers = 0;
     /** The takes that are left for each item on sale. All clients compete for the oldest item. */
     const onSale = new Map<string, number>();
     const created: string[] = [];

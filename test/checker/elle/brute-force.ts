@@ -91,9 +91,9 @@ export function isSnapshotIsolated(history: readonly Operation[], isStrong: bool
         if (search(next, startedBits | (1 << item), done, i, `${open}${item}:${JSON.stringify([...i].sort())}`))
           return true;
       } else if ((done & (1 << item)) === 0) {
-        const base = started[item] as Store;
+        const base = started[item]!;
         if ([...(writes[item] ?? [])].some((key) => base.get(key) !== i.get(key))) continue;
-        const result = run(base, attempt) as Store;
+        const result = run(base, attempt)!;
         const next = new Map(i);
         for (const key of writes[item] ?? []) next.set(key, result.get(key));
         if (search(started, startedBits, done | (1 << item), next, open)) return true;

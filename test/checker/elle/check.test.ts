@@ -295,7 +295,8 @@ describe('keys and values', () => {
     );
 
   it('may have any type, and stay distinct', () => {
-    const [one, other] = [9007199254740993n, 9007199254740992n];
+    const one = 9007199254740993n;
+    const other = 9007199254740992n;
     expect(check([['append', one, one]], [['r', one, [one]]], [['r', other, []]]).valid).toBe(true);
     expect(check([['append', 1, 1]], [['r', '1', []]], [['r', 1, [1]]]).valid).toBe(true);
     expect(kindsOf(check([['append', 1, 1]], [['r', 1, ['1']]]))).toContain('garbage-read');
@@ -378,7 +379,8 @@ it('reads a history one operation at a time', () => {
 });
 
 it('matches completions to invocations if a process has several open ones', () => {
-  const [a, b] = [inSequence('0:ax1ry', '0:ay1rx'), atOnce('0:ax1ry', '0:ay1rx')];
+  const a = inSequence('0:ax1ry', '0:ay1rx');
+  const b = atOnce('0:ax1ry', '0:ay1rx');
   expect(checkListAppend(a).stats).toMatchObject({ ok: 2, info: 0 });
   expect(checkListAppend(b).stats).toMatchObject({ ok: 2, info: 0 });
 });

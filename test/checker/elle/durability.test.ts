@@ -15,7 +15,8 @@ function run(load: readonly string[], finalReads: readonly string[]): Operation[
 
 /** The same run from another tool, with a pause instead of a recovery marker. */
 function externalHistory(pause: number, load: readonly string[], finalReads: readonly string[]): Operation[] {
-  const [before, after] = [inSequence(...load), inSequence(...finalReads)];
+  const before = inSequence(...load);
+  const after = inSequence(...finalReads);
   return [...before, ...after].map((operation, index) => ({
     ...operation,
     index,

@@ -76,7 +76,7 @@ function caseOf(happened: readonly Attempt[], scope: ScopeName): Case | null {
       if (writer === reader || (operand !== null && writer === -1)) return null;
       // A transaction always sees its own writes.
       if (own.has(key)) return null;
-      if (writer >= 0) (leads[writer] as boolean[])[reader] = true;
+      if (writer >= 0) leads[writer]![reader] = true;
       reads.push({ reader, key, writer, sourcesBefore: new Set(sources) });
       if (writer >= 0) sources.add(writer);
     }
@@ -109,7 +109,7 @@ function isAllowed(found: Case, level: LevelName, positions: readonly number[]):
     writes.every((keys, other) => {
       const isRival = keys.has(read.key) && other !== read.writer && other !== read.reader;
       if (!isRival || !isKnown(other, read)) return true;
-      return read.writer !== -1 && (positions[other] as number) < (positions[read.writer] as number);
+      return read.writer !== -1 && positions[other]! < positions[read.writer]!;
     }),
   );
 }
@@ -119,7 +119,7 @@ function knowledge(
   level: LevelName,
   positions: readonly number[],
 ): (other: number, read: Read) => boolean {
-  const isBefore = (a: number, b: number): boolean => (positions[a] as number) < (positions[b] as number);
+  const isBefore = (a: number, b: number): boolean => positions[a]! < positions[b]!;
   const sharesKey = (a: number, b: number): boolean => [...(writes[a] ?? [])].some((key) => writes[b]?.has(key));
   const all = Array.from({ length: count }, (_, item) => item);
   const isLed = (a: number, b: number): boolean => leads[a]?.[b] === true;

@@ -39,7 +39,7 @@ export function interleaved(order: string, ...lines: readonly string[]): Operati
   return order
     .split(' ')
     .map((number) => {
-      const { type, process, value } = parsed[Number(number) - 1] as ReturnType<typeof parse>;
+      const { type, process, value } = parsed[Number(number) - 1]!;
       if (started.has(number)) return operation(type, process, value);
       started.add(number);
       return operation('invoke', process, withoutResults(value));

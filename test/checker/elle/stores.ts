@@ -79,7 +79,7 @@ export class SimulatedStore {
 
   #begin(process: number, choices: Choices): Running {
     const plan = Array.from({ length: 1 + choices.below(3) }, (): MicroOperation => {
-      const key = choices.pick(this.#keys) as string;
+      const key = choices.pick(this.#keys)!;
       return choices.below(2) === 0 ? ['r', key, null] : [this.#write, key, ++this.#values];
     });
     this.#record('invoke', process, plan);
@@ -109,7 +109,7 @@ export class SimulatedStore {
   }
 
   #execute({ plan, done, base, written }: Running, choices: Choices): void {
-    const [f, key, value] = plan[done.length] as MicroOperation;
+    const [f, key, value] = plan[done.length]!;
     const name = key as string;
     const isolated = this.#isolation === 'serializable' || this.#isolation.endsWith('snapshot');
     const isStale = this.#isolation === 'stale reads' && f === 'r';
@@ -144,11 +144,11 @@ export class SimulatedStore {
 
   /** Returns the state from the given number of commits ago. */
   #earlier(commits: number): ReadonlyMap<string, unknown> {
-    return this.#states[Math.max(0, this.#states.length - 1 - commits)] as ReadonlyMap<string, unknown>;
+    return this.#states[Math.max(0, this.#states.length - 1 - commits)]!;
   }
 
   get #now(): ReadonlyMap<string, unknown> {
-    return this.#states.at(-1) as ReadonlyMap<string, unknown>;
+    return this.#states.at(-1)!;
   }
 
   #record(type: OperationType, process: number, value: readonly MicroOperation[]): void {

@@ -142,7 +142,7 @@ describe('counter', () => {
       ['invoke', 3, 'add', 8],
       ['ok', 0, 'read', 3],
     );
-    const read = (value: unknown): Operation[] => history.with(8, { ...(history[8] as Operation), value });
+    const read = (value: unknown): Operation[] => history.with(8, { ...history[8]!, value });
     for (const value of [1, 3, 9, 11]) expect(checkCounter(read(value)).valid).toBe(true);
     // The addition that failed explains 12, and not 0.
     for (const [value, operations, why] of [

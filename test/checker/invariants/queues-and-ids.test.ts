@@ -120,7 +120,7 @@ describe('queue and total-queue', () => {
     const dequeues = bruteForcePairs(history, 'dequeue');
     const out = dequeues
       .filter(({ isOk, completion }) => isOk && completion?.value !== null)
-      .map(({ completion }) => completion as Operation);
+      .map(({ completion }) => completion!);
     const tooMany = out.filter(({ index, value }) => {
       const before = out.filter((other) => other.value === value && other.index <= index).length;
       return (

@@ -41,8 +41,8 @@ export function randomHistory(choices: Choices, shared: Shared, steps: number): 
   const processes = clients.map((_, at) => at);
   for (let step = 0; step < steps; step++) {
     const at = choices.below(clients.length);
-    const client = clients[at] as Client;
-    const process = processes[at] as number;
+    const client = clients[at]!;
+    const process = processes[at]!;
     const finish = (completion: Pick<NewOperation, 'type' | 'value'>): void => {
       if (client.state === 'idle') return;
       record({ process, f: client.operation.f, ...keyOf(client.operation), ...completion });
@@ -78,7 +78,7 @@ export function mutated(
   const copy = [...history];
   for (let i = 0; i < count && copy.length > 0; i++) {
     const at = choices.below(copy.length);
-    const operation = copy[at] as Operation;
+    const operation = copy[at]!;
     if (operation.type === 'ok') copy[at] = { ...operation, value: change(operation, choices) };
   }
   return copy;

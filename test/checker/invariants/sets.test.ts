@@ -231,7 +231,8 @@ function expectedOutcomes(history: readonly Operation[]): string[] {
     if (knownIndices.length === 0) return 'unknown';
     const known = Math.min(...knownIndices);
     const lastOf = (pairs: typeof reads): number => Math.max(-1, ...pairs.map((read) => read.invocation.index));
-    const [present, absent] = [lastOf(has), lastOf(misses)];
+    const present = lastOf(has);
+    const absent = lastOf(misses);
     if (known < absent && present < absent) return isOk && (completion?.index ?? 0) < absent ? 'lost' : 'vanished';
     if (present < 0) return 'never-read';
     return known < absent ? 'stale' : 'stable';

@@ -67,14 +67,14 @@ it('finds the longest valid orders, and the operations that cannot follow them',
       let left: readonly Call<Action>[] = drawn;
       let state = 0;
       for (const step of steps) {
-        const call = drawn[step.index] as Call<Action>;
+        const call = drawn[step.index]!;
         expect(allowed(left)).toContain(call);
         expect(register.step(state, call.action)).toEqual([step.state]);
         left = left.filter((other) => other !== call);
         state = step.state as number;
       }
       expect(blocked.map((index) => drawn[index])).toEqual(allowed(left));
-      for (const index of blocked) expect(register.step(state, (drawn[index] as Call<Action>).action)).toEqual([]);
+      for (const index of blocked) expect(register.step(state, drawn[index]!.action)).toEqual([]);
     }
   });
   fc.assert(property, { seed, numRuns });

@@ -190,7 +190,7 @@ describe('the search for a witness in a long history', () => {
       { index: 2 * number + 1, type: 'ok', process: 0, f },
     ]);
     const model = getModel('mutex');
-    return partitionHistory(history, model, defaultSemantics).parts[0] as ObjectCalls;
+    return partitionHistory(history, model, defaultSemantics).parts[0]!;
   }
 
   it.runIf(isLong)('stops at the deadline and returns the best witness so far', () => {

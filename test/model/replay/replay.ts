@@ -175,7 +175,7 @@ class ScriptedCluster {
     const boot = (this.#boots[id] ?? 0) + 1;
     this.#boots[id] = boot;
     this.#requests.forget(id);
-    const config = configsOf(this.#scope)[id] as ProtocolConfig;
+    const config = configsOf(this.#scope)[id]!;
     this.#nodes[id] = new ScriptedNode(config, boot, disk, this.#protocol, (to, message) => {
       this.#network.push({ from: id, to: this.#names.indexOf(to), message });
     });

@@ -49,7 +49,9 @@ export async function withGitHub(use: (repository: Repository, issues: StoredIss
       issues.push(made);
       return answer(201, made);
     }
-    const [state, size, page] = [query.get('state') ?? 'open', query.get('per_page') ?? 30, query.get('page') ?? 1];
+    const state = query.get('state') ?? 'open';
+    const size = query.get('per_page') ?? 30;
+    const page = query.get('page') ?? 1;
     const found = issues
       .filter((each) => (state === 'all' || each.state === state) && each.labels.includes(query.get('labels') ?? ''))
       .reverse();

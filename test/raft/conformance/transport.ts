@@ -211,8 +211,8 @@ export function transportConformance(name: string, make: () => TransportSubject 
       b.transport.send('a', word(3));
       a.transport.send('b', word(4));
       await cluster.settle();
-      expect(b.received).toHaveLength(heard[1] as number);
-      expect(a.received.length).toBeLessThanOrEqual((heard[0] as number) + 1);
+      expect(b.received).toHaveLength(heard[1]!);
+      expect(a.received.length).toBeLessThanOrEqual(heard[0]! + 1);
       expect(b.dropped).toEqual([b.dropped.at(-1)]);
     });
   });

@@ -53,7 +53,8 @@ describe.runIf(isFull && needsPostgres() && (await needsDocker()))('a server in 
       const spec = specOf({ backend: 'sim', system, nemeses: ['kill:nodes=db:every=1:for=0.1'], ...load }, 1);
       return simulateRun(spec, { system: system.definition });
     };
-    const [container, installed] = [await run({ image: images.postgres }), await run({})];
+    const container = await run({ image: images.postgres });
+    const installed = await run({});
     expect(container.results).toMatchObject({ valid: true, servers: ['db: container'] });
     expect(installed.results.servers).toEqual(['db: installed']);
     expect(container.historySha256).toBe(installed.historySha256);

@@ -210,7 +210,8 @@ const read = (path) => require('fs').readFileSync(path, 'utf8');
 console.log(process.cwd(), read('../.env'), read(__dirname + '/../other/data'));`,
     };
     return withProgramFiles(files, async (root) => {
-      const [folder, program] = [join(root, 'api'), 'node_modules/.bin/app'];
+      const folder = join(root, 'api');
+      const program = 'node_modules/.bin/app';
       mkdirSync(join(folder, 'node_modules/.bin'), { recursive: true });
       symlinkSync('../../../node_modules/app/cli', join(folder, program));
       expect(await simulate(folder, program)).toEqual(runOnNode(folder, program));

@@ -16,7 +16,8 @@ const steady: MemoryNetworkOptions = { latency: { kind: 'constant', ns: LATENCY_
 async function chatter(seed: number, options: MemoryNetworkOptions = steady) {
   const world = memoryWorld(seed, { network: options });
   const { clock, network } = world;
-  const [a, b] = [world.host('a').start(), world.host('b').start()];
+  const a = world.host('a').start();
+  const b = world.host('b').start();
   const net = testNetwork({ clock, client: a.network, server: b.network, serverHost: 'b' });
   const { client, server, listener } = await clock.drive(net.pair());
   const runFor = (seconds: number): Promise<void> => clock.run(clock.nowNs() + Math.round(seconds * SECOND));

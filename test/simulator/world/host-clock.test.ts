@@ -109,7 +109,8 @@ describe('a host’s clock', () => {
   it('does not fire timers early because of rounding errors', () => {
     const time = new HostTime();
     time.change(0, { rate: 0.7 });
-    const [setNs, delayMs] = [343_373_353_200, 887.217177];
+    const setNs = 343_373_353_200;
+    const delayMs = 887.217177;
     expect(time.nowNs(setNs + Math.ceil((delayMs * MS) / 0.7)) - time.nowNs(setNs)).toBeLessThan(delayMs * MS);
     expect(time.nowNs(time.timerDueNs(setNs, delayMs)) - time.nowNs(setNs)).toBeGreaterThanOrEqual(delayMs * MS);
   });

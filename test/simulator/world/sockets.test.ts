@@ -58,7 +58,8 @@ class End implements SocketEvents {
 /** Two hosts, a and b. */
 function hosts(options: MemoryWorldOptions = steady, worldSeed = 1) {
   const world = memoryWorld(worldSeed, options);
-  const [a, b] = [world.host('a').start().sockets, world.host('b').start().sockets];
+  const a = world.host('a').start().sockets;
+  const b = world.host('b').start().sockets;
   const runFor = (ms: number): Promise<void> => world.clock.run(world.clock.nowNs() + ms * MS);
   const connect = (from = a, address: Address = { host: 'b', port: 80 }): End => {
     const end = new End();
@@ -152,7 +153,7 @@ class Expected {
   }
 
   private fail(): void {
-    if (!this.isClosed) this.log.push(this.error as string);
+    if (!this.isClosed) this.log.push(this.error!);
     this.isClosed = true;
   }
 }
@@ -281,7 +282,8 @@ describe('a socket', () => {
 
   it('notices with keepalive that a rebooted host has forgotten the connection', async () => {
     const { world, pair, runFor } = hosts();
-    const [[client], [without]] = [await pair(), await pair()];
+    const [client] = await pair();
+    const [without] = await pair();
     for (const end of [client, without]) end.socket.setKeepAlive(2000);
     without.socket.setKeepAlive(null);
     await runFor(60_000);
@@ -385,7 +387,7 @@ async function simulated(): Promise<SocketPair> {
   await runFor(10);
   return {
     client,
-    server: program(accepted[0] as End),
+    server: program(accepted[0]!),
     settle: () => runFor(10),
     stopListening: () => listener.ok && listener.value.close(),
     connect: () => program(connect()),

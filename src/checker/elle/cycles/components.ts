@@ -27,27 +27,26 @@ export function findComponents({ starts, edges }: Graph): Int32Array {
     if (indices[root] !== 0) continue;
     visit(root);
     while (depth > 0) {
-      const node = path[depth - 1] as number;
-      const i = next[node] as number;
-      if (i < (starts[node + 1] as number)) {
+      const node = path[depth - 1]!;
+      const i = next[node]!;
+      if (i < starts[node + 1]!) {
         next[node] = i + 1;
-        const target = targetOf(edges[i] as number);
+        const target = targetOf(edges[i]!);
         if (indices[target] === 0) visit(target);
-        else if (components[target] === -1)
-          lowLinks[node] = Math.min(lowLinks[node] as number, indices[target] as number);
+        else if (components[target] === -1) lowLinks[node] = Math.min(lowLinks[node]!, indices[target]!);
         continue;
       }
       depth--;
       if (lowLinks[node] === indices[node]) {
         let member: number;
         do {
-          member = stack[--stackSize] as number;
+          member = stack[--stackSize]!;
           components[member] = component;
         } while (member !== node);
         component++;
       }
-      const parent = depth > 0 ? (path[depth - 1] as number) : -1;
-      if (parent >= 0) lowLinks[parent] = Math.min(lowLinks[parent] as number, lowLinks[node] as number);
+      const parent = depth > 0 ? path[depth - 1]! : -1;
+      if (parent >= 0) lowLinks[parent] = Math.min(lowLinks[parent]!, lowLinks[node]!);
     }
   }
   return components;
@@ -62,5 +61,5 @@ export function nodesOfComponents(components: Int32Array, transactions: number):
     const nodes = edges.subarray(starts[component], starts[component + 1]);
     if ((nodes[1] ?? transactions) < transactions) result.push(nodes);
   }
-  return result.sort((a, b) => (a[0] as number) - (b[0] as number));
+  return result.sort((a, b) => a[0]! - b[0]!);
 }

@@ -58,9 +58,10 @@ export function toCycleEdges(
   const cycleEdges: CycleEdge[] = [];
   let pending: Omit<CycleEdge, 'to'> | null = null;
   for (const edge of [...cycle.slice(start), ...cycle.slice(0, start)]) {
-    const [from, to] = [transactionAt(edge.from), transactionAt(edge.to)];
+    const from = transactionAt(edge.from);
+    const to = transactionAt(edge.to);
     if (from !== none && from !== to) {
-      pending = { from, kind: kindNames[edge.kind] as EdgeKindName, inferred: inferenceOf(edge) };
+      pending = { from, kind: kindNames[edge.kind]!, inferred: inferenceOf(edge) };
     }
     if (to === none || pending === null) continue;
     cycleEdges.push({ ...pending, to });
@@ -71,7 +72,8 @@ export function toCycleEdges(
 
 function findProof(events: EventGraph, edge: InferredEdge, graph: Graph): readonly number[] | null {
   const { writers } = events.accesses;
-  const [earlier, later] = [writers[edge.before] as number, writers[edge.after] as number];
+  const earlier = writers[edge.before]!;
+  const later = writers[edge.after]!;
   if (earlier === none || later === none) return [];
   const isLaterRead = edge.kind === edgeKinds.ww && edge.reader !== none;
   const path = isLaterRead

@@ -112,7 +112,8 @@ export class CycleSearch {
    */
   #anchorsOf(cycleClass: CycleClass, allowed: number): Map<number, number[]> | null {
     const { graph } = this.#subgraph;
-    const [tails, heads] = [new IntList(), new IntList()];
+    const tails = new IntList();
+    const heads = new IntList();
     forEachEdge(graph, (tail, head, kind) => {
       if (kind !== cycleClass.anchor) return;
       tails.push(tail);
@@ -141,7 +142,7 @@ export class CycleSearch {
       const components = findComponents(productGraph(graph, allowed, beforeRw));
       const start = (beforeRw & rw) === 0 ? 0 : 1;
       return Uint8Array.from(heads, (head, anchor) =>
-        components[2 * head + start] === components[2 * (tails[anchor] as number) + 1] ? 1 : 0,
+        components[2 * head + start] === components[2 * tails[anchor]! + 1] ? 1 : 0,
       );
     }
     const paths = filterEdges(
@@ -158,11 +159,11 @@ export class CycleSearch {
 
   #isReadOnly(node: number): boolean {
     const { nodes, transactions } = this.#subgraph;
-    return node < transactions && this.#isUpdate[nodes[node] as number] === 0;
+    return node < transactions && this.#isUpdate[nodes[node]!] === 0;
   }
 
   #rankOf(node: number): number {
-    return this.#order === null ? 0 : (this.#order[node] as number);
+    return this.#order === null ? 0 : this.#order[node]!;
   }
 
   /**
@@ -202,9 +203,9 @@ export class CycleSearch {
         if (pair === undefined) break;
         const node = Math.floor(pair / stateCount);
         if (updatesOnly && this.#isReadOnly(node)) continue;
-        for (let i = graph.starts[node] as number; i < (graph.starts[node + 1] as number); i++) {
+        for (let i = graph.starts[node]!; i < graph.starts[node + 1]!; i++) {
           this.#steps++;
-          const edge = graph.edges[i] as number;
+          const edge = graph.edges[i]!;
           const kind = edgeKindOf(edge);
           if ((allowed & (1 << kind)) === 0) continue;
           const state = nextState(pair % stateCount, kind, beforeRw, scopeMask);
@@ -240,8 +241,8 @@ export class CycleSearch {
     const { nodes, transactions } = this.#subgraph;
     const tail = Math.floor(last / stateCount);
     const path: { readonly node: number; readonly kind: number }[] = [];
-    for (let pair = last; pair >= 0; pair = this.#parents[pair] as number) {
-      path.push({ node: Math.floor(pair / stateCount), kind: this.#kinds[pair] as number });
+    for (let pair = last; pair >= 0; pair = this.#parents[pair]!) {
+      path.push({ node: Math.floor(pair / stateCount), kind: this.#kinds[pair]! });
     }
     path.reverse();
     const steps: CycleStep[] = [];
@@ -251,8 +252,9 @@ export class CycleSearch {
       // A path through helper nodes counts as a single edge and takes its kind from the path's first edge.
       if (i > 0 && !isAuxiliaryEdge(hop.kind)) kind = hop.kind;
       if (hop.node >= transactions && i < path.length - 1) return;
-      const [source, target] = [nodes[from] as number, nodes[hop.node] as number];
-      steps.push({ from: source, to: target, kind: kindNames[kind] as EdgeKindName });
+      const source = nodes[from]!;
+      const target = nodes[hop.node]!;
+      steps.push({ from: source, to: target, kind: kindNames[kind]! });
       from = hop.node;
     });
     return new Set(steps.map((step) => step.from)).size === steps.length ? steps : null;

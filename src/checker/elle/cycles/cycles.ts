@@ -124,7 +124,7 @@ function orderMatters(targets: ReadonlySet<string>): boolean {
 export function markWriters({ count, owners, writes }: Transactions): Uint8Array {
   const isUpdate = new Uint8Array(count);
   for (let mop = 0; mop < owners.length; mop++) {
-    if (writes[mop] === 1) isUpdate[owners[mop] as number] = 1;
+    if (writes[mop] === 1) isUpdate[owners[mop]!] = 1;
   }
   return isUpdate;
 }
@@ -153,8 +153,8 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
     details: {
       transactions: members.map((member) => ({
         transaction: transactionId(transactions, member),
-        invocation: transactions.indices[transactions.invocations[member] as number] ?? null,
-        completion: transactions.indices[transactions.completions[member] as number] ?? null,
+        invocation: transactions.indices[transactions.invocations[member]!] ?? null,
+        completion: transactions.indices[transactions.completions[member]!] ?? null,
       })),
       edges: steps.map(({ from, to, kind }, i) => ({
         from: transactionId(transactions, from),

@@ -81,7 +81,8 @@ export class GraphBuilder {
     const positionOf = new Map(writers.map((writer, position) => [writer, position]));
     for (const reader of readers) {
       const position = positionOf.get(reader) ?? writers.length;
-      const [before, after] = [prefixChain[position - 1], suffixChain[position + 1]];
+      const before = prefixChain[position - 1];
+      const after = suffixChain[position + 1];
       if (before !== undefined) this.add(reader, before, edgeKinds.rw);
       if (after !== undefined) this.add(reader, after, edgeKinds.rw);
     }
@@ -113,8 +114,8 @@ export function isAuxiliaryEdge(kind: number): boolean {
 /** Calls `visit` for each edge, in order of source node. */
 export function forEachEdge({ starts, edges }: Graph, visit: (from: number, to: number, kind: number) => void): void {
   for (let from = 0; from + 1 < starts.length; from++) {
-    for (let i = starts[from] as number; i < (starts[from + 1] as number); i++) {
-      visit(from, targetOf(edges[i] as number), edgeKindOf(edges[i] as number));
+    for (let i = starts[from]!; i < starts[from + 1]!; i++) {
+      visit(from, targetOf(edges[i]!), edgeKindOf(edges[i]!));
     }
   }
 }
@@ -128,14 +129,14 @@ export function reverseGraph(graph: Graph): Graph {
 /** Builds a graph from a list of sources and a list of packed edges. Edges with the same source keep their order. */
 export function buildGraph(nodes: number, sources: Int32Array, edges: Int32Array): Graph {
   const starts = new Int32Array(nodes + 1);
-  for (const source of sources) starts[source + 1] = (starts[source + 1] as number) + 1;
-  for (let node = 0; node < nodes; node++) starts[node + 1] = (starts[node + 1] as number) + (starts[node] as number);
+  for (const source of sources) starts[source + 1] = starts[source + 1]! + 1;
+  for (let node = 0; node < nodes; node++) starts[node + 1] = starts[node + 1]! + starts[node]!;
   const next = starts.slice();
   const sorted = new Int32Array(edges.length);
   for (let i = 0; i < edges.length; i++) {
-    const source = sources[i] as number;
-    const position = next[source] as number;
-    sorted[position] = edges[i] as number;
+    const source = sources[i]!;
+    const position = next[source]!;
+    sorted[position] = edges[i]!;
     next[source] = position + 1;
   }
   return { starts, edges: sorted };
@@ -168,20 +169,20 @@ export function subgraphExtractor(
     nodes.forEach((node, local) => {
       localOf[node] = local;
     });
-    const component = components[nodes[0] as number];
+    const component = components[nodes[0]!];
     const masks = new Int32Array(nodes.length);
     const builder = new GraphBuilder(nodes.length, 2 * nodes.length);
     nodes.forEach((node, local) => {
       const targets: number[] = [];
-      for (let i = starts[node] as number; i < (starts[node + 1] as number); i++) {
-        const edge = edges[i] as number;
+      for (let i = starts[node]!; i < starts[node + 1]!; i++) {
+        const edge = edges[i]!;
         if (components[targetOf(edge)] !== component) continue;
-        const target = localOf[targetOf(edge)] as number;
+        const target = localOf[targetOf(edge)]!;
         if (masks[target] === 0) targets.push(target);
-        masks[target] = (masks[target] as number) | (1 << edgeKindOf(edge));
+        masks[target] = masks[target]! | (1 << edgeKindOf(edge));
       }
       for (const target of targets) {
-        const mask = masks[target] as number;
+        const mask = masks[target]!;
         masks[target] = 0;
         const keptMask = keepAll || (mask & dataEdgeMask) === 0 ? mask : mask & ~(1 << edgeKinds.rw);
         for (let kind: number = edgeKinds.ww; kind <= edgeKinds.via; kind++) {
@@ -203,7 +204,7 @@ export interface Edge {
 export function withEdges({ starts, edges }: Graph, extra: readonly Edge[]): Graph {
   const sources = new Int32Array(edges.length + extra.length);
   for (let node = 0; node + 1 < starts.length; node++) {
-    sources.fill(node, starts[node] as number, starts[node + 1] as number);
+    sources.fill(node, starts[node]!, starts[node + 1]!);
   }
   const all = new Int32Array(sources.length);
   all.set(edges);
@@ -230,9 +231,9 @@ export function shortestPath({ starts, edges }: Graph, from: number, to: number)
   const sources = new Int32Array(starts.length - 1).fill(none);
   const queue = [from];
   for (let next = 0; next < queue.length && reachedBy[to] === none; next++) {
-    const node = queue[next] as number;
-    for (let i = starts[node] as number; i < (starts[node + 1] as number); i++) {
-      const target = targetOf(edges[i] as number);
+    const node = queue[next]!;
+    for (let i = starts[node]!; i < starts[node + 1]!; i++) {
+      const target = targetOf(edges[i]!);
       if (reachedBy[target] !== none) continue;
       reachedBy[target] = i;
       sources[target] = node;
@@ -243,8 +244,8 @@ export function shortestPath({ starts, edges }: Graph, from: number, to: number)
   const path: Edge[] = [];
   let node = to;
   do {
-    const source = sources[node] as number;
-    path.push({ from: source, to: node, kind: edgeKindOf(edges[reachedBy[node] as number] as number) });
+    const source = sources[node]!;
+    path.push({ from: source, to: node, kind: edgeKindOf(edges[reachedBy[node]!]!) });
     node = source;
   } while (node !== from);
   return path.reverse();

@@ -22,16 +22,17 @@ export function checkReachability(
   targets: ArrayLike<number>,
   isOverBudget: (steps: number) => boolean,
 ): Uint8Array | null {
-  const rankOf = (node: number): number => order[node] as number;
+  const rankOf = (node: number): number => order[node]!;
   const isReachable = new Uint8Array(sources.length);
   const pending: number[] = [];
   for (let pair = 0; pair < sources.length; pair++) {
-    const [from, to] = [rankOf(sources[pair] as number), rankOf(targets[pair] as number)];
+    const from = rankOf(sources[pair]!);
+    const to = rankOf(targets[pair]!);
     if (from === to) isReachable[pair] = 1;
     else if (from < to) pending.push(pair);
   }
   if (pending.length === 0) return isReachable;
-  pending.sort((a, b) => rankOf(sources[a] as number) - rankOf(sources[b] as number));
+  pending.sort((a, b) => rankOf(sources[a]!) - rankOf(sources[b]!));
   const { starts, edges } = graph;
   const rankCount = order.reduce((max, rank) => Math.max(max, rank + 1), 0);
   const nodeIds = order.map((_, node) => node);
@@ -39,40 +40,40 @@ export function checkReachability(
   const masks = new Int32Array(rankStarts.length);
   let steps = 0;
   for (let first = 0; first < pending.length; ) {
-    const lowest = rankOf(sources[pending[first] as number] as number);
+    const lowest = rankOf(sources[pending[first]!]!);
     let highest = lowest;
     let bits = 0;
     let last = first;
     for (let previous = -1; last < pending.length; last++) {
-      const pair = pending[last] as number;
-      const rank = rankOf(sources[pair] as number);
+      const pair = pending[last]!;
+      const rank = rankOf(sources[pair]!);
       if (rank !== previous) {
         if (bits === 32) break;
-        masks[rank] = (masks[rank] as number) | (1 << bits++);
+        masks[rank] = masks[rank]! | (1 << bits++);
         previous = rank;
       }
-      highest = Math.max(highest, rankOf(targets[pair] as number));
+      highest = Math.max(highest, rankOf(targets[pair]!));
     }
     for (let rank = lowest; rank < highest; rank++) {
-      const mask = masks[rank] as number;
+      const mask = masks[rank]!;
       if (mask === 0) continue;
-      for (let i = rankStarts[rank] as number; i < (rankStarts[rank + 1] as number); i++) {
-        const node = nodes[i] as number;
-        const end = starts[node + 1] as number;
-        for (let edge = starts[node] as number; edge < end; edge++) {
-          const target = rankOf(targetOf(edges[edge] as number));
-          if (target <= highest) masks[target] = (masks[target] as number) | mask;
+      for (let i = rankStarts[rank]!; i < rankStarts[rank + 1]!; i++) {
+        const node = nodes[i]!;
+        const end = starts[node + 1]!;
+        for (let edge = starts[node]!; edge < end; edge++) {
+          const target = rankOf(targetOf(edges[edge]!));
+          if (target <= highest) masks[target] = masks[target]! | mask;
         }
-        steps += end - (starts[node] as number);
+        steps += end - starts[node]!;
       }
     }
     let bit = -1;
     for (let previous = -1; first < last; first++) {
-      const pair = pending[first] as number;
-      const rank = rankOf(sources[pair] as number);
+      const pair = pending[first]!;
+      const rank = rankOf(sources[pair]!);
       if (rank !== previous) bit++;
       previous = rank;
-      if (((masks[rankOf(targets[pair] as number)] as number) & (1 << bit)) !== 0) isReachable[pair] = 1;
+      if ((masks[rankOf(targets[pair]!)]! & (1 << bit)) !== 0) isReachable[pair] = 1;
     }
     masks.fill(0, lowest, highest + 1);
     if (isOverBudget(steps)) return null;

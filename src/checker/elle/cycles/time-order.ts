@@ -24,7 +24,7 @@ export function addRealtimeOrder(transactions: Transactions, graph: GraphBuilder
 function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void {
   const timelines = new Map<string, Timeline>();
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isInvocation, position) => {
-    const { process, node } = transactions.recorded[position] as RecordedPosition;
+    const { process, node } = transactions.recorded[position]!;
     for (const clock of [`process ${process}`, ...(node === undefined ? [] : [`node ${node}`])]) {
       const timeline = getOrCreate(timelines, clock, () => new Timeline(graph, edgeKinds.realtime));
       if (isInvocation) timeline.begin(transaction);
@@ -47,7 +47,7 @@ export function recordedOrder({ txnAt, recorded }: Transactions): readonly numbe
 export function addProcessOrder(transactions: Transactions, graph: GraphBuilder): void {
   const timelines = transactions.processNames.map(() => new Timeline(graph, edgeKinds.process));
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isInvocation) => {
-    const timeline = timelines[transactions.processes[transaction] as number] as Timeline;
+    const timeline = timelines[transactions.processes[transaction]!]!;
     // A completion without an invocation also marks the beginning of its transaction, because a process runs one transaction at a time.
     if (isInvocation || transactions.invocations[transaction] === none) timeline.begin(transaction);
     if (!isInvocation) timeline.end(transaction);
@@ -98,8 +98,8 @@ function forEachEvent(
 ): void {
   const { txnAt, invocations } = transactions;
   for (let i = 0; i < txnAt.length; i++) {
-    const position = order === null ? i : (order[i] as number);
-    const transaction = txnAt[position] as number;
+    const position = order === null ? i : order[i]!;
+    const transaction = txnAt[position]!;
     if (transaction === none || transactions.outcomes[transaction] === outcomes.fail) continue;
     const isInvocation = invocations[transaction] === position;
     if (isInvocation || transactions.outcomes[transaction] === outcomes.ok) visit(transaction, isInvocation, position);

@@ -46,18 +46,18 @@ class ListScan {
     const { owners, writes, keys, operands, versions } = this.#transactions;
     const contradicted = new Set<number>();
     for (let mop = 0; mop < owners.length; mop++) {
-      const read = operands[mop] as number;
+      const read = operands[mop]!;
       if (writes[mop] === 1 || lists.length(read) === 0) continue;
-      const key = keys[mop] as number;
+      const key = keys[mop]!;
       if (isAmbiguous(versions, key)) continue;
       const length = lists.length(read);
       const chain = lists.chain(read);
       if (lists.duplicateAt(read) !== none) this.#reportDuplicate(mop, lists.duplicateAt(read));
       const elements = lists.versionsOf(chain);
-      const aborted = this.#abortedAt[chain] as number;
-      if (aborted !== none && aborted < length) this.#reportAbortedRead(mop, elements[aborted] as number);
-      const garbage = this.#garbageAt[chain] as number;
-      if (garbage !== none && garbage < length) this.#reportGarbage(mop, elements[garbage] as number);
+      const aborted = this.#abortedAt[chain]!;
+      if (aborted !== none && aborted < length) this.#reportAbortedRead(mop, elements[aborted]!);
+      const garbage = this.#garbageAt[chain]!;
+      if (garbage !== none && garbage < length) this.#reportGarbage(mop, elements[garbage]!);
       const last = versions.writers.at(lists.last(read));
       if (last !== none && this.#intermediate[last] === 1 && owners[last] !== owners[mop]) {
         this.#reportIntermediate(mop, last);
@@ -81,13 +81,13 @@ class ListScan {
     const previous = new Int32Array(writes.length).fill(none);
     for (let transaction = 0; transaction < outcomes.length; transaction++) {
       if (!isCommitted(this.#transactions, transaction)) continue;
-      const start = starts[transaction] as number;
-      const end = starts[transaction + 1] as number;
+      const start = starts[transaction]!;
+      const end = starts[transaction + 1]!;
       let isConsistent = true;
       let noFutureRead = true;
       for (let mop = start; mop < end; mop++) {
-        const key = keys[mop] as number;
-        const before = this.#latest[key] as number;
+        const key = keys[mop]!;
+        const before = this.#latest[key]!;
         previous[mop] = before;
         this.#latest[key] = mop;
         if (before === none) continue;
@@ -96,7 +96,7 @@ class ListScan {
         const read = writes[mop] === 1 ? updates.addWrite(mop, previous) : none;
         if (read !== none) this.#checkUpdate(read, mop);
       }
-      for (let mop = start; mop < end; mop++) this.#latest[keys[mop] as number] = none;
+      for (let mop = start; mop < end; mop++) this.#latest[keys[mop]!] = none;
     }
     for (const appends of updates.lost) this.#reportLostUpdate(appends);
   }
@@ -106,11 +106,11 @@ class ListScan {
     const { lists, longestChains } = this.#order;
     const { versions } = this.#transactions;
     longestChains.forEach((longest, key) => {
-      if (longest === none || (this.#abortedAt[longest] as number) === none || isAmbiguous(versions, key)) return;
+      if (longest === none || this.#abortedAt[longest]! === none || isAmbiguous(versions, key)) return;
       const elements = lists.versionsOf(longest);
       let aborted: number = none;
       for (let i = 0; i < elements.length; i++) {
-        const version = elements[i] as number;
+        const version = elements[i]!;
         const writer = writerOf(this.#transactions, version);
         if (versions.isAborted(version)) {
           if (aborted === none) aborted = version;
@@ -132,7 +132,7 @@ class ListScan {
   #reportAbortedRead(mop: number, version: number): void {
     const { owners, versions } = this.#transactions;
     this.#reportRead('G1a', mop, () => {
-      const writer = owners[versions.failedWriters.at(version)] as number;
+      const writer = owners[versions.failedWriters.at(version)]!;
       const element = versions.format(version);
       const detail = `, including ${element} from ${txnName(this.#transactions, writer)}, which failed`;
       return { detail, element, others: [writer] };
@@ -151,11 +151,11 @@ class ListScan {
   #reportIntermediate(mop: number, write: number): void {
     const { owners, operands, versions, keys, writes } = this.#transactions;
     this.#reportRead('G1b', mop, () => {
-      const writer = owners[write] as number;
+      const writer = owners[write]!;
       let next = write + 1;
       while (writes[next] !== 1 || keys[next] !== keys[write]) next++;
-      const element = versions.format(operands[write] as number);
-      const later = versions.format(operands[next] as number);
+      const element = versions.format(operands[write]!);
+      const later = versions.format(operands[next]!);
       const name = txnName(this.#transactions, writer);
       const detail = `, which ends with the intermediate append of ${element} by ${name}, which later appended ${later}`;
       return { detail, element, others: [writer] };
@@ -166,11 +166,11 @@ class ListScan {
     const { lists, shared } = this.#order;
     const { owners, keys, operands } = this.#transactions;
     this.#reportRead('incompatible-order', mop, () => {
-      const common = shared[lists.chain(operands[mop] as number)] as number;
-      const other = findLongerRead(this.#order, keys[mop] as number, common);
+      const common = shared[lists.chain(operands[mop]!)]!;
+      const other = findLongerRead(this.#order, keys[mop]!, common);
       const [element, otherElement] = [mop, other].map((item) => this.#elementAt(item, common));
       const detail = `, but ${this.#describeRead(other)}: neither is a prefix of the other; at position ${common + 1}, the first has ${element} and the second ${otherElement}`;
-      return { detail, others: [owners[other] as number] };
+      return { detail, others: [owners[other]!] };
     });
   }
 
@@ -183,18 +183,18 @@ class ListScan {
     const { lists } = this.#order;
     const { operands, writes, versions } = this.#transactions;
     const appended: number[] = [];
-    let before = previous[mop] as number;
-    for (; before !== none && writes[before] === 1; before = previous[before] as number) {
-      appended.push(operands[before] as number);
+    let before = previous[mop]!;
+    for (; before !== none && writes[before] === 1; before = previous[before]!) {
+      appended.push(operands[before]!);
     }
     appended.reverse();
-    const read = operands[mop] as number;
+    const read = operands[mop]!;
     const length = lists.length(read);
-    const baseLength = before === none ? length - appended.length : lists.length(operands[before] as number);
+    const baseLength = before === none ? length - appended.length : lists.length(operands[before]!);
     let matches = baseLength >= 0 && length === baseLength + appended.length;
     const chain = lists.chain(read);
     if (matches && before !== none && baseLength > 0) {
-      const earlier = lists.chain(operands[before] as number);
+      const earlier = lists.chain(operands[before]!);
       matches = chain === earlier || lists.commonPrefixLength(chain, earlier) >= baseLength;
     }
     for (let i = 0; matches && i < appended.length; i++) {
@@ -204,8 +204,8 @@ class ListScan {
     const isMissing = this.#missesOwnWrite(mop, previous);
     if (!isMissing && !isFirst) return false;
     this.#reportRead(isMissing ? 'missed-own-write' : 'internal', mop, () => {
-      const ownAppends = appended.map((version) => versions.values[version] as Value);
-      const base = before === none ? [] : lists.elements(operands[before] as number);
+      const ownAppends = appended.map((version) => versions.values[version]!);
+      const base = before === none ? [] : lists.elements(operands[before]!);
       const expected =
         before === none
           ? `a list that ends with ${formatElements(ownAppends)}`
@@ -218,8 +218,8 @@ class ListScan {
   /** Whether a read misses an earlier append by its own transaction. */
   #missesOwnWrite(mop: number, previous: Int32Array): boolean {
     const { operands, writes } = this.#transactions;
-    for (let before = previous[mop] as number; before !== none; before = previous[before] as number) {
-      if (writes[before] === 1 && !this.#contains(operands[mop] as number, operands[before] as number)) return true;
+    for (let before = previous[mop]!; before !== none; before = previous[before]!) {
+      if (writes[before] === 1 && !this.#contains(operands[mop]!, operands[before]!)) return true;
     }
     return false;
   }
@@ -228,10 +228,10 @@ class ListScan {
   #checkFutureRead(mop: number, previous: Int32Array): boolean {
     const { lists } = this.#order;
     const { operands, writes, versions } = this.#transactions;
-    const version = operands[mop] as number;
+    const version = operands[mop]!;
     if (!lists.isSeen(version)) return true;
-    for (let before = previous[mop] as number; before !== none; before = previous[before] as number) {
-      const read = operands[before] as number;
+    for (let before = previous[mop]!; before !== none; before = previous[before]!) {
+      const read = operands[before]!;
       if (writes[before] === 1 || !this.#contains(read, version)) continue;
       const detail = `, with ${versions.format(version)}, which it only appended later`;
       this.#reportRead('future-read', before, () => ({ detail }));
@@ -242,7 +242,7 @@ class ListScan {
 
   #contains(read: number, version: number): boolean {
     const { lists, positions, shared } = this.#order;
-    const position = positions[version] as number;
+    const position = positions[version]!;
     if (lists.chain(read) === none) return false;
     if (isCompatible(lists, shared, read)) return position !== none && position < lists.length(read);
     return lists.versionsOf(lists.chain(read)).slice(0, lists.length(read)).includes(version);
@@ -255,20 +255,21 @@ class ListScan {
   #slotOf(mop: number): number {
     const { lists, shared, offsets } = this.#order;
     const { keys, operands, versions } = this.#transactions;
-    const [key, read] = [keys[mop] as number, operands[mop] as number];
+    const key = keys[mop]!;
+    const read = operands[mop]!;
     if (isAmbiguous(versions, key) || !isCompatible(lists, shared, read)) return none;
-    return (offsets[key] as number) + lists.length(read);
+    return offsets[key]! + lists.length(read);
   }
 
   /** Reports G-cursor if another transaction appended to a key between this transaction's read of the key and its append. */
   #checkUpdate(read: number, write: number): void {
     const { positions, successors, lists } = this.#order;
     const { owners, operands, versions } = this.#transactions;
-    const version = operands[write] as number;
+    const version = operands[write]!;
     const next = successors[this.#slotOf(read)] ?? none;
     if (next === none || next === owners[write] || (positions[version] === none && lists.isSeen(version))) return;
     this.#reportRead('G-cursor', read, () => {
-      const [name, other] = [owners[write] as number, next].map((item) => txnName(this.#transactions, item));
+      const [name, other] = [owners[write]!, next].map((item) => txnName(this.#transactions, item));
       const detail = ` and then appended ${versions.format(version)} to it, but ${other} had appended in between, which ${name} did not see`;
       return { detail, others: [next] };
     });
@@ -277,9 +278,9 @@ class ListScan {
   #reportLostUpdate(updates: readonly Update[]): void {
     const { lists } = this.#order;
     const { operands, owners } = this.#transactions;
-    this.#report('lost-update', owners[(updates.at(-1) as Update).write] as number, () => {
+    this.#report('lost-update', owners[updates.at(-1)!.write]!, () => {
       const [first] = updates as readonly [Update];
-      const readText = formatElements(lists.elements(operands[first.read] as number));
+      const readText = formatElements(lists.elements(operands[first.read]!));
       return describeLostUpdate(this.#transactions, updates, readText, 'appended to it');
     });
   }
@@ -288,7 +289,7 @@ class ListScan {
     const { owners, versions } = this.#transactions;
     const writer = writerOf(this.#transactions, version);
     this.#report('dirty-update', writer, () => {
-      const failed = owners[versions.failedWriters.at(aborted)] as number;
+      const failed = owners[versions.failedWriters.at(aborted)]!;
       const { key } = versions.labels(version);
       const [lost, committed] = [aborted, version].map((item) => versions.format(item));
       return {
@@ -308,29 +309,29 @@ class ListScan {
     mop: number,
     describe: () => { readonly detail: string; readonly element?: string; readonly others?: readonly number[] },
   ): void {
-    this.#report(kind, this.#transactions.owners[mop] as number, () => {
+    this.#report(kind, this.#transactions.owners[mop]!, () => {
       const { detail, others = [], ...element } = describe();
       return {
         sentence: `${this.#describeRead(mop)}${detail}.`,
-        operations: operationIndices(this.#transactions, [...others, this.#transactions.owners[mop] as number]),
+        operations: operationIndices(this.#transactions, [...others, this.#transactions.owners[mop]!]),
         details: { key: this.#key(mop), ...element },
       };
     });
   }
 
   #elementAt(mop: number, position: number): string {
-    return formatValue(this.#order.lists.elements(this.#transactions.operands[mop] as number)[position] ?? '');
+    return formatValue(this.#order.lists.elements(this.#transactions.operands[mop]!)[position] ?? '');
   }
 
   /** Describes a read, such as `T5 read x = [1 2]`. */
   #describeRead(mop: number): string {
-    const reader = txnName(this.#transactions, this.#transactions.owners[mop] as number);
+    const reader = txnName(this.#transactions, this.#transactions.owners[mop]!);
     return `${reader} read ${formatRead(this.#order, mop)}`;
   }
 
   #key(mop: number): string {
     const { keys, versions } = this.#transactions;
-    return versions.formatKey(keys[mop] as number);
+    return versions.formatKey(keys[mop]!);
   }
 }
 

@@ -82,12 +82,11 @@ class ListAnalysis implements Analysis {
     const { starts, keys, writes, operands } = this.transactions;
     const { lists, shared, offsets, successors } = this.#order;
     let isLatest = false;
-    for (let mop = starts[transaction] as number; mop < (starts[transaction + 1] as number); mop++) {
+    for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       if (keys[mop] !== key) continue;
       if (writes[mop] === 1) return isLatest;
-      const read = operands[mop] as number;
-      isLatest =
-        isCompatible(lists, shared, read) && successors[(offsets[key] as number) + lists.length(read)] === none;
+      const read = operands[mop]!;
+      isLatest = isCompatible(lists, shared, read) && successors[offsets[key]! + lists.length(read)] === none;
     }
     return false;
   }
@@ -99,10 +98,11 @@ class ListAnalysis implements Analysis {
     const survivors = new Set<number>();
     const lengths = new Map<number, number>();
     for (const mop of reads) {
-      const read = operands[mop] as number;
-      const [chain, length] = [lists.chain(read), lists.length(read)];
+      const read = operands[mop]!;
+      const chain = lists.chain(read);
+      const length = lists.length(read);
       const known = lengths.get(chain) ?? 0;
-      for (let i = known; i < length; i++) survivors.add(lists.versionsOf(chain)[i] as number);
+      for (let i = known; i < length; i++) survivors.add(lists.versionsOf(chain)[i]!);
       lengths.set(chain, Math.max(known, length));
     }
     return (version) => survivors.has(version);
@@ -119,8 +119,8 @@ class ListAnalysis implements Analysis {
 
   explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
     const { starts, keys, writes } = this.transactions;
-    for (let mop = starts[to] as number; mop < (starts[to + 1] as number); mop++) {
-      if (this.transactions.versions.ambiguous.has(keys[mop] as number)) continue;
+    for (let mop = starts[to]!; mop < starts[to + 1]!; mop++) {
+      if (this.transactions.versions.ambiguous.has(keys[mop]!)) continue;
       const isWrite = writes[mop] === 1;
       if (isWrite !== (kind !== 'wr')) continue;
       const reason =
@@ -145,10 +145,11 @@ class ListAnalysis implements Analysis {
   }
 
   #explainWr(from: number, to: number, mop: number): string | null {
-    const read = this.transactions.operands[mop] as number;
+    const read = this.transactions.operands[mop]!;
     const version = lastExternalVersion(this.#order, read, to);
     if (version === none || writerOf(this.transactions, version) !== from) return null;
-    const [reader, writer] = [txnName(this.transactions, to), txnName(this.transactions, from)];
+    const reader = txnName(this.transactions, to);
+    const writer = txnName(this.transactions, from);
     const element = this.transactions.versions.format(version);
     return `${reader} read ${formatRead(this.#order, mop)}, with ${writer}'s append of ${element}`;
   }
@@ -156,19 +157,20 @@ class ListAnalysis implements Analysis {
   #explainWw(from: number, to: number, mop: number): string | null {
     const { longestChains, lists, positions } = this.#order;
     const { keys, operands } = this.transactions;
-    const version = operands[mop] as number;
-    const longest = longestChains[keys[mop] as number] as number;
+    const version = operands[mop]!;
+    const longest = longestChains[keys[mop]!]!;
     if (longest === none) return null;
-    const position = positions[version] as number;
+    const position = positions[version]!;
     const order = lists.versionsOf(longest);
     const isUnread = position === none;
     if (isUnread && lists.isSeen(version)) return null;
     for (let i = (isUnread ? order.length : position) - 1; i >= 0; i--) {
-      const before = order[i] as number;
+      const before = order[i]!;
       const writer = writerOf(this.transactions, before);
       if (positions[before] !== i || writer === none || writer === to) continue;
       if (writer !== from) return null;
-      const [second, first] = [txnName(this.transactions, to), txnName(this.transactions, from)];
+      const second = txnName(this.transactions, to);
+      const first = txnName(this.transactions, from);
       const { key, value: element } = this.transactions.versions.labels(version);
       const after = `${second} appended ${element} to ${key} after ${first} appended ${this.transactions.versions.format(before)}`;
       return isUnread ? `${after}, the last element observed in any read of ${key}` : after;
@@ -179,17 +181,18 @@ class ListAnalysis implements Analysis {
   #explainRw(from: number, to: number, mop: number): string | null {
     const { shared, lists, offsets, successors, positions } = this.#order;
     const { starts, keys, operands, writes } = this.transactions;
-    const version = operands[mop] as number;
-    const key = keys[mop] as number;
-    const position = positions[version] as number;
+    const version = operands[mop]!;
+    const key = keys[mop]!;
+    const position = positions[version]!;
     if (position === none && lists.isSeen(version)) return null;
-    for (let i = starts[from] as number; i < (starts[from + 1] as number); i++) {
-      const read = operands[i] as number;
+    for (let i = starts[from]!; i < starts[from + 1]!; i++) {
+      const read = operands[i]!;
       if (keys[i] !== key || writes[i] === 1 || !isCompatible(lists, shared, read)) continue;
-      const next = successors[(offsets[key] as number) + lists.length(read)] as number;
+      const next = successors[offsets[key]! + lists.length(read)]!;
       const isNext = next === to && position >= lists.length(read);
       if (!isNext && !(next === none && position === none)) continue;
-      const [reader, writer] = [txnName(this.transactions, from), txnName(this.transactions, to)];
+      const reader = txnName(this.transactions, from);
+      const writer = txnName(this.transactions, to);
       const element = this.transactions.versions.format(version);
       return `${reader} read ${formatRead(this.#order, i)} and so did not see ${writer}'s append of ${element}`;
     }
@@ -201,9 +204,10 @@ class ListAnalysis implements Analysis {
 export function describeAmbiguities(transactions: Transactions, verb: 'appended' | 'written'): string[] {
   const { versions, owners } = transactions;
   return [...versions.ambiguous].map(([key, version]) => {
-    const writers = [versions.writers.at(version), versions.duplicateWrites.get(version) as number];
-    const names = writers.map((mop) => txnName(transactions, owners[mop] as number)).join(' and ');
-    const [value, name] = [versions.format(version), versions.formatKey(key)];
+    const writers = [versions.writers.at(version), versions.duplicateWrites.get(version)!];
+    const names = writers.map((mop) => txnName(transactions, owners[mop]!)).join(' and ');
+    const value = versions.format(version);
+    const name = versions.formatKey(key);
     return `${value} was ${verb} to ${name} more than once (${names}), so reads of it are ambiguous`;
   });
 }
@@ -215,7 +219,7 @@ function addWwEdges({ transactions, lists, longestChains, positions, unread }: L
     const order = lists.versionsOf(longest);
     let last = none;
     for (let i = 0; i < order.length; i++) {
-      const writer = positions[order[i] as number] === i ? writerOf(transactions, order[i] as number) : none;
+      const writer = positions[order[i]!] === i ? writerOf(transactions, order[i]!) : none;
       if (writer === none) continue;
       if (last !== none && last !== writer) graph.add(last, writer, edgeKinds.ww);
       last = writer;
@@ -233,15 +237,15 @@ function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
   /** For each key, the transactions that read its longest known list. */
   const lastReaders = new Map<number, Set<number>>();
   for (let mop = 0; mop < owners.length; mop++) {
-    const key = keys[mop] as number;
+    const key = keys[mop]!;
     if (writes[mop] === 1 || isAmbiguous(versions, key)) continue;
-    const reader = owners[mop] as number;
-    const read = operands[mop] as number;
+    const reader = owners[mop]!;
+    const read = operands[mop]!;
     // The read depends on the last element that another transaction appended. Any elements at the end that the reader appended itself are skipped.
     const version = lastExternalVersion(order, read, reader);
     if (version !== none) graph.add(writerOf(transactions, version), reader, edgeKinds.wr);
     if (!isCompatible(lists, shared, read)) continue;
-    const next = successors[(offsets[key] as number) + lists.length(read)] as number;
+    const next = successors[offsets[key]! + lists.length(read)]!;
     if (next !== none) {
       if (next !== reader) graph.add(reader, next, edgeKinds.rw);
     } else if (unread.has(key)) {

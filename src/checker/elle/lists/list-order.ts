@@ -43,7 +43,7 @@ export function inferListOrder(transactions: Transactions, lists: ReadLists): Li
     if (longest === none) continue;
     for (const chain of lists.chainsOf(key)) shared[chain] = lists.commonPrefixLength(chain, longest);
     const order = lists.versionsOf(longest);
-    for (let i = order.length - 1; i >= 0; i--) positions[order[i] as number] = i;
+    for (let i = order.length - 1; i >= 0; i--) positions[order[i]!] = i;
   }
   const unread = findUnreadWriters(transactions, lists);
   const successors = new Int32Array(size).fill(none);
@@ -52,11 +52,11 @@ export function inferListOrder(transactions: Transactions, lists: ReadLists): Li
     const order = lists.versionsOf(longest);
     let next = none;
     for (let i = order.length - 1; i >= 0; i--) {
-      const version = order[i] as number;
+      const version = order[i]!;
       // If the list contains an element twice, only the first occurrence has a writer.
       const writer = positions[version] === i ? writerOf(transactions, version) : none;
       if (writer !== none) next = writer;
-      successors[(offsets[key] as number) + i] = next;
+      successors[offsets[key]! + i] = next;
     }
   });
   return { transactions, lists, longestChains, shared, positions, offsets, successors, unread };
@@ -80,7 +80,7 @@ function findUnreadWriters(transactions: Transactions, lists: ReadLists): Map<nu
  */
 export function isCompatible(lists: ReadLists, shared: Int32Array, read: number): boolean {
   const chain = lists.chain(read);
-  return chain === none || lists.length(read) <= (shared[chain] as number);
+  return chain === none || lists.length(read) <= shared[chain]!;
 }
 
 /**
@@ -92,8 +92,8 @@ export function lastExternalVersion({ transactions, lists }: ListOrder, read: nu
   if (chain === none) return none;
   const order = lists.versionsOf(chain);
   for (let i = lists.length(read) - 1; i >= 0; i--) {
-    const writer = writerOf(transactions, order[i] as number);
-    if (writer !== none && writer !== reader) return order[i] as number;
+    const writer = writerOf(transactions, order[i]!);
+    if (writer !== none && writer !== reader) return order[i]!;
   }
   return none;
 }
@@ -109,7 +109,7 @@ export function findLongerRead({ transactions, lists, longestChains }: ListOrder
 
 /** Describes what a read returned, such as `x = [1 2]`. */
 export function formatRead({ transactions: { keys, operands, versions }, lists }: ListOrder, mop: number): string {
-  return `${versions.formatKey(keys[mop] as number)} = ${formatElements(lists.elements(operands[mop] as number))}`;
+  return `${versions.formatKey(keys[mop]!)} = ${formatElements(lists.elements(operands[mop]!))}`;
 }
 
 /** Whether several transactions may have written the same value to a key. Reads of such a key prove nothing. */

@@ -62,7 +62,7 @@ export class ReadLists {
 
   /** Returns the IDs of a stored list's elements, in order. */
   versionsOf(chain: number): readonly number[] {
-    return (this.#chains[chain] as Chain).versions;
+    return this.#chains[chain]!.versions;
   }
 
   elements(read: number): readonly Value[] {
@@ -73,7 +73,7 @@ export class ReadLists {
   /** The last version in a read, or `none`. */
   last(read: number): number {
     const chain = this.#chains[this.chain(read)];
-    return chain === undefined ? none : (chain.versions[this.length(read) - 1] as number);
+    return chain === undefined ? none : chain.versions[this.length(read) - 1]!;
   }
 
   /** The position of the first duplicate element in a read, or `none`. */
@@ -102,7 +102,8 @@ export class ReadLists {
 
   /** Returns the length of the common prefix of two stored lists. */
   commonPrefixLength(a: number, b: number): number {
-    const [first, second] = [this.versionsOf(a), this.versionsOf(b)];
+    const first = this.versionsOf(a);
+    const second = this.versionsOf(b);
     const minLength = Math.min(first.length, second.length);
     for (let i = 0; i < minLength; i++) if (first[i] !== second[i]) return i;
     return minLength;
@@ -112,8 +113,8 @@ export class ReadLists {
     this.#chainsOf[key] ??= [];
     const chains = this.#chainsOf[key] as number[];
     for (let i = 0; i < chains.length && i < maxComparedChains; i++) {
-      const id = chains[i] as number;
-      const chain = this.#chains[id] as Chain;
+      const id = chains[i]!;
+      const chain = this.#chains[id]!;
       if (!isPrefixCompatible(chain.elements, list)) continue;
       if (list.length > chain.elements.length) this.#extend(key, id, list);
       return id;
@@ -126,7 +127,7 @@ export class ReadLists {
   }
 
   #extend(key: number, id: number, list: readonly unknown[]): void {
-    const chain = this.#chains[id] as Chain;
+    const chain = this.#chains[id]!;
     const { elements, versions } = chain;
     for (let i = elements.length; i < list.length; i++) {
       const element = toValue(list[i]);

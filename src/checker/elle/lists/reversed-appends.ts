@@ -12,38 +12,39 @@ export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): 
   const { starts, writes, keys, operands, versions } = transactions;
   /** Returns a version's position in its key's longest list. Unobserved appends come after all others. */
   const positionOf = (version: number): number => {
-    const position = positions[version] as number;
+    const position = positions[version]!;
     return position === none ? Number.POSITIVE_INFINITY : position;
   };
   /** For each key, the current transaction's previous append, if its position in the list is known. */
   const latest = new Int32Array(versions.keyCount).fill(none);
   for (let transaction = 0; transaction < transactions.count; transaction++) {
     if (transactions.outcomes[transaction] === outcomes.fail) continue;
-    const [start, end] = [starts[transaction] as number, starts[transaction + 1] as number];
+    const start = starts[transaction]!;
+    const end = starts[transaction + 1]!;
     let isReported = false;
     for (let mop = start; mop < end; mop++) {
-      const key = keys[mop] as number;
+      const key = keys[mop]!;
       if (writes[mop] !== 1 || isAmbiguous(versions, key)) continue;
-      const version = operands[mop] as number;
+      const version = operands[mop]!;
       if (positions[version] === none && lists.isSeen(version)) continue;
-      const before = latest[key] as number;
+      const before = latest[key]!;
       latest[key] = mop;
-      if (isReported || before === none || positionOf(version) >= positionOf(operands[before] as number)) continue;
+      if (isReported || before === none || positionOf(version) >= positionOf(operands[before]!)) continue;
       isReported = true;
       report('cyclic-versions', transaction, () => describe(order, transaction, before, mop));
     }
-    for (let mop = start; mop < end; mop++) latest[keys[mop] as number] = none;
+    for (let mop = start; mop < end; mop++) latest[keys[mop]!] = none;
   }
 }
 
 function describe(order: ListOrder, writer: number, first: number, second: number) {
   const { transactions, positions } = order;
   const { owners, keys, operands, versions } = transactions;
-  const [earlier, later] = [first, second].map((mop) => operands[mop] as number) as [number, number];
-  const last = Math.max(positions[earlier] as number, positions[later] as number);
-  const read = findLongerRead(order, keys[first] as number, last);
-  const reader = owners[read] as number;
-  const key = versions.formatKey(keys[first] as number);
+  const [earlier, later] = [first, second].map((mop) => operands[mop]!) as [number, number];
+  const last = Math.max(positions[earlier]!, positions[later]!);
+  const read = findLongerRead(order, keys[first]!, last);
+  const reader = owners[read]!;
+  const key = versions.formatKey(keys[first]!);
   const [element, next] = [earlier, later].map((version) => versions.format(version));
   const name = txnName(transactions, writer);
   return {

@@ -60,23 +60,24 @@ interface Chains {
  */
 function buildChains({ readStarts, reads, writers }: Accesses, sorted: Int32Array, sessions: Int32Array): Chains {
   const transactions = readStarts.length - 1;
-  const [chains, positions] = [new Int32Array(transactions), new Int32Array(transactions)];
+  const chains = new Int32Array(transactions);
+  const positions = new Int32Array(transactions);
   const isFollowed = new Uint8Array(transactions);
   let count = 0;
   for (const node of sorted) {
     if (node >= transactions) continue;
-    let last = sessions[node] as number;
-    for (let i = readStarts[node] as number; i < (readStarts[node + 1] as number); i++) {
+    let last = sessions[node]!;
+    for (let i = readStarts[node]!; i < readStarts[node + 1]!; i++) {
       if (last !== none && isFollowed[last] === 0) break;
-      last = writers[reads[i] as number] as number;
+      last = writers[reads[i]!]!;
     }
     const extendsChain = last !== none && isFollowed[last] === 0;
     if (extendsChain) isFollowed[last] = 1;
-    chains[node] = extendsChain ? (chains[last] as number) : count++;
-    positions[node] = extendsChain ? (positions[last] as number) + 1 : 1;
+    chains[node] = extendsChain ? chains[last]! : count++;
+    positions[node] = extendsChain ? positions[last]! + 1 : 1;
   }
   const inOrder = sorted.filter((node) => node < transactions);
-  const chainIds = inOrder.map((transaction) => chains[transaction] as number);
+  const chainIds = inOrder.map((transaction) => chains[transaction]!);
   return { count, chains, positions, members: buildGraph(count, chainIds, inOrder) };
 }
 
@@ -93,13 +94,13 @@ function computeVectorClocks(
   sorted: Int32Array,
 ): void {
   for (const node of sorted) {
-    const column = node < chains.length ? (chains[node] as number) - first : none;
-    if (column >= 0 && column < width) clocks[node * width + column] = positions[node] as number;
-    for (let i = starts[node] as number; i < (starts[node + 1] as number); i++) {
-      const to = targetOf(edges[i] as number) * width;
+    const column = node < chains.length ? chains[node]! - first : none;
+    if (column >= 0 && column < width) clocks[node * width + column] = positions[node]!;
+    for (let i = starts[node]!; i < starts[node + 1]!; i++) {
+      const to = targetOf(edges[i]!) * width;
       for (let chain = 0; chain < width; chain++) {
-        const position = clocks[node * width + chain] as number;
-        if (position > (clocks[to + chain] as number)) clocks[to + chain] = position;
+        const position = clocks[node * width + chain]!;
+        if (position > clocks[to + chain]!) clocks[to + chain] = position;
       }
     }
   }
@@ -122,22 +123,22 @@ function inferWriteOrders(
   const rows = writesByChain(chains, first, width, accesses);
   const ends = groupEnds(rows, chains, accesses);
   for (let reader = 0; reader + 1 < readStarts.length; reader++) {
-    for (let i = readStarts[reader] as number; i < (readStarts[reader + 1] as number); i++) {
-      const state = reads[i] as number;
-      const writer = writers[state] as number;
-      const key = keys[state] as number;
-      for (let row = rows.starts[key] as number; row < (rows.starts[key + 1] as number); row = ends[row] as number) {
-        const chain = chains.chains[writers[rows.edges[row] as number] as number] as number;
+    for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
+      const state = reads[i]!;
+      const writer = writers[state]!;
+      const key = keys[state]!;
+      for (let row = rows.starts[key]!; row < rows.starts[key + 1]!; row = ends[row]!) {
+        const chain = chains.chains[writers[rows.edges[row]!]!]!;
         // Exclude the reading transaction from its own causal past, because its writes follow its reads.
         const selfOffset = chains.chains[reader] === chain ? 1 : 0;
-        const last = (clocks[reader * width + chain - first] as number) - selfOffset;
-        const writerClock = state < initial ? (clocks[writer * width + chain - first] as number) : 0;
+        const last = clocks[reader * width + chain - first]! - selfOffset;
+        const writerClock = state < initial ? clocks[writer * width + chain - first]! : 0;
         // Skip this causal chain of transactions if the writer of the value that was read had already seen as much of it as the reader. The chain's
         // writes are then already ordered before that value.
         if (last <= writerClock) continue;
-        const latest = latestUpTo(last, row, ends[row] as number, rows, chains, writers);
+        const latest = latestUpTo(last, row, ends[row]!, rows, chains, writers);
         if (latest === none || latest === state) continue;
-        if ((chains.positions[writers[latest] as number] as number) > writerClock) orders.add(latest, state, reader);
+        if (chains.positions[writers[latest]!]! > writerClock) orders.add(latest, state, reader);
       }
     }
   }
@@ -152,13 +153,14 @@ function latestUpTo(
   { positions }: Chains,
   writers: Int32Array,
 ): number {
-  let [low, high] = [start, end];
+  let low = start;
+  let high = end;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((positions[writers[edges[middle] as number] as number] as number) <= last) low = middle + 1;
+    if (positions[writers[edges[middle]!]!]! <= last) low = middle + 1;
     else high = middle;
   }
-  return low === start ? none : (edges[low - 1] as number);
+  return low === start ? none : edges[low - 1]!;
 }
 
 /**
@@ -167,11 +169,11 @@ function latestUpTo(
  */
 function groupEnds({ starts, edges }: Graph, { chains }: Chains, { writers }: Accesses): Int32Array {
   const ends = new Int32Array(edges.length);
-  const chainAt = (row: number): number => chains[writers[edges[row] as number] as number] as number;
+  const chainAt = (row: number): number => chains[writers[edges[row]!]!]!;
   for (let key = 0; key + 1 < starts.length; key++) {
-    const end = starts[key + 1] as number;
-    for (let row = end - 1; row >= (starts[key] as number); row--) {
-      ends[row] = row + 1 < end && chainAt(row) === chainAt(row + 1) ? (ends[row + 1] as number) : row + 1;
+    const end = starts[key + 1]!;
+    for (let row = end - 1; row >= starts[key]!; row--) {
+      ends[row] = row + 1 < end && chainAt(row) === chainAt(row + 1) ? ends[row + 1]! : row + 1;
     }
   }
   return ends;
@@ -180,12 +182,13 @@ function groupEnds({ starts, edges }: Graph, { chains }: Chains, { writers }: Ac
 /** For each key, returns the versions written by a range of causal chains of transactions, sorted by chain and then by position in the chain. */
 function writesByChain({ members }: Chains, first: number, width: number, accesses: Accesses): Graph {
   const { writeStarts, writes, keys, keyCount } = accesses;
-  const [sources, versions] = [new IntList(), new IntList()];
-  for (let i = members.starts[first] as number; i < (members.starts[first + width] as number); i++) {
-    const member = members.edges[i] as number;
-    for (let write = writeStarts[member] as number; write < (writeStarts[member + 1] as number); write++) {
-      const version = writes[write] as number;
-      sources.push(keys[version] as number);
+  const sources = new IntList();
+  const versions = new IntList();
+  for (let i = members.starts[first]!; i < members.starts[first + width]!; i++) {
+    const member = members.edges[i]!;
+    for (let write = writeStarts[member]!; write < writeStarts[member + 1]!; write++) {
+      const version = writes[write]!;
+      sources.push(keys[version]!);
       versions.push(version);
     }
   }

@@ -67,7 +67,7 @@ export class EventOrder {
 
   /** Returns the number of positions from `first` to `second` in the order. */
   distance(first: number, second: number): number {
-    return (this.#positions[second] as number) - (this.#positions[first] as number);
+    return this.#positions[second]! - this.#positions[first]!;
   }
 
   get addedCount(): number {
@@ -86,9 +86,9 @@ export class EventOrder {
   findConflict(from: number, to: number): Choices | null {
     if (!this.#isReachable(to, from)) return null;
     const choices = new Set<number>();
-    for (let node = from; node !== to; node = this.#parents[node] as number) {
-      const edge = this.#parentEdges[node] as number;
-      if (edge !== none) for (const choice of this.#choices[edge] as Choices) choices.add(choice);
+    for (let node = from; node !== to; node = this.#parents[node]!) {
+      const edge = this.#parentEdges[node]!;
+      if (edge !== none) for (const choice of this.#choices[edge]!) choices.add(choice);
     }
     return [...choices].sort((a, b) => a - b);
   }
@@ -100,12 +100,12 @@ export class EventOrder {
   add(from: number, to: number, kind: number, causes: Choices | null): void {
     if (!this.isBefore(from, to)) {
       this.#isReachable(to, from);
-      this.#moveVisited(this.#positions[to] as number, this.#positions[from] as number);
+      this.#moveVisited(this.#positions[to]!, this.#positions[from]!);
     }
     const edge = this.#edges.length;
     this.#edges.push(packEdge(to, kind));
     this.#sources.push(from);
-    this.#previous.push(this.#last[from] as number);
+    this.#previous.push(this.#last[from]!);
     this.#choices[edge] = causes ?? [edge];
     this.#last[from] = edge;
   }
@@ -126,7 +126,7 @@ export class EventOrder {
   graphWith(added: number): Graph {
     const edges: Edge[] = [];
     for (let edge = 0; edge < added; edge++) {
-      if ((this.#choices[edge] as Choices).length > 0) continue;
+      if (this.#choices[edge]!.length > 0) continue;
       const packed = this.#edges.at(edge);
       edges.push({ from: this.#sources.at(edge), to: targetOf(packed), kind: edgeKindOf(packed) });
     }
@@ -135,18 +135,18 @@ export class EventOrder {
 
   /** Whether there is a path from `from` to `to`. The search visits only nodes that lie between the two in the current order. */
   #isReachable(from: number, to: number): boolean {
-    const last = this.#positions[to] as number;
-    if ((this.#positions[from] as number) > last) return false;
+    const last = this.#positions[to]!;
+    if (this.#positions[from]! > last) return false;
     const { starts, edges } = this.#graph;
     this.#search++;
     this.#visits[from] = this.#search;
     this.#stack.push(from);
     while (this.#stack.length > 0) {
       const node = this.#stack.pop();
-      for (let i = starts[node] as number; i < (starts[node + 1] as number); i++) {
-        this.#visit(node, targetOf(edges[i] as number), none, last);
+      for (let i = starts[node]!; i < starts[node + 1]!; i++) {
+        this.#visit(node, targetOf(edges[i]!), none, last);
       }
-      for (let edge = this.#last[node] as number; edge !== none; edge = this.#previous.at(edge)) {
+      for (let edge = this.#last[node]!; edge !== none; edge = this.#previous.at(edge)) {
         this.#visit(node, targetOf(this.#edges.at(edge)), edge, last);
       }
       if (this.#visits[to] === this.#search) {
@@ -159,7 +159,7 @@ export class EventOrder {
 
   #visit(from: number, node: number, edge: number, last: number): void {
     this.#steps++;
-    if (this.#visits[node] === this.#search || (this.#positions[node] as number) > last) return;
+    if (this.#visits[node] === this.#search || this.#positions[node]! > last) return;
     this.#visits[node] = this.#search;
     this.#parents[node] = from;
     this.#parentEdges[node] = edge;
@@ -178,7 +178,7 @@ export class EventOrder {
       this.#positions[node] = position++;
     };
     for (let i = first; i <= last; i++) {
-      const node = this.#nodes[i] as number;
+      const node = this.#nodes[i]!;
       if (this.#visits[node] === this.#search) moved.push(node);
       else placeNode(node);
     }

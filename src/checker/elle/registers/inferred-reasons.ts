@@ -21,7 +21,8 @@ export function explainInference(
 ): string {
   const { versions } = transactions;
   const name = (transaction: number): string => txnName(transactions, transaction);
-  const [first, second] = [name(from), name(to)];
+  const first = name(from);
+  const second = name(to);
   const isWritten = before < versions.count;
   const [earlier, later] = [before, after].map((state) => versions.format(state));
   const key = versions.formatKey(versions.keys.at(isWritten ? before : after));
@@ -43,7 +44,8 @@ function explainPath(
   explainWr: (from: number, to: number) => string | null,
 ): string {
   const name = (transaction: number): string => txnName(transactions, transaction);
-  const [first, second] = [proof[0] ?? none, proof.at(-1) ?? none];
+  const first = proof[0] ?? none;
+  const second = proof.at(-1) ?? none;
   if (proof.length > 2) {
     const listed = formatList(abbreviate(proof.slice(1, -1), maxListed, name));
     return `${name(second)} comes after ${name(first)} via ${listed}`;

@@ -22,23 +22,23 @@ export function closestOrder(graph: Graph, positions: Int32Array): Int32Array | 
   // Sort by the adjusted preferred position, and break ties by topological rank. No node's adjusted position is later than that of its successors, so
   // the result is still a topological order.
   const count = sorted.length;
-  const keys = Float64Array.from(sorted, (node, rank) => (priorities[node] as number) * count + rank).sort();
-  return Int32Array.from(keys, (key) => sorted[key % count] as number);
+  const keys = Float64Array.from(sorted, (node, rank) => priorities[node]! * count + rank).sort();
+  return Int32Array.from(keys, (key) => sorted[key % count]!);
 }
 
 /** A topological order of all nodes; null if there is a cycle. */
 export function topologicalSort({ starts, edges }: Graph): Int32Array | null {
   const count = starts.length - 1;
   const inDegree = new Int32Array(count);
-  for (const edge of edges) inDegree[targetOf(edge)] = (inDegree[targetOf(edge)] as number) + 1;
+  for (const edge of edges) inDegree[targetOf(edge)] = inDegree[targetOf(edge)]! + 1;
   const sorted = new Int32Array(count);
   let length = 0;
   for (let node = 0; node < count; node++) if (inDegree[node] === 0) sorted[length++] = node;
   for (let next = 0; next < length; next++) {
-    const node = sorted[next] as number;
-    for (let i = starts[node] as number; i < (starts[node + 1] as number); i++) {
-      const target = targetOf(edges[i] as number);
-      const remaining = (inDegree[target] as number) - 1;
+    const node = sorted[next]!;
+    for (let i = starts[node]!; i < starts[node + 1]!; i++) {
+      const target = targetOf(edges[i]!);
+      const remaining = inDegree[target]! - 1;
       inDegree[target] = remaining;
       if (remaining === 0) sorted[length++] = target;
     }
@@ -49,10 +49,10 @@ export function topologicalSort({ starts, edges }: Graph): Int32Array | null {
 /** For each node, returns the minimum of `positions` over the node and all nodes that must follow it. Overwrites `positions`. */
 function earliestOfSuccessors({ starts, edges }: Graph, sorted: Int32Array, positions: Int32Array): Int32Array {
   for (let i = sorted.length - 1; i >= 0; i--) {
-    const node = sorted[i] as number;
-    let earliest = positions[node] as number;
-    for (let edge = starts[node] as number; edge < (starts[node + 1] as number); edge++) {
-      earliest = Math.min(earliest, positions[targetOf(edges[edge] as number)] as number);
+    const node = sorted[i]!;
+    let earliest = positions[node]!;
+    for (let edge = starts[node]!; edge < starts[node + 1]!; edge++) {
+      earliest = Math.min(earliest, positions[targetOf(edges[edge]!)]!);
     }
     positions[node] = earliest;
   }

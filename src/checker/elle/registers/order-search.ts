@@ -90,10 +90,8 @@ export class OrderSearch {
    * are responsible.
    */
   #resolve(order: EventOrder, { first, second }: EdgeChoice): Choices | null {
-    const [firstConflict, secondConflict] = [
-      order.findConflict(first.from, first.to),
-      order.findConflict(second.from, second.to),
-    ];
+    const firstConflict = order.findConflict(first.from, first.to);
+    const secondConflict = order.findConflict(second.from, second.to);
     if (firstConflict !== null && secondConflict !== null) return mergeChoices(firstConflict, secondConflict);
     if (firstConflict !== null) this.#add(order, second, firstConflict, null);
     else if (secondConflict !== null) this.#add(order, first, secondConflict, null);
@@ -111,8 +109,8 @@ export class OrderSearch {
    * that guess's alternative.
    */
   #backjump(order: EventOrder, conflict: Choices): void {
-    const last = conflict.at(-1) as number;
-    const other = this.#alternatives[last] as InferredEdge;
+    const last = conflict.at(-1)!;
+    const other = this.#alternatives[last]!;
     order.rollBackTo(last);
     this.#add(order, other, conflict.slice(0, -1), null);
   }
@@ -125,7 +123,8 @@ export class OrderSearch {
 
   #choiceFor({ reader, state, other }: ReplayMismatch): EdgeChoice {
     const { rule, accesses, writeOffset } = this.#events;
-    const [writer, otherWriter] = [accesses.writers[state] as number, accesses.writers[other] as number];
+    const writer = accesses.writers[state]!;
+    const otherWriter = accesses.writers[other]!;
     const beginOf = (transaction: number): number => (rule === 'prefix' ? transaction + writeOffset : transaction);
     const first: InferredEdge = {
       from: otherWriter + writeOffset,
@@ -196,7 +195,7 @@ export class Replay {
     const { nodes } = this.#order;
     const { transactions, writeOffset } = this.#events;
     for (; this.#position < nodes.length; this.#position++) {
-      const node = nodes[this.#position] as number;
+      const node = nodes[this.#position]!;
       this.#counts[this.#position] = this.#overwritten.length;
       const mismatch =
         (node < transactions ? this.#read(node) : null) ??
@@ -210,17 +209,17 @@ export class Replay {
   rewindTo(position: number): void {
     this.#position = Math.min(position, this.#position);
     const { keys } = this.#events.accesses;
-    while (this.#overwritten.length > (this.#counts[this.#position] as number)) {
+    while (this.#overwritten.length > this.#counts[this.#position]!) {
       const state = this.#overwritten.pop();
-      this.#current[keys[state] as number] = state;
+      this.#current[keys[state]!] = state;
     }
   }
 
   #read(reader: number): ReplayMismatch | null {
     const { readStarts, reads, keys } = this.#events.accesses;
-    for (let i = readStarts[reader] as number; i < (readStarts[reader + 1] as number); i++) {
-      const state = reads[i] as number;
-      const other = this.#current[keys[state] as number] as number;
+    for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
+      const state = reads[i]!;
+      const other = this.#current[keys[state]!]!;
       if (other !== state) return { reader, state, other };
     }
     return null;
@@ -229,12 +228,12 @@ export class Replay {
   #write(writer: number): ReplayMismatch | null {
     const { rule, writeOffset, accesses } = this.#events;
     const { writeStarts, writes, writers, keys, keyCount } = accesses;
-    for (let i = writeStarts[writer] as number; i < (writeStarts[writer + 1] as number); i++) {
-      const state = writes[i] as number;
-      const key = keys[state] as number;
-      const other = this.#current[key] as number;
+    for (let i = writeStarts[writer]!; i < writeStarts[writer + 1]!; i++) {
+      const state = writes[i]!;
+      const key = keys[state]!;
+      const other = this.#current[key]!;
       if (rule === 'snapshot' && other < writers.length - keyCount) {
-        const hadEnded = this.#order.isBefore((writers[other] as number) + writeOffset, writer);
+        const hadEnded = this.#order.isBefore(writers[other]! + writeOffset, writer);
         if (!hadEnded) return { reader: none, state, other };
       }
       this.#overwritten.push(other);

@@ -45,11 +45,12 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrder
   const previous = new Int32Array(reads.length).fill(none);
   const lastReaderOf = new Int32Array(readStarts.length).fill(none);
   for (let reader = 0; reader + 1 < readStarts.length; reader++) {
-    const [start, end] = [readStarts[reader] as number, readStarts[reader + 1] as number];
+    const start = readStarts[reader]!;
+    const end = readStarts[reader + 1]!;
     if (end - start < 2) continue;
     for (let i = start; i < end; i++) {
-      const key = keys[reads[i] as number] as number;
-      previous[i] = lastRead[key] as number;
+      const key = keys[reads[i]!]!;
+      previous[i] = lastRead[key]!;
       lastRead[key] = i;
     }
     /**
@@ -57,37 +58,38 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrder
      * precedes that value. Under `monotonic`, this applies only from read `since` onward, which is the reader's first read from that transaction.
      */
     const compare = (version: number, since: number): void => {
-      for (let i = lastRead[keys[version] as number] as number; i !== none; i = previous[i] as number) {
-        const state = reads[i] as number;
+      for (let i = lastRead[keys[version]!]!; i !== none; i = previous[i]!) {
+        const state = reads[i]!;
         if (state === version || (axiom === 'monotonic' && i < since)) continue;
         orders.add(version, state, reader);
       }
     };
     for (let since = start; since < end; since++) {
-      const writer = writers[reads[since] as number] as number;
+      const writer = writers[reads[since]!]!;
       if (writer === none || lastReaderOf[writer] === reader) continue;
       lastReaderOf[writer] = reader;
-      const [first, last] = [writeStarts[writer] as number, writeStarts[writer + 1] as number];
+      const first = writeStarts[writer]!;
+      const last = writeStarts[writer + 1]!;
       if (last - first <= 2 * (end - start)) {
-        for (let i = first; i < last; i++) compare(writes[i] as number, since);
+        for (let i = first; i < last; i++) compare(writes[i]!, since);
         continue;
       }
       for (let i = start; i < end; i++) {
-        const key = keys[reads[i] as number] as number;
+        const key = keys[reads[i]!]!;
         // `compare` visits all reads of a key, so call it only once per key.
         if (previous[i] !== none) continue;
         const version = versionOf(accesses, first, last, key);
         if (version !== none) compare(version, since);
       }
     }
-    for (let i = start; i < end; i++) lastRead[keys[reads[i] as number] as number] = none;
+    for (let i = start; i < end; i++) lastRead[keys[reads[i]!]!] = none;
   }
   return orders;
 }
 
 /** Returns the version that a transaction wrote to a key, or `none`. The transaction's writes occupy the range [first, last). */
 function versionOf({ writes, keys }: Accesses, first: number, last: number, key: number): number {
-  const position = binarySearch(first, last, (i) => (keys[writes[i] as number] as number) >= key);
-  const version = position < last ? (writes[position] as number) : none;
+  const position = binarySearch(first, last, (i) => keys[writes[i]!]! >= key);
+  const version = position < last ? writes[position]! : none;
   return version !== none && keys[version] === key ? version : none;
 }

@@ -31,14 +31,14 @@ export function reportRegisterSessions(
     // The transaction's first access to each key. Later accesses to the same key are ignored.
     const first = new Map<number, number>();
     const written = new Map<number, number>();
-    for (let mop = starts[transaction] as number; mop < (starts[transaction + 1] as number); mop++) {
-      const key = keys[mop] as number;
+    for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
+      const key = keys[mop]!;
       if (isAmbiguous(key)) continue;
       if (!first.has(key)) first.set(key, mop);
       if (writes[mop] === 1) written.set(key, mop);
     }
     for (const [key, mop] of first) {
-      const sessionKey = (processes[transaction] as number) * versions.keyCount + key;
+      const sessionKey = processes[transaction]! * versions.keyCount + key;
       const session = getOrCreate(sessions, sessionKey, () => ({ read: none, written: none, superseded: new Map() }));
       if (writes[mop] === 0) checkRead(transactions, session, mop, report);
       session.written = written.get(key) ?? session.written;
@@ -48,25 +48,25 @@ export function reportRegisterSessions(
 
 function checkRead(transactions: Transactions, session: Session, mop: number, report: ReportAnomaly): void {
   const { operands, keys, writes, versions } = transactions;
-  const version = operands[mop] as number;
+  const version = operands[mop]!;
   // Skip a read of a value that was never written or was written only by a failed transaction. It is reported as a different anomaly.
   if (version !== none && versions.writers.at(version) === none) return;
   const { read: last, written, superseded } = session;
-  const key = versions.formatKey(keys[mop] as number);
+  const key = versions.formatKey(keys[mop]!);
   const describeOp = (op: number): string => {
-    const operand = operands[op] as number;
+    const operand = operands[op]!;
     if (operand === none) return `read the initial value of ${key}`;
     const value = versions.format(operand);
     return writes[op] === 1 ? `wrote ${value} to ${key}` : `read ${key} = ${value}`;
   };
   const reportViolation = (kind: string, mops: readonly number[]): void =>
-    report(kind, transactions.owners[mop] as number, () => describeSession(transactions, mops, describeOp));
+    report(kind, transactions.owners[mop]!, () => describeSession(transactions, mops, describeOp));
   if (version === none && written !== none) reportViolation('missing-your-writes', [written, mop]);
   if (last !== none && operands[last] !== version) {
     const earlier = superseded.get(version);
     if (earlier !== undefined) reportViolation('non-monotonic-reads', [earlier, last, mop]);
     else if (version === none) reportViolation('non-monotonic-reads', [last, mop]);
-    superseded.set(operands[last] as number, last);
+    superseded.set(operands[last]!, last);
   }
   session.read = mop;
 }

@@ -30,7 +30,7 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
   const mismatches: Mismatch[] = [];
   const byVersion = new Map<number, RevisionReport>();
   for (const second of collectReports(transactions)) {
-    const version = operands[second.mop] as number;
+    const version = operands[second.mop]!;
     const first = byVersion.get(version);
     if (first === undefined) byVersion.set(version, second);
     else if (compareRevisions(first.revision, second.revision) !== 0) mismatches.push({ first, second });
@@ -48,8 +48,8 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
         return;
       }
       addToList(edges, key, {
-        from: operands[first.mop] as number,
-        to: operands[second.mop] as number,
+        from: operands[first.mop]!,
+        to: operands[second.mop]!,
         revisions: [first.revision.text, second.revision.text],
       });
     });
@@ -65,8 +65,8 @@ function collectReports({ revisions, starts, writes, keys, operands }: Transacti
   const reports: RevisionReport[] = [];
   for (const [transaction, version] of revisions.byTransaction) {
     const written = new Set<number>();
-    for (let mop = (starts[transaction + 1] as number) - 1; mop >= (starts[transaction] as number); mop--) {
-      const key = keys[mop] as number;
+    for (let mop = starts[transaction + 1]! - 1; mop >= starts[transaction]!; mop--) {
+      const key = keys[mop]!;
       if (writes[mop] === 0 || written.has(key)) continue;
       written.add(key);
       if (!revisions.byMop.has(mop)) reports.push({ mop, revision: version });
@@ -82,14 +82,14 @@ function collectReports({ revisions, starts, writes, keys, operands }: Transacti
 export function describeMismatch(transactions: Transactions, { first, second }: Mismatch): Omit<Anomaly, 'kind'> {
   const { owners, keys, operands, writes, versions } = transactions;
   const describeReport = ({ mop, revision }: RevisionReport): string => {
-    const key = versions.formatKey(keys[mop] as number);
-    const value = versions.format(operands[mop] as number);
+    const key = versions.formatKey(keys[mop]!);
+    const value = versions.format(operands[mop]!);
     const verb = writes[mop] === 1 ? 'wrote' : 'read';
-    return `${txnName(transactions, owners[mop] as number)} ${verb} ${key} = ${value} at version ${revision.text}`;
+    return `${txnName(transactions, owners[mop]!)} ${verb} ${key} = ${value} at version ${revision.text}`;
   };
   return {
     sentence: `${describeReport(first)}, but ${describeReport(second)}.`,
-    operations: operationIndices(transactions, [owners[first.mop] as number, owners[second.mop] as number]),
-    details: { key: versions.formatKey(keys[first.mop] as number) },
+    operations: operationIndices(transactions, [owners[first.mop]!, owners[second.mop]!]),
+    details: { key: versions.formatKey(keys[first.mop]!) },
   };
 }

@@ -58,7 +58,7 @@ function initialValues(initial: unknown, { keyValues }: Versions): readonly (Val
  */
 function markInitialReads({ operands, writes, versions }: Transactions, initial: readonly (Value | undefined)[]): void {
   for (let mop = 0; mop < operands.length; mop++) {
-    const version = operands[mop] as number;
+    const version = operands[mop]!;
     if (writes[mop] === 1 || version === none) continue;
     if (versions.values[version] !== initial[versions.keys.at(version)]) continue;
     if (versions.writers.at(version) === none) operands[mop] = none;
@@ -108,7 +108,7 @@ class RegisterAnalysis implements Analysis {
   report(report: ReportAnomaly): void {
     reportRegisterAnomalies(this.transactions, this.#intermediate, this.#isAmbiguous, report);
     for (const mismatch of this.#mismatches) {
-      report('version-mismatch', this.transactions.owners[mismatch.second.mop] as number, () =>
+      report('version-mismatch', this.transactions.owners[mismatch.second.mop]!, () =>
         describeMismatch(this.transactions, mismatch),
       );
     }
@@ -131,15 +131,15 @@ class RegisterAnalysis implements Analysis {
     if (this.#isAmbiguous(key)) return null;
     const { operands, versions } = this.transactions;
     this.#replacements ??= knownVersionOrder(this.transactions, this.#order);
-    const finalVersions = new Set(reads.map((read) => operands[read] as number));
+    const finalVersions = new Set(reads.map((read) => operands[read]!));
     const isReplaced = followsAll(finalVersions, none, this.#replacements.get(key) ?? []);
     return (version) => this.#intermediate[versions.writers.at(version)] === 1 || !isReplaced(version);
   }
 
   describeRead(read: number): string {
     const { keys, operands, versions } = this.transactions;
-    const version = operands[read] as number;
-    return `${versions.formatKey(keys[read] as number)} ${version === none ? 'with its initial value' : `= ${versions.format(version)}`}`;
+    const version = operands[read]!;
+    return `${versions.formatKey(keys[read]!)} ${version === none ? 'with its initial value' : `= ${versions.format(version)}`}`;
   }
 
   addDependencies(graph: GraphBuilder): void {
@@ -151,7 +151,9 @@ class RegisterAnalysis implements Analysis {
     const slotOf = (version: number, key: number): number => (version === none ? versions.count + key : version);
     for (let mop = 0; mop < owners.length; mop++) {
       if (writes[mop] === 1) continue;
-      const [reader, version, key] = [owners[mop] as number, operands[mop] as number, keys[mop] as number];
+      const reader = owners[mop]!;
+      const version = operands[mop]!;
+      const key = keys[mop]!;
       const writer = version === none ? none : this.#installerOf(version);
       if (this.#isAmbiguous(key) || writer === reader) continue;
       if (writer !== none) graph.add(writer, reader, edgeKinds.wr);
@@ -201,15 +203,16 @@ class RegisterAnalysis implements Analysis {
 
   #explainDataEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
     const { starts, writes, keys, operands } = this.transactions;
-    for (let first = starts[from] as number; first < (starts[from + 1] as number); first++) {
-      if ((writes[first] === 1) !== (kind !== 'rw') || this.#isAmbiguous(keys[first] as number)) continue;
-      for (let second = starts[to] as number; second < (starts[to + 1] as number); second++) {
+    for (let first = starts[from]!; first < starts[from + 1]!; first++) {
+      if ((writes[first] === 1) !== (kind !== 'rw') || this.#isAmbiguous(keys[first]!)) continue;
+      for (let second = starts[to]!; second < starts[to + 1]!; second++) {
         if (keys[second] !== keys[first] || (writes[second] === 1) !== (kind !== 'wr')) continue;
-        const [version, other] = [operands[first] as number, operands[second] as number];
+        const version = operands[first]!;
+        const other = operands[second]!;
         const reason =
           kind === 'wr'
             ? this.#explainWr(from, to, version, other)
-            : this.#explainOverwrite(from, to, keys[first] as number, version, other, kind);
+            : this.#explainOverwrite(from, to, keys[first]!, version, other, kind);
         if (reason !== null) return reason;
       }
     }
@@ -265,7 +268,8 @@ class RegisterAnalysis implements Analysis {
     next: number,
     kind: 'ww' | 'rw',
   ): string | null {
-    const [first, second] = [txnName(this.transactions, from), txnName(this.transactions, to)];
+    const first = txnName(this.transactions, from);
+    const second = txnName(this.transactions, to);
     if (this.#installerOf(next) !== to) return null;
     const { key: name, value } = this.transactions.versions.labels(next);
     if (version === none) {

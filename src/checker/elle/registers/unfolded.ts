@@ -47,7 +47,7 @@ export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread
   const firstOps = new Int32Array(subgraph.nodes.length).fill(none);
   const keys = new Map<number, KeyOperations>();
   for (let local = 0; local < subgraph.transactions; local++) {
-    const transaction = subgraph.nodes[local] as number;
+    const transaction = subgraph.nodes[local]!;
     let previous: number = none;
     for (const { key, isWrite, position } of operationsOf(order, transaction, unread)) {
       const node = addNode(transaction);
@@ -74,15 +74,16 @@ function* operationsOf(
   unread: UnreadOrder | null,
 ) {
   const { starts, keys, writes, operands, versions } = transactions;
-  for (let mop = starts[transaction] as number; mop < (starts[transaction + 1] as number); mop++) {
-    const [key, operand] = [keys[mop] as number, operands[mop] as number];
+  for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
+    const key = keys[mop]!;
+    const operand = operands[mop]!;
     if (isAmbiguous(versions, key)) continue;
     if (writes[mop] === 0) {
       if (isCommitted(transactions, transaction) && isCompatible(lists, shared, operand)) {
         yield { key, isWrite: false, position: lists.length(operand) };
       }
     } else if (writerOf(transactions, operand) === transaction) {
-      const position = positions[operand] as number;
+      const position = positions[operand]!;
       // Skip an element that appears only in reads that contradict the key's longest list. Its position in the append order is unknown.
       if (position !== none) yield { key, isWrite: true, position };
       else if (!lists.isSeen(operand)) {
@@ -141,7 +142,7 @@ function addKeyEdges(graph: GraphBuilder, { writes, reads }: KeyOperations, addN
 
 /** Returns the number of writes before this position. `writes` must be sorted. */
 function countBefore(writes: readonly KeyOperation[], position: number): number {
-  return binarySearch(0, writes.length, (i) => (writes[i] as KeyOperation).position >= position);
+  return binarySearch(0, writes.length, (i) => writes[i]!.position >= position);
 }
 
 /**
@@ -151,7 +152,7 @@ function countBefore(writes: readonly KeyOperation[], position: number): number 
 function addTimeEdges(graph: GraphBuilder, { graph: folded, transactions }: Subgraph, firstOps: Int32Array): void {
   forEachEdge(folded, (from, to, kind) => {
     if (kind !== edgeKinds.process && kind !== edgeKinds.realtime && !isAuxiliaryEdge(kind)) return;
-    const first = to < transactions ? (firstOps[to] as number) : none;
+    const first = to < transactions ? firstOps[to]! : none;
     graph.add(from, first === none ? to : first, kind);
   });
 }

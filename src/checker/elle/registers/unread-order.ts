@@ -73,10 +73,10 @@ function withOrder(subgraph: Subgraph, unread: readonly UnreadWriters[], order: 
   const pairs: (readonly [from: number, to: number])[] = [];
   for (const { key, writers, updater } of unread) {
     const ordered = order.get(key) ?? [];
-    for (let i = 1; i < ordered.length; i++) pairs.push([ordered[i - 1] as number, ordered[i] as number]);
+    for (let i = 1; i < ordered.length; i++) pairs.push([ordered[i - 1]!, ordered[i]!]);
     if (writers.includes(updater)) for (const other of writers) if (other !== updater) pairs.push([updater, other]);
   }
-  const local = (node: number): number => locals.get(node) as number;
+  const local = (node: number): number => locals.get(node)!;
   const edges = pairs.map(([from, to]) => ({ from: local(from), to: local(to), kind: edgeKinds.ww }));
   return { ...subgraph, graph: withEdges(subgraph.graph, edges) };
 }

@@ -38,8 +38,9 @@ function updateEdges({ outcomes: results, starts, writes, keys, operands }: Tran
     if (results[transaction] === outcomes.fail) continue;
     const first = new Map<number, number | null>();
     const lastWritten = new Map<number, number>();
-    for (let mop = starts[transaction] as number; mop < (starts[transaction + 1] as number); mop++) {
-      const [key, version] = [keys[mop] as number, operands[mop] as number];
+    for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
+      const key = keys[mop]!;
+      const version = operands[mop]!;
       if (!first.has(key)) first.set(key, writes[mop] === 1 ? null : version);
       if (writes[mop] === 1) lastWritten.set(key, version);
     }

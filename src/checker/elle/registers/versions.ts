@@ -50,7 +50,7 @@ export class Versions {
 
   /** Returns the version with this value, creating it if needed. */
   idOf(key: number, value: Value): number {
-    const ids = this.#versionIds[key] as Map<Value, number>;
+    const ids = this.#versionIds[key]!;
     let id = ids.get(value);
     if (id === undefined) {
       id = this.values.length;

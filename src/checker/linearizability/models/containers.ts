@@ -171,7 +171,8 @@ function reversed(chain: LinkedList): LinkedList {
 /** Merges two heaps iteratively by walking down their right spines and then rebuilding on the way back up. */
 function mergeHeaps(a: Heap, b: Heap): Heap {
   const spine: NonNullable<Heap>[] = [];
-  let [smaller, other] = [a, b];
+  let smaller = a;
+  let other = b;
   while (smaller !== null && other !== null) {
     if (compareValues(smaller.value, other.value) > 0) [smaller, other] = [other, smaller];
     spine.push(smaller);

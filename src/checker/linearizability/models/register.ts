@@ -177,7 +177,8 @@ function describe(action: RegisterAction): ActionText {
     }
     case 'cas':
     case 'differs': {
-      const [from, to] = [truncateMiddle(action.from), truncateMiddle(action.to)];
+      const from = truncateMiddle(action.from);
+      const to = truncateMiddle(action.to);
       if (action.f === 'differs') {
         return { name: 'cas', outcome: `found a value other than ${from}`, brief: `failed cas from ${from} to ${to}` };
       }

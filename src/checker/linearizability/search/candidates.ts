@@ -58,17 +58,17 @@ export class Candidates {
     this.#collectOpen();
     const hasLookahead = this.#lookahead.isEnabled;
     if (hasLookahead) this.#lookahead.update(this.#open, this.#openCount);
-    const first = config.timeline.returns[config.position] as number;
+    const first = config.timeline.returns[config.position]!;
     const isFirstRequired = config.isRequired(first) && config.isBlind[first] === 1;
     if (config.canSkip) this.#add(skipCall, config.state);
     for (let index = 0; index < this.#openCount; index++) {
-      const call = this.#open[index] as number;
+      const call = this.#open[index]!;
       const isRequired = config.isRequired(call);
-      if (!this.#isNew(config.action[call] as number, isRequired)) continue;
+      if (!this.#isNew(config.action[call]!, isRequired)) continue;
       const overwrites = config.overwrites[call] === 1;
       if (overwrites && config.invoked(call) < unseenSince) continue;
       const canWait = (overwrites || !isRequired) && call !== first && !(overwrites && isFirstRequired);
-      const next = config.transitions.step(config.state, config.action[call] as number);
+      const next = config.transitions.step(config.state, config.action[call]!);
       if (next >= 0) this.#consider(call, next, isRequired || overwrites, canWait);
       else if (next < none) {
         for (const nextState of config.transitions.statesFor(next))
@@ -94,7 +94,7 @@ export class Candidates {
   }
 
   #isNew(action: number, isRequired: boolean): boolean {
-    const seenAs = this.#seenInRound[action] === this.#round ? (this.#seenAs[action] as number) : 0;
+    const seenAs = this.#seenInRound[action] === this.#round ? this.#seenAs[action]! : 0;
     if (seenAs === 2 || (seenAs === 1 && !isRequired)) return false;
     this.#seenInRound[action] = this.#round;
     this.#seenAs[action] = isRequired ? 2 : 1;
@@ -105,18 +105,18 @@ export class Candidates {
     const { required, optional } = this.#config;
     this.#openCount = 0;
     for (let word = 0; word < required.length; word++) {
-      let bits = (required[word] as number) | (optional[word] as number);
+      let bits = required[word]! | optional[word]!;
       for (; bits !== 0; bits &= bits - 1) this.#insertOpen(this.#config.callInSlot(word * 32 + lowestSetBit(bits)));
     }
   }
 
   #insertOpen(call: number): void {
     const { deadline } = this.#config.timeline;
-    const due = deadline[call] as number;
+    const due = deadline[call]!;
     let index = this.#openCount++;
     for (; index > 0; index--) {
-      const previous = this.#open[index - 1] as number;
-      const previousDue = deadline[previous] as number;
+      const previous = this.#open[index - 1]!;
+      const previousDue = deadline[previous]!;
       if (previousDue < due || (previousDue === due && previous < call)) break;
       this.#open[index] = previous;
     }
@@ -130,9 +130,9 @@ export class Candidates {
   #isObservable(state: number, except: number): boolean {
     const { overwrites, transitions, action } = this.#config;
     for (let index = 0; index < this.#openCount; index++) {
-      const call = this.#open[index] as number;
+      const call = this.#open[index]!;
       if (call === except || overwrites[call] === 1) continue;
-      if (transitions.step(state, action[call] as number) !== none) return true;
+      if (transitions.step(state, action[call]!) !== none) return true;
     }
     return false;
   }

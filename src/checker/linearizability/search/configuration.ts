@@ -53,13 +53,13 @@ export class SearchConfiguration {
     this.optional = new Int32Array(wordCount);
     this.#callInSlot = new Int32Array(32 * wordCount).fill(-1);
     for (let call = 0; call < calls.length; call++) {
-      const { action, required } = calls[call] as Call;
+      const { action, required } = calls[call]!;
       this.action[call] = this.transitions.actionNumber(action);
       this.#isRequired[call] = required ? 1 : 0;
     }
     const effects = this.transitions.actions.map((action) => model.effect(action));
     for (let call = 0; call < calls.length; call++) {
-      const effect = effects[this.action[call] as number];
+      const effect = effects[this.action[call]!];
       if (effect === 'observe') this.observes[call] = 1;
       else if (effect !== 'update') this.isBlind[call] = 1;
       if (effect === 'overwrite') this.overwrites[call] = 1;
@@ -89,19 +89,19 @@ export class SearchConfiguration {
 
   /** Returns the open call in this slot. A slot is the call's bit position in the `required` and `optional` sets. */
   callInSlot(slot: number): number {
-    return this.#callInSlot[slot] as number;
+    return this.#callInSlot[slot]!;
   }
 
   invoked(call: number): number {
-    return (this.calls[call] as Call).invoked;
+    return this.calls[call]!.invoked;
   }
 
   completed(call: number): number {
-    return (this.calls[call] as Call).completed;
+    return this.calls[call]!.completed;
   }
 
   isRequired(call: number): boolean {
-    return hasSlot(this.required, this.timeline.slot[call] as number);
+    return hasSlot(this.required, this.timeline.slot[call]!);
   }
 
   /**
@@ -110,7 +110,7 @@ export class SearchConfiguration {
    */
   get awaitsOverwrite(): boolean {
     for (let word = 0; word < this.required.length; word++) {
-      for (let bits = this.required[word] as number; bits !== 0; bits &= bits - 1) {
+      for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
         if (this.isBlind[this.callInSlot(word * 32 + lowestSetBit(bits))] === 1) return true;
       }
     }
@@ -137,7 +137,7 @@ export class SearchConfiguration {
     let observed = this.#observe();
     const { returns, slot } = this.timeline;
     while (!this.atEnd) {
-      const slotIndex = slot[returns[this.position] as number] as number;
+      const slotIndex = slot[returns[this.position]!]!;
       if (hasSlot(this.required, slotIndex) || hasSlot(this.optional, slotIndex)) break;
       if (this.#advance()) observed = true;
     }
@@ -149,15 +149,15 @@ export class SearchConfiguration {
    * state.
    */
   get canSkip(): boolean {
-    const call = this.timeline.returns[this.position] as number;
+    const call = this.timeline.returns[this.position]!;
     if (this.isRequired(call)) return false;
     return this.#stateDemand?.canSkip(call, this.state) ?? true;
   }
 
   /** Treats the next call to complete as having no effect, and advances past its completion. Returns whether any read was applied. */
   skip(): boolean {
-    const call = this.timeline.returns[this.position] as number;
-    removeSlot(this.optional, this.timeline.slot[call] as number);
+    const call = this.timeline.returns[this.position]!;
+    removeSlot(this.optional, this.timeline.slot[call]!);
     this.#stateDemand?.count(call, -1);
     this.#trail.record(call, skipped);
     const observed = this.#advance();
@@ -181,7 +181,7 @@ export class SearchConfiguration {
   }
 
   #markApplied(call: number): void {
-    const slotIndex = this.timeline.slot[call] as number;
+    const slotIndex = this.timeline.slot[call]!;
     const isOptional = hasSlot(this.optional, slotIndex);
     removeSlot(isOptional ? this.optional : this.required, slotIndex);
     this.#stateDemand?.count(call, -1);
@@ -190,7 +190,7 @@ export class SearchConfiguration {
 
   #relaxBlindWrites(): void {
     for (let word = 0; word < this.required.length; word++) {
-      for (let bits = this.required[word] as number; bits !== 0; bits &= bits - 1) {
+      for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
         const slot = word * 32 + lowestSetBit(bits);
         const call = this.callInSlot(slot);
         if (this.isBlind[call] !== 1) continue;
@@ -204,7 +204,7 @@ export class SearchConfiguration {
   #observe(): boolean {
     let observed = false;
     for (let word = 0; word < this.required.length; word++) {
-      for (let bits = this.required[word] as number; bits !== 0; bits &= bits - 1) {
+      for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
         const call = this.callInSlot(word * 32 + lowestSetBit(bits));
         if (!this.#observesNow(call)) continue;
         this.#markApplied(call);
@@ -216,7 +216,7 @@ export class SearchConfiguration {
 
   #observesNow(call: number): boolean {
     if (this.observes[call] !== 1) return false;
-    return this.transitions.step(this.state, this.action[call] as number) === this.state;
+    return this.transitions.step(this.state, this.action[call]!) === this.state;
   }
 
   /**
@@ -225,9 +225,9 @@ export class SearchConfiguration {
    */
   #open(first: number): boolean {
     const { opened, slot } = this.timeline;
-    const end = opened[this.position] as number;
+    const end = opened[this.position]!;
     for (let call = first; call < end; call++) {
-      const slotIndex = slot[call] as number;
+      const slotIndex = slot[call]!;
       addSlot(this.#isRequired[call] === 1 ? this.required : this.optional, slotIndex);
       this.#callInSlot[slotIndex] = call;
     }
@@ -243,24 +243,24 @@ export class SearchConfiguration {
   #advance(): boolean {
     this.#trail.recordAdvance();
     this.position++;
-    return !this.atEnd && this.#open(this.timeline.opened[this.position - 1] as number);
+    return !this.atEnd && this.#open(this.timeline.opened[this.position - 1]!);
   }
 
   #undoAdvance(): void {
     const { opened, slot, previousInSlot } = this.timeline;
-    const first = opened[this.position - 1] as number;
-    const end = this.atEnd ? first : (opened[this.position] as number);
+    const first = opened[this.position - 1]!;
+    const end = this.atEnd ? first : opened[this.position]!;
     for (let call = end - 1; call >= first; call--) {
-      const slotIndex = slot[call] as number;
+      const slotIndex = slot[call]!;
       removeSlot(this.required, slotIndex);
       removeSlot(this.optional, slotIndex);
-      this.#callInSlot[slotIndex] = previousInSlot[call] as number;
+      this.#callInSlot[slotIndex] = previousInSlot[call]!;
     }
     this.position--;
   }
 
   #restore(call: number, kind: number): void {
-    const slotIndex = this.timeline.slot[call] as number;
+    const slotIndex = this.timeline.slot[call]!;
     if (kind === madeOptional) {
       removeSlot(this.optional, slotIndex);
       addSlot(this.required, slotIndex);

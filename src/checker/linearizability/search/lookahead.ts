@@ -28,8 +28,8 @@ export class Lookahead {
     this.#nextObserving = new Int32Array(count + 1).fill(count);
     for (let call = count - 1; call >= 0; call--) {
       const observes = config.observes[call] === 1 && config.calls[call]?.required === true;
-      this.#nextOverwriting[call] = mayShrink(config, call) ? call : (this.#nextOverwriting[call + 1] as number);
-      this.#nextObserving[call] = observes ? call : (this.#nextObserving[call + 1] as number);
+      this.#nextOverwriting[call] = mayShrink(config, call) ? call : this.#nextOverwriting[call + 1]!;
+      this.#nextObserving[call] = observes ? call : this.#nextObserving[call + 1]!;
     }
   }
 
@@ -47,7 +47,7 @@ export class Lookahead {
     this.#soleShrinkingCall = -1;
     this.#upcomingReads.length = 0;
     for (let index = 0; index < count; index++) {
-      const call = open[index] as number;
+      const call = open[index]!;
       if (!mayShrink(config, call)) continue;
       if (this.#soleShrinkingCall !== -1) {
         this.#soleShrinkingCall = -1;
@@ -70,14 +70,14 @@ export class Lookahead {
    */
   #findUpcomingReads(open: Int32Array, count: number): void {
     const config = this.#config;
-    const opened = config.timeline.opened[config.position] as number;
-    const overwriting = this.#nextOverwriting[opened] as number;
+    const opened = config.timeline.opened[config.position]!;
+    const overwriting = this.#nextOverwriting[opened]!;
     const overwrittenFrom = config.calls[overwriting]?.invoked ?? Number.POSITIVE_INFINITY;
     for (let index = 0; index < count; index++) {
-      const call = open[index] as number;
+      const call = open[index]!;
       if (config.observes[call] === 1 && config.isRequired(call)) this.#addRead(call, overwrittenFrom);
     }
-    this.#addRead(this.#nextObserving[opened] as number, overwrittenFrom);
+    this.#addRead(this.#nextObserving[opened]!, overwrittenFrom);
   }
 
   #addRead(id: number, overwrittenFrom: number): void {

@@ -39,7 +39,7 @@ export class Memo {
     const mask = this.#table.length - 1;
     let bucket = hashOf(position, state, required) & mask;
     for (;;) {
-      const head = this.#table[bucket] as number;
+      const head = this.#table[bucket]!;
       if (head === 0) {
         this.#table[bucket] = this.#append(position, state, required, optional, 0) + 1;
         this.#heads++;
@@ -56,7 +56,7 @@ export class Memo {
   }
 
   #sameKey(entry: number, position: number, state: number, required: Int32Array): boolean {
-    const chunk = this.#chunks[Math.floor(entry / chunkEntries)] as Int32Array;
+    const chunk = this.#chunks[Math.floor(entry / chunkEntries)]!;
     const start = (entry % chunkEntries) * this.#entryWords;
     if (chunk[start] !== position || chunk[start + 1] !== state) return false;
     for (let word = 0; word < this.#setWords; word++) {
@@ -68,13 +68,13 @@ export class Memo {
   #chainCovers(head: number, optional: Int32Array): boolean {
     for (let next = head; next !== 0; ) {
       const entry = next - 1;
-      const chunk = this.#chunks[Math.floor(entry / chunkEntries)] as Int32Array;
+      const chunk = this.#chunks[Math.floor(entry / chunkEntries)]!;
       const start = (entry % chunkEntries) * this.#entryWords;
       const setOffset = start + headWords + this.#setWords;
       let word = 0;
-      while (word < this.#setWords && ((optional[word] as number) & ~(chunk[setOffset + word] as number)) === 0) word++;
+      while (word < this.#setWords && (optional[word]! & ~chunk[setOffset + word]!) === 0) word++;
       if (word === this.#setWords) return true;
-      next = chunk[start + 2] as number;
+      next = chunk[start + 2]!;
     }
     return false;
   }
@@ -83,7 +83,7 @@ export class Memo {
     const entry = this.#entries++;
     const offset = entry % chunkEntries;
     if (offset === 0) this.#chunks.push(new Int32Array(chunkEntries * this.#entryWords));
-    const chunk = this.#chunks[this.#chunks.length - 1] as Int32Array;
+    const chunk = this.#chunks[this.#chunks.length - 1]!;
     const start = offset * this.#entryWords;
     chunk[start] = position;
     chunk[start + 1] = state;
@@ -99,10 +99,10 @@ export class Memo {
     this.#table = new Int32Array(oldTable.length * 2);
     for (const head of oldTable) {
       if (head === 0) continue;
-      const chunk = this.#chunks[Math.floor((head - 1) / chunkEntries)] as Int32Array;
+      const chunk = this.#chunks[Math.floor((head - 1) / chunkEntries)]!;
       const start = ((head - 1) % chunkEntries) * this.#entryWords;
       const required = chunk.subarray(start + headWords, start + headWords + this.#setWords);
-      let bucket = hashOf(chunk[start] as number, chunk[start + 1] as number, required) & mask;
+      let bucket = hashOf(chunk[start]!, chunk[start + 1]!, required) & mask;
       while (this.#table[bucket] !== 0) bucket = (bucket + 1) & mask;
       this.#table[bucket] = head;
     }
@@ -112,7 +112,7 @@ export class Memo {
 /** Hashes a configuration with the 32-bit MurmurHash3 mixing function. */
 function hashOf(position: number, state: number, required: Int32Array): number {
   let hash = mix(mix(0x9747b28c, position), state);
-  for (let word = 0; word < required.length; word++) hash = mix(hash, required[word] as number);
+  for (let word = 0; word < required.length; word++) hash = mix(hash, required[word]!);
   return mixBits(hash) >>> 0;
 }
 

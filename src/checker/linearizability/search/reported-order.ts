@@ -29,7 +29,7 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
   if (orders === null || order === undefined) return null;
   const { model, initial } = problem;
   const { pairs, problem: full } = part;
-  const steps = order.steps.map(({ index, state }) => ({ call: ids[index] as number, state }));
+  const steps = order.steps.map(({ index, state }) => ({ call: ids[index]!, state }));
   const [blocked = none] = order.blocked;
   const source = findWriters(part, ids[blocked] ?? none).at(-1) ?? none;
   const finalState = model.describeState(steps.at(-1)?.state ?? initial);
@@ -40,17 +40,17 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
   const isNew = (call: number): boolean => call !== none && !steps.some((step) => step.call === call);
   const before = initial === model.anyState ? [source, newer].filter(isNew) : [];
   if (respectsRealTime(full.calls, [...before, ...steps.map(({ call }) => call)])) {
-    steps.unshift(...before.map((call) => ({ call, state: model.transition?.((full.calls[call] as Call).action).to })));
+    steps.unshift(...before.map((call) => ({ call, state: model.transition?.(full.calls[call]!.action).to })));
   }
-  const operationOf = (call: number): number | null => (call === none ? null : operationIndex(pairs[call] as Pair));
+  const operationOf = (call: number): number | null => (call === none ? null : operationIndex(pairs[call]!));
   return {
     earlier: Math.max(0, steps.length - maxSteps),
     steps: steps.slice(-maxSteps).map(({ call, state }) => ({
-      operation: operationIndex(pairs[call] as Pair),
-      description: full.model.describe((full.calls[call] as Call).action).brief,
+      operation: operationIndex(pairs[call]!),
+      description: full.model.describe(full.calls[call]!.action).brief,
       state: model.describeState(state),
     })),
-    stuck: order.blocked.map((index) => operationIndex(pairs[ids[index] as number] as Pair)),
+    stuck: order.blocked.map((index) => operationIndex(pairs[ids[index]!]!)),
     source: operationOf(source),
     newer: operationOf(newer),
     others: orders.length - 1,
@@ -66,7 +66,7 @@ export function findWriters({ problem: { model, calls } }: ObjectCalls, reader: 
   const observed = read && observedStateKey(model, read.action);
   if (read === undefined || observed === null) return [];
   return [...calls.keys()].filter((call) => {
-    const { action, invoked } = calls[call] as Call;
+    const { action, invoked } = calls[call]!;
     const to = invoked < read.completed ? (model.transition?.(action).to ?? null) : null;
     return to !== null && model.stateKey(to) === observed;
   });
@@ -82,7 +82,7 @@ export function observedStateKey(model: SequentialModel, action: unknown): strin
 function respectsRealTime(calls: readonly Call[], order: readonly number[]): boolean {
   let latest = Number.NEGATIVE_INFINITY;
   return order.every((index) => {
-    const { invoked, completed } = calls[index] as Call;
+    const { invoked, completed } = calls[index]!;
     latest = Math.max(latest, invoked);
     return completed > latest;
   });

@@ -33,7 +33,7 @@ export function search(problem: Problem, budget: Budget): LinearizationResult {
   if (result.kind !== 'linearizable')
     return { ...result, explained: completedBefore(problem, reduced, result.explained) };
   if (ids === null) return result;
-  return { kind: 'linearizable', order: Int32Array.from(result.order, (id) => ids[id] as number) };
+  return { kind: 'linearizable', order: Int32Array.from(result.order, (id) => ids[id]!) };
 }
 
 /**
@@ -47,7 +47,7 @@ function reduce(problem: Problem) {
   const ids: number[] = [];
   const remainingCalls: Call[] = [];
   for (let id = 0; id < calls.length; id++) {
-    const call = calls[id] as Call;
+    const call = calls[id]!;
     const action = simplified.actions[id];
     if (action === null || action === undefined) continue;
     ids.push(id);
@@ -121,7 +121,7 @@ class Search {
       if (!config.atEnd) this.#enter(observed ? 0 : unseenSince);
       return;
     }
-    const completing = config.timeline.returns[config.position] as number;
+    const completing = config.timeline.returns[config.position]!;
     config.apply(call, next);
     const observed = config.applyReads();
     if (config.atEnd) return;

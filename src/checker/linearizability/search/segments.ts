@@ -69,7 +69,7 @@ interface Context extends Pick<Problem, 'calls' | 'model'> {
 function findSegmentEnd(calls: readonly Call[], from: number): number {
   let latest = Number.NEGATIVE_INFINITY;
   for (let id = from; id < calls.length; id++) {
-    const { invoked, completed, required } = calls[id] as Call;
+    const { invoked, completed, required } = calls[id]!;
     if (invoked > latest && id > from) return id;
     if (!required || id === from + maxSegmentCalls) return -1;
     if (completed > latest) latest = completed;
@@ -82,7 +82,7 @@ function extendAll(context: Context, prefixes: readonly Prefix[], from: number, 
   const next: Prefix[] = [];
   const fullMask = (1 << (end - from)) - 1;
   for (let index = 0; index < prefixes.length; index++) {
-    const prefix = prefixes[index] as Prefix;
+    const prefix = prefixes[index]!;
     for (let id = from; id < end; id++) {
       const applied = prefix.applied | (1 << (id - from));
       if (applied === prefix.applied || (fullMask > 1 && !mayComeNext(context.calls, id, prefix.applied, from, end)))
@@ -101,7 +101,7 @@ function extendWith(
   applied: number,
   next: Prefix[],
 ): void {
-  const states = step(prefix.state, (calls[call] as Call).action);
+  const states = step(prefix.state, calls[call]!.action);
   for (let index = 0; index < states.length; index++) {
     const state = states[index];
     if (next.length === 0 || isNew(model, next, state, applied)) {
@@ -117,9 +117,9 @@ function isNew(model: SequentialModel, next: readonly Prefix[], state: unknown, 
 
 /** Whether a call may take effect next. Every call in the segment that completed before this one was invoked must already have taken effect. */
 function mayComeNext(calls: readonly Call[], id: number, applied: number, from: number, end: number): boolean {
-  const { invoked } = calls[id] as Call;
+  const { invoked } = calls[id]!;
   for (let other = from; other < end; other++) {
-    if ((applied & (1 << (other - from))) === 0 && (calls[other] as Call).completed < invoked) return false;
+    if ((applied & (1 << (other - from))) === 0 && calls[other]!.completed < invoked) return false;
   }
   return true;
 }

@@ -3,15 +3,15 @@
  * 32-bit words.
  */
 export function hasSlot(set: Int32Array, slot: number): boolean {
-  return (((set[slot >> 5] as number) >>> (slot & 31)) & 1) === 1;
+  return ((set[slot >> 5]! >>> (slot & 31)) & 1) === 1;
 }
 
 export function addSlot(set: Int32Array, slot: number): void {
-  set[slot >> 5] = (set[slot >> 5] as number) | (1 << (slot & 31));
+  set[slot >> 5] = set[slot >> 5]! | (1 << (slot & 31));
 }
 
 export function removeSlot(set: Int32Array, slot: number): void {
-  set[slot >> 5] = (set[slot >> 5] as number) & ~(1 << (slot & 31));
+  set[slot >> 5] = set[slot >> 5]! & ~(1 << (slot & 31));
 }
 
 /** Returns the index of the lowest set bit. `word` must not be 0. */

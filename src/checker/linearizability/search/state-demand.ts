@@ -25,10 +25,10 @@ export class StateDemand {
 
   /** Updates the counts of calls that need or produce each state: adds `call` if `delta` is 1, or removes it if `delta` is -1. */
   count(call: number, delta: number): void {
-    const from = this.#from[call] as number;
-    const to = this.#to[call] as number;
-    if (from !== none) this.#consumers[from] = (this.#consumers[from] as number) + delta;
-    if (to !== none) this.#producers[to] = (this.#producers[to] as number) + delta;
+    const from = this.#from[call]!;
+    const to = this.#to[call]!;
+    if (from !== none) this.#consumers[from] = this.#consumers[from]! + delta;
+    if (to !== none) this.#producers[to] = this.#producers[to]! + delta;
   }
 
   /**
@@ -38,15 +38,15 @@ export class StateDemand {
   isDeadEnd(call: number, isRequired: boolean, state: number): boolean {
     if (this.#producers[state] !== 0) return false;
     const selfCount = isRequired && this.#from[call] === state ? 1 : 0;
-    return (this.#consumers[state] as number) > selfCount;
+    return this.#consumers[state]! > selfCount;
   }
 
   /**
    * Whether the search may assume that a call had no effect. It may not if the call is the only way left to reach a state that a required call needs.
    */
   canSkip(call: number, state: number): boolean {
-    const to = this.#to[call] as number;
-    return to === none || to === state || this.#consumers[to] === 0 || (this.#producers[to] as number) > 1;
+    const to = this.#to[call]!;
+    return to === none || to === state || this.#consumers[to] === 0 || this.#producers[to]! > 1;
   }
 }
 
@@ -66,7 +66,7 @@ export function countStateDemand({ model, initial, calls }: Problem, transitions
     const transition = model.transition(action);
     if (transition.from !== null && required) from[call] = transitions.stateNumber(transition.from);
     if (transition.to !== null) to[call] = transitions.stateNumber(transition.to);
-    stateCount = Math.max(stateCount, (from[call] as number) + 1, (to[call] as number) + 1);
+    stateCount = Math.max(stateCount, from[call]! + 1, to[call]! + 1);
   }
   return new StateDemand(from, to, stateCount);
 }

@@ -34,14 +34,14 @@ export function buildCallTimeline(calls: readonly Call[]): CallTimeline {
   const ends = new Float64Array(calls.length);
   let returning = 0;
   for (let id = 0; id < calls.length; id++) {
-    const { completed } = calls[id] as Call;
+    const { completed } = calls[id]!;
     if (completed !== Number.POSITIVE_INFINITY) ends[returning++] = completed * maxCalls + id;
   }
   const sorted = ends.subarray(0, returning).sort();
   const returns = new Int32Array(returning);
   const deadline = new Int32Array(calls.length).fill(returning);
   for (let index = 0; index < returning; index++) {
-    const id = (sorted[index] as number) % maxCalls;
+    const id = sorted[index]! % maxCalls;
     returns[index] = id;
     deadline[id] = index;
   }
@@ -52,16 +52,16 @@ export function buildCallTimeline(calls: readonly Call[]): CallTimeline {
   const freeSlots: number[] = [];
   let next = 0;
   for (let position = 0; position < returns.length; position++) {
-    const returning = returns[position] as number;
-    const time = (calls[returning] as Call).completed;
-    for (; next < calls.length && (calls[next] as Call).invoked < time; next++) {
+    const returning = returns[position]!;
+    const time = calls[returning]!.completed;
+    for (; next < calls.length && calls[next]!.invoked < time; next++) {
       const index = freeSlots.pop() ?? occupants.length;
       slot[next] = index;
       previousInSlot[next] = occupants[index] ?? -1;
       occupants[index] = next;
     }
     opened[position] = next;
-    freeSlots.push(slot[returning] as number);
+    freeSlots.push(slot[returning]!);
   }
   return { returns, deadline, opened, slot, previousInSlot, slots: occupants.length };
 }

@@ -45,7 +45,7 @@ export function computeIntervals(problem: ContainerProblem): ElementIntervals | 
   const byValue = new Map<string, number>();
   const inserted: number[] = [];
   for (let call = 0; call < calls.length; call++) {
-    const { action } = calls[call] as Call<ContainerAction>;
+    const { action } = calls[call]!;
     if (action.f !== 'insert') continue;
     if (byValue.has(action.value)) return intervalsWithDuplicates(problem);
     byValue.set(action.value, inserted.length);
@@ -55,7 +55,7 @@ export function computeIntervals(problem: ContainerProblem): ElementIntervals | 
   const emptyRemovals: number[] = [];
   const pendingRemovals: number[] = [];
   for (let call = 0; call < calls.length; call++) {
-    const { action, invoked, completed } = calls[call] as Call<ContainerAction>;
+    const { action, invoked, completed } = calls[call]!;
     if (action.f === 'empty') emptyRemovals.push(call);
     else if (action.f === 'take') {
       if (completed !== Number.POSITIVE_INFINITY) return null;
@@ -63,8 +63,8 @@ export function computeIntervals(problem: ContainerProblem): ElementIntervals | 
     } else if (action.f === 'remove') {
       const value = byValue.get(action.value);
       if (value === undefined) return contradiction(problem, [call]);
-      const insertion = inserted[value] as number;
-      const earlierRemoval = removed[value] as number;
+      const insertion = inserted[value]!;
+      const earlierRemoval = removed[value]!;
       if (earlierRemoval >= 0) return contradiction(problem, [call, insertion, earlierRemoval]);
       if (completed < (calls[insertion]?.invoked ?? invoked)) return contradiction(problem, [call, insertion]);
       removed[value] = call;
@@ -81,7 +81,7 @@ function intervalsWithDuplicates(problem: ContainerProblem): ElementIntervals | 
   const inserts = new Map<string, number[]>();
   const removals = new Map<string, number[]>();
   for (let call = 0; call < calls.length; call++) {
-    const { action, completed } = calls[call] as Call<ContainerAction>;
+    const { action, completed } = calls[call]!;
     if (action.f === 'empty') emptyRemovals.push(call);
     else if (action.f === 'take') {
       if (completed !== Number.POSITIVE_INFINITY) return null;
@@ -98,7 +98,7 @@ function intervalsWithDuplicates(problem: ContainerProblem): ElementIntervals | 
   }
   const removedBy = matchByQueueOrder(containerCalls) ?? byTime.removedBy;
   const inserted = [...inserts.values()].flat().sort((a, b) => a - b);
-  const removed = Int32Array.from(inserted, (call) => removedBy[call] as number);
+  const removed = Int32Array.from(inserted, (call) => removedBy[call]!);
   return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isHeuristic: true });
 }
 
@@ -115,7 +115,7 @@ function buildIntervals(
   // An optional insertion whose element was never removed is treated as if it had not happened.
   const effective: number[] = [];
   for (let value = 0; value < inserted.length; value++) {
-    if (calls[inserted[value] as number]?.required || (removed[value] as number) >= 0) effective.push(value);
+    if (calls[inserted[value]!]?.required || removed[value]! >= 0) effective.push(value);
   }
   const insertion = new Int32Array(effective.length);
   const removal = new Int32Array(effective.length);
@@ -126,11 +126,11 @@ function buildIntervals(
   const maxRemove = new Int32Array(effective.length);
   const values: string[] = [];
   for (let value = 0; value < effective.length; value++) {
-    const id = effective[value] as number;
-    insertion[value] = inserted[id] as number;
-    removal[value] = removed[id] as number;
-    const insert = calls[inserted[id] as number] as Call<ContainerAction>;
-    const remove = calls[removed[id] as number];
+    const id = effective[value]!;
+    insertion[value] = inserted[id]!;
+    removal[value] = removed[id]!;
+    const insert = calls[inserted[id]!]!;
+    const remove = calls[removed[id]!];
     minInsert[value] = insert.invoked + 1;
     maxInsert[value] = Math.min(insert.completed, remove?.completed ?? infinity);
     minRemove[value] = remove === undefined ? infinity : Math.max(remove.invoked, insert.invoked) + 1;
@@ -170,8 +170,8 @@ export function callsOnElements(
   others: readonly number[] = [],
 ): readonly CallRef<ContainerAction>[] {
   const ids = isHeuristic
-    ? callsOnValues(problem, new Set(values.map((value) => texts[value] as string)))
-    : values.flatMap((value) => [insertion[value] as number, removal[value] as number]);
+    ? callsOnValues(problem, new Set(values.map((value) => texts[value]!)))
+    : values.flatMap((value) => [insertion[value]!, removal[value]!]);
   // A removal that never returned is optional in the proof, because it may have removed a different element or none at all.
   const optionalRemovals = selectCalls(problem, pendingRemovals).map(({ id, call }) => ({
     id,
@@ -206,12 +206,12 @@ export function findCover(
   for (let moment = first; moment <= last; ) {
     let best = -1;
     for (let span = 0; span < starts.length; span++) {
-      if ((starts[span] as number) > moment || (ends[span] as number) < moment) continue;
-      if (best < 0 || (ends[span] as number) > (ends[best] as number)) best = span;
+      if (starts[span]! > moment || ends[span]! < moment) continue;
+      if (best < 0 || ends[span]! > ends[best]!) best = span;
     }
     if (best < 0 || cover.length > maxSpans) return null;
     cover.push(best);
-    moment = (ends[best] as number) + 1;
+    moment = ends[best]! + 1;
   }
   return cover;
 }

@@ -35,9 +35,9 @@ export function orderByReads(
   const valueAt: number[] = [];
   let next = 0;
   const addUpTo = (read: number): void => {
-    for (; next < values.length && (firstSeen[values[next] as number] as number) <= read; next++) {
-      const value = values[next] as number;
-      const call = inserts[value] as number;
+    for (; next < values.length && firstSeen[values[next]!]! <= read; next++) {
+      const value = values[next]!;
+      const call = inserts[value]!;
       if (call < 0 || (read === reads.length && calls[call]?.required !== true)) continue;
       order.push(call);
       valueAt.push(value);
@@ -51,7 +51,7 @@ export function orderByReads(
   addUpTo(reads.length);
   const latest = { invoked: -1, index: -1 };
   for (const [index, call] of order.entries()) {
-    const { invoked, completed } = calls[call] as Call;
+    const { invoked, completed } = calls[call]!;
     if (completed < latest.invoked) return toConflict(order, valueAt, latest.index, index);
     if (invoked > latest.invoked) Object.assign(latest, { invoked, index });
   }
@@ -66,18 +66,18 @@ function toConflict(
   later: number,
 ): OrderingResult {
   const indices = [earlier, later];
-  const values = [earlier, later].flatMap((index) => (valueAt[index] === -1 ? [] : [valueAt[index] as number]));
+  const values = [earlier, later].flatMap((index) => (valueAt[index] === -1 ? [] : [valueAt[index]!]));
   if (valueAt[earlier] === -1) {
     // To prove that the read `earlier` comes before `later`, cite the first value added after that read. The read lacks this value, so it must
     // precede the addition. This only helps if the addition is `later` itself or comes before it.
     const nextAdded = valueAt.findIndex((value, index) => index > earlier && value !== -1);
     if (nextAdded >= 0 && nextAdded <= later) {
       indices.push(nextAdded);
-      values.push(valueAt[nextAdded] as number);
+      values.push(valueAt[nextAdded]!);
     }
   } else if (valueAt[later] !== -1) {
     const gapIndex = valueAt.findIndex((value, index) => index > earlier && value === -1);
     if (gapIndex >= 0) indices.push(gapIndex);
   }
-  return { kind: 'conflict', calls: indices.map((index) => order[index] as number), values };
+  return { kind: 'conflict', calls: indices.map((index) => order[index]!), values };
 }

@@ -27,7 +27,7 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
   const readAt = (call: number): LogAction & { f: 'read' } => calls[call]?.action as LogAction & { f: 'read' };
   reads.sort((a, b) => readAt(a).values.length - readAt(b).values.length || a - b);
   const texts = [...byValue.keys()];
-  const textsOf = (values: readonly number[]): string[] => values.map((value) => texts[value] as string);
+  const textsOf = (values: readonly number[]): string[] => values.map((value) => texts[value]!);
   /** Builds a non-linearizable subset of the history from the `involved` calls and the appends of the `cited` values. Reads keep only those values. */
   const contradiction = (involved: readonly number[], cited: readonly string[]): Decision<LogAction> => {
     const appends = cited.flatMap((text) => inserts[byValue.get(text) ?? -1] ?? []);
@@ -44,8 +44,8 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
       if (value === undefined) return contradiction([call], [text]);
       if (position < valueOrder.length) {
         if (valueOrder[position] === value) continue;
-        const seen = [valueOrder[position] as number, value];
-        return contradiction([call, reads[index - 1] as number], textsOf(seen));
+        const seen = [valueOrder[position]!, value];
+        return contradiction([call, reads[index - 1]!], textsOf(seen));
       }
       if (firstSeen[value] !== reads.length) return contradiction([call], [text]);
       firstSeen[value] = index;

@@ -28,13 +28,14 @@ export function matchByTime({ calls, inserts, removals: removalsByValue }: Conta
     const endOf = (call: number): number => calls[call]?.completed ?? 0;
     /** The insertions that began before the current removal completed, sorted by completion time. The first `matchedCount` already have a removal. */
     const ready: number[] = [];
-    let [matchedCount, next] = [0, 0];
+    let matchedCount = 0;
+    let next = 0;
     for (const removal of removals.toSorted((a, b) => endOf(a) - endOf(b))) {
-      for (; next < insertions.length && (calls[insertions[next] as number]?.invoked ?? 0) < endOf(removal); next++) {
-        const insertion = insertions[next] as number;
+      for (; next < insertions.length && (calls[insertions[next]!]?.invoked ?? 0) < endOf(removal); next++) {
+        const insertion = insertions[next]!;
         let index = ready.push(insertion) - 1;
-        for (; index > matchedCount && endOf(ready[index - 1] as number) > endOf(insertion); index--) {
-          ready[index] = ready[index - 1] as number;
+        for (; index > matchedCount && endOf(ready[index - 1]!) > endOf(insertion); index--) {
+          ready[index] = ready[index - 1]!;
         }
         ready[index] = insertion;
       }
@@ -88,7 +89,7 @@ class UnmatchedCalls {
     this.#openUpTo(now);
     const result: number[] = [];
     for (let index = this.#head; index < this.#open.length && result.length < maxOpenCalls; index++) {
-      const call = this.#open[index] as number;
+      const call = this.#open[index]!;
       if (completedBefore !== null && this.#completed(call) >= completedBefore) break;
       if (this.#isMatched[call] === 0) result.push(call);
     }
@@ -97,9 +98,9 @@ class UnmatchedCalls {
 
   #openUpTo(now: number): void {
     for (; this.#invoked(this.#ids[this.#next] ?? -1) < now; this.#next++) {
-      const call = this.#ids[this.#next] as number;
+      const call = this.#ids[this.#next]!;
       let index = this.#open.length;
-      while (index > this.#head && this.#completed(this.#open[index - 1] as number) > this.#completed(call)) index--;
+      while (index > this.#head && this.#completed(this.#open[index - 1]!) > this.#completed(call)) index--;
       this.#open.splice(index, 0, call);
     }
     while (this.#isMatched[this.#open[this.#head] ?? -1] === 1) this.#head++;

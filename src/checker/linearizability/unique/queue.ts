@@ -40,25 +40,25 @@ function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIn
     by: calls[call]?.completed ?? infinity,
   }));
   removal.forEach((call, value) => {
-    if (call >= 0) deadlines.push({ after: minInsert[value] as number, by: maxRemove[value] as number });
+    if (call >= 0) deadlines.push({ after: minInsert[value]!, by: maxRemove[value]! });
   });
   deadlines.sort((a, b) => b.after - a.after);
-  const unremoved = [...removal.keys()].filter((value) => (removal[value] as number) < 0);
-  unremoved.sort((a, b) => (maxInsert[b] as number) - (maxInsert[a] as number));
+  const unremoved = [...removal.keys()].filter((value) => removal[value]! < 0);
+  unremoved.sort((a, b) => maxInsert[b]! - maxInsert[a]!);
   let next = 0;
   let earliest = infinity;
   const due: { readonly value: number; readonly by: number }[] = [];
   for (const value of unremoved) {
-    for (; (deadlines[next]?.after ?? -1) > (maxInsert[value] as number); next++) {
+    for (; (deadlines[next]?.after ?? -1) > maxInsert[value]!; next++) {
       earliest = Math.min(earliest, deadlines[next]?.by ?? infinity);
     }
     if (earliest < infinity) due.push({ value, by: earliest });
   }
-  due.sort((a, b) => a.by - b.by || (maxInsert[a.value] as number) - (maxInsert[b.value] as number));
+  due.sort((a, b) => a.by - b.by || maxInsert[a.value]! - maxInsert[b.value]!);
   due.slice(0, pendingRemovals.length).forEach(({ value }, index) => {
-    const pendingRemoval = pendingRemovals[index] as number;
+    const pendingRemoval = pendingRemovals[index]!;
     assigned[value] = pendingRemoval;
-    first[value] = Math.max(minInsert[value] as number, (calls[pendingRemoval]?.invoked ?? 0) + 1);
+    first[value] = Math.max(minInsert[value]!, (calls[pendingRemoval]?.invoked ?? 0) + 1);
   });
   return { ...intervals, removal: assigned, minRemove: first };
 }
@@ -72,21 +72,21 @@ interface QueueOrder {
 
 function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, values }: ElementIntervals): QueueOrder {
   const byInsertTime = sortedBy(values.length, maxInsert);
-  const removals = sortedBy(values.length, maxRemove).filter((value) => (removal[value] as number) >= 0);
+  const removals = sortedBy(values.length, maxRemove).filter((value) => removal[value]! >= 0);
   const done = new Uint8Array(values.length);
   const sequence = new Int32Array(values.length);
   let nextInsert = 0;
   let nextRemove = 0;
   for (let index = 0; index < sequence.length; index++) {
-    while (done[byInsertTime[nextInsert] as number] === 1) nextInsert++;
-    while (nextRemove < removals.length && done[removals[nextRemove] as number] === 1) nextRemove++;
-    const incoming = byInsertTime[nextInsert] as number;
-    const outgoing = nextRemove < removals.length ? (removals[nextRemove] as number) : incoming;
+    while (done[byInsertTime[nextInsert]!] === 1) nextInsert++;
+    while (nextRemove < removals.length && done[removals[nextRemove]!] === 1) nextRemove++;
+    const incoming = byInsertTime[nextInsert]!;
+    const outgoing = nextRemove < removals.length ? removals[nextRemove]! : incoming;
     // Among the remaining values, `incoming` has the earliest deadline for entering the queue, and `outgoing` has the earliest deadline for leaving
     // it.
     let first = incoming;
-    if ((minRemove[incoming] as number) > (maxRemove[outgoing] as number)) {
-      if ((minInsert[outgoing] as number) > (maxInsert[incoming] as number)) {
+    if (minRemove[incoming]! > maxRemove[outgoing]!) {
+      if (minInsert[outgoing]! > maxInsert[incoming]!) {
         return { values: sequence, conflict: [incoming, outgoing] };
       }
       first = outgoing;
@@ -104,41 +104,35 @@ function interleave(
 ): Decision<ContainerAction> | null {
   const { calls } = problem;
   const { insertion, removal, minRemove, maxInsert, maxRemove, infinity } = intervals;
-  const removals = sequence.filter((value) => (removal[value] as number) >= 0);
+  const removals = sequence.filter((value) => removal[value]! >= 0);
   const emptyRemovals = [...intervals.emptyRemovals];
-  const insertDeadlines = suffixMinima(
-    sequence.length,
-    (index) => maxInsert[sequence[index] as number] as number,
-    infinity,
-  );
-  const removeDeadlines = suffixMinima(
-    removals.length,
-    (index) => maxRemove[removals[index] as number] as number,
-    infinity,
-  );
+  const insertDeadlines = suffixMinima(sequence.length, (index) => maxInsert[sequence[index]!]!, infinity);
+  const removeDeadlines = suffixMinima(removals.length, (index) => maxRemove[removals[index]!]!, infinity);
   const emptyDeadlines = suffixMinima(
     emptyRemovals.length,
-    (index) => calls[emptyRemovals[index] as number]?.completed ?? 0,
+    (index) => calls[emptyRemovals[index]!]?.completed ?? 0,
     infinity,
   );
   const order: number[] = [];
-  let [enqueued, dequeued, emptyCount] = [0, 0, 0];
+  let enqueued = 0;
+  let dequeued = 0;
+  let emptyCount = 0;
   while (enqueued < sequence.length || dequeued < removals.length || emptyCount < emptyRemovals.length) {
-    const emptyDeadline = emptyDeadlines[emptyCount] as number;
-    const due = Math.min(insertDeadlines[enqueued] as number, removeDeadlines[dequeued] as number, emptyDeadline);
+    const emptyDeadline = emptyDeadlines[emptyCount]!;
+    const due = Math.min(insertDeadlines[enqueued]!, removeDeadlines[dequeued]!, emptyDeadline);
     const empty = emptyRemovals[emptyCount];
     const out = removals[dequeued];
     if (enqueued === dequeued && empty !== undefined && (calls[empty]?.invoked ?? 0) < due) {
       order.push(empty);
       emptyCount++;
-    } else if (dequeued < enqueued && out !== undefined && (minRemove[out] as number) <= due) {
-      order.push(removal[out] as number);
+    } else if (dequeued < enqueued && out !== undefined && minRemove[out]! <= due) {
+      order.push(removal[out]!);
       dequeued++;
     } else if (due === emptyDeadline || enqueued === sequence.length) {
       const blocked = emptyRemovals.find((call) => calls[call]?.completed === due);
       return proveNonEmpty(problem, intervals, blocked);
     } else {
-      order.push(insertion[sequence[enqueued] as number] as number);
+      order.push(insertion[sequence[enqueued]!]!);
       enqueued++;
     }
   }
@@ -165,7 +159,7 @@ function proveNonEmpty(
 function suffixMinima(length: number, momentAt: (index: number) => number, last: number): Float64Array {
   const minima = new Float64Array(length + 1).fill(last);
   for (let index = length - 1; index >= 0; index--) {
-    minima[index] = Math.min(momentAt(index), minima[index + 1] as number);
+    minima[index] = Math.min(momentAt(index), minima[index + 1]!);
   }
   return minima;
 }
@@ -173,9 +167,9 @@ function suffixMinima(length: number, momentAt: (index: number) => number, last:
 function sortedBy(count: number, keys: Int32Array): Int32Array {
   const span = 0x2_000_000;
   const sorted = new Float64Array(count);
-  for (let value = 0; value < count; value++) sorted[value] = (keys[value] as number) * span + value;
+  for (let value = 0; value < count; value++) sorted[value] = keys[value]! * span + value;
   sorted.sort();
   const values = new Int32Array(count);
-  for (let index = 0; index < count; index++) values[index] = (sorted[index] as number) % span;
+  for (let index = 0; index < count; index++) values[index] = sorted[index]! % span;
   return values;
 }

@@ -62,7 +62,7 @@ class Blocks {
     this.#end = new Float64Array(write.length).fill(Number.POSITIVE_INFINITY);
     this.#begin = new Float64Array(write.length).fill(-2);
     this.#end[0] = -1;
-    for (let call = 0; call < calls.length; call++) this.#extend(block[call] as number, call);
+    for (let call = 0; call < calls.length; call++) this.#extend(block[call]!, call);
   }
 
   /** Groups the calls into blocks. Returns null if there is a cas, or if any value that was read was written twice. */
@@ -82,7 +82,7 @@ class Blocks {
       if (action.f === 'cas' || action.f === 'differs') return null;
       const id = byValue.get(action.value);
       if (action.f === 'read') {
-        block[call] = id as number;
+        block[call] = id!;
       } else if (id === undefined || (id === 0 && !initialRead)) {
         block[call] = required ? writes.push(call) - 1 : -1;
       } else if (id === 0 || writes[id] !== -1) return null;
@@ -102,9 +102,9 @@ class Blocks {
     let result: number[] | null = null;
     let earliest = Number.POSITIVE_INFINITY;
     for (let block = 1; block < this.#count; block++) {
-      const write = this.#write[block] as number;
-      const first = this.#firstToEnd[block] as number;
-      const end = this.#end[block] as number;
+      const write = this.#write[block]!;
+      const first = this.#firstToEnd[block]!;
+      const end = this.#end[block]!;
       if (end > earliest || (write >= 0 && end > (this.#calls[write]?.invoked ?? 0))) continue;
       result = write < 0 ? [first] : [first, write];
       earliest = end;
@@ -116,19 +116,21 @@ class Blocks {
   orderZones(): number[] | null {
     const forward: number[] = [];
     for (let block = 0; block < this.#count; block++) if (this.#isForward(block)) forward.push(block);
-    const starts = sortedBy(forward, (block) => this.#end[block] as number);
+    const starts = sortedBy(forward, (block) => this.#end[block]!);
     for (let index = 1; index < starts.length; index++) {
-      const [previous, next] = [blockOf(starts[index - 1]), blockOf(starts[index])];
-      if ((this.#begin[previous] as number) > (this.#end[next] as number)) return this.#boundaryCalls(previous, next);
+      const previous = blockOf(starts[index - 1]);
+      const next = blockOf(starts[index]);
+      if (this.#begin[previous]! > this.#end[next]!) return this.#boundaryCalls(previous, next);
     }
     const zones = Int32Array.from(starts, blockOf);
     const sortKeys = new Float64Array(this.#count);
     for (let block = 0; block < this.#count; block++) {
-      const [begin, end] = [this.#begin[block] as number, this.#end[block] as number];
+      const begin = this.#begin[block]!;
+      const end = this.#end[block]!;
       let time = 2 * end;
       if (!this.#isForward(block)) {
         const enclosing = this.#lastZoneBefore(zones, begin);
-        const zoneEnd = enclosing < 0 ? -1 : (this.#begin[enclosing] as number);
+        const zoneEnd = enclosing < 0 ? -1 : this.#begin[enclosing]!;
         if (zoneEnd > end) return this.#boundaryCalls(enclosing, block);
         // This block can take effect at any point from `begin` to `end`. If the register must still hold another block's value at `begin`, place this
         // block as soon as that is no longer so.
@@ -147,38 +149,37 @@ class Blocks {
     this.#block.forEach((block, call) => {
       if (block >= 0 && this.#write[block] !== call) calls.push(call);
     });
-    const blocks = calls.view().map((call) => this.#block[call] as number);
+    const blocks = calls.view().map((call) => this.#block[call]!);
     const { starts, edges: members } = buildGraph(this.#count, blocks, calls.view());
     const order = new Int32Array(members.length);
     let length = 0;
     for (const key of this.#sorted) {
       const block = blockOf(key);
-      for (let i = starts[block] as number; i < (starts[block + 1] as number); i++)
-        order[length++] = members[i] as number;
+      for (let i = starts[block]!; i < starts[block + 1]!; i++) order[length++] = members[i]!;
     }
     return order;
   }
 
   #extend(block: number, call: number): void {
     if (block < 0) return;
-    const { invoked, completed } = this.#calls[call] as Call<RegisterAction>;
-    if (completed < (this.#end[block] as number)) {
+    const { invoked, completed } = this.#calls[call]!;
+    if (completed < this.#end[block]!) {
       this.#end[block] = completed;
       this.#firstToEnd[block] = call;
     }
-    if (invoked > (this.#begin[block] as number)) {
+    if (invoked > this.#begin[block]!) {
       this.#begin[block] = invoked;
       this.#lastToBegin[block] = call;
     }
   }
 
   #isForward(block: number): boolean {
-    return (this.#end[block] as number) < (this.#begin[block] as number);
+    return this.#end[block]! < this.#begin[block]!;
   }
 
   #lastZoneBefore(zones: Int32Array, time: number): number {
-    const next = binarySearch(0, zones.length, (i) => (this.#end[zones[i] as number] as number) >= time);
-    return next === 0 ? -1 : (zones[next - 1] as number);
+    const next = binarySearch(0, zones.length, (i) => this.#end[zones[i]!]! >= time);
+    return next === 0 ? -1 : zones[next - 1]!;
   }
 
   /**
@@ -186,11 +187,7 @@ class Blocks {
    * invoked.
    */
   #boundaryCalls(...blocks: readonly number[]): number[] {
-    const calls = blocks.flatMap((block) => [
-      this.#write[block] as number,
-      this.#firstToEnd[block] as number,
-      this.#lastToBegin[block] as number,
-    ]);
+    const calls = blocks.flatMap((block) => [this.#write[block]!, this.#firstToEnd[block]!, this.#lastToBegin[block]!]);
     return calls.filter((call) => call >= 0);
   }
 }
@@ -205,7 +202,7 @@ function keyOf(time: number, block: number): number {
   return time * keySpan + block;
 }
 function blockOf(key: number | undefined): number {
-  return (key as number) % keySpan;
+  return key! % keySpan;
 }
 
 function sortedBy(blocks: readonly number[], timeOf: (block: number) => number): Float64Array {

@@ -22,14 +22,13 @@ export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: Bud
       elements.push(action.element);
     }
   }
-  const elementsRead = (call: number): readonly string[] =>
-    ((calls[call] as Call<SetAction>).action as SetAction & { f: 'read' }).elements;
+  const elementsRead = (call: number): readonly string[] => (calls[call]!.action as SetAction & { f: 'read' }).elements;
   reads.sort((a, b) => elementsRead(a).length - elementsRead(b).length || a - b);
   const valueOrder: number[] = [];
   const firstSeen = new Int32Array(inserts.length).fill(reads.length);
   const contradiction = (involved: readonly number[], values: readonly number[]): Decision<SetAction> => {
-    const texts = values.map((value) => elements[value] as string);
-    const adds = values.map((value) => inserts[value] as number);
+    const texts = values.map((value) => elements[value]!);
+    const adds = values.map((value) => inserts[value]!);
     return {
       kind: 'contradiction',
       items: selectCalls(problem, [...involved, ...adds]).map((item) => restrictRead(item, texts)),
@@ -61,15 +60,15 @@ export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: Bud
     // This read is missing an element that a read of equal or smaller size returned. Elements are never removed, so of any two reads, one must be a
     // subset of the other. These two reads therefore contradict each other.
     const present = new Set(elementsRead(call));
-    const missing = valueOrder.find((value) => !present.has(elements[value] as string)) as number;
-    const smaller = reads[firstSeen[missing] as number] as number;
+    const missing = valueOrder.find((value) => !present.has(elements[value]!))!;
+    const smaller = reads[firstSeen[missing]!]!;
     const inSmaller = new Set(elementsRead(smaller));
     const extra = elementsRead(call).find((element) => !inSmaller.has(element));
     const value = extra === undefined ? undefined : byElement.get(extra);
     return contradiction([call, smaller], value === undefined ? [missing] : [missing, value]);
   }
   // Sort the elements by the first read that returned them, and then by when their adds were invoked.
-  valueOrder.sort((a, b) => (firstSeen[a] as number) - (firstSeen[b] as number) || a - b);
+  valueOrder.sort((a, b) => firstSeen[a]! - firstSeen[b]! || a - b);
   for (let value = 0; value < inserts.length; value++) if (firstSeen[value] === reads.length) valueOrder.push(value);
   const growOnly: GrowOnlyHistory = { inserts: Int32Array.from(inserts), firstSeen, reads };
   const arrangement = orderByReads(calls, growOnly, valueOrder);

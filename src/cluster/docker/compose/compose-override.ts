@@ -43,8 +43,10 @@ export async function requireLauncher(
   if (outdated.length === 0) return;
 
   const { directory, command } = composeProject(present(outdated[0], 'at least one container must need a restart'));
-  const [overridePath, launcherFile] = [join(directory, overrideName), join(directory, launcherName)];
-  const [restart, undo] = [`${command} -f ${shellQuote(overridePath)} up -d`, `${command} up -d --remove-orphans`];
+  const overridePath = join(directory, overrideName);
+  const launcherFile = join(directory, launcherName);
+  const restart = `${command} -f ${shellQuote(overridePath)} up -d`;
+  const undo = `${command} up -d --remove-orphans`;
   const lines = [
     '# Written by raft-chaos. It wraps the entrypoints of services, so that runs can inject disk faults. Do not scale these services.',
     `# To apply it: ${restart}`,

@@ -56,9 +56,13 @@ export function choosePostgresServer(
       fault === 'disk' || (fault === 'power' && 'call' in options) || (!isDurable && ['kill', 'power'].includes(fault)),
   );
   if (wrong !== undefined) {
-    throw new UsageError('not-simulated', `the nemesis ${wrong.name} needs a simulated disk, which ${name} does not use`, {
-      remedy: 'Use `--backend docker`, or omit that nemesis.',
-    });
+    throw new UsageError(
+      'not-simulated',
+      `the nemesis ${wrong.name} needs a simulated disk, which ${name} does not use`,
+      {
+        remedy: 'Use `--backend docker`, or omit that nemesis.',
+      },
+    );
   }
   const kind = wanted ?? postgresServers.find((candidate) => problemWith(candidate) === null) ?? 'installed';
   const problem = problemWith(kind);

@@ -157,7 +157,8 @@ function spawnSync(simProcess: SimProcess, command: Command): ModuleExports {
   if (stdioMode(command, 2) === 'inherit') simProcess.print(shellError);
   const read = (fd: number, text: string) =>
     stdioMode(command, fd) === 'pipe' ? encode(text, options['encoding']) : null;
-  const [stdout, stderr] = [read(1, ''), read(2, shellError)];
+  const stdout = read(1, '');
+  const stderr = read(2, shellError);
   return { status: notFoundStatus, signal: null, output: [null, stdout, stderr], pid: shellPid, stdout, stderr };
 }
 

@@ -52,12 +52,13 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
   }
   const perform = (name: string, ...args: readonly unknown[]): Promise<unknown> =>
     new Promise((resolve, reject) => {
-      const steps = (operations[name] as Operation)(...args);
+      const steps = operations[name]!(...args);
       runAsync(steps, (error, value) => (error === null ? resolve(value) : reject(error)));
     });
 
   for (const name of ['read', 'write', 'readv', 'writev']) {
-    const [count, data] = [/^r/.test(name) ? 'bytesRead' : 'bytesWritten', /v$/.test(name) ? 'buffers' : 'buffer'];
+    const count = /^r/.test(name) ? 'bytesRead' : 'bytesWritten';
+    const data = /v$/.test(name) ? 'buffers' : 'buffer';
     setCustomPromisify(overrides[name], async (fd, buffer, ...args) => ({
       [count]: await perform(name, fd, buffer, ...args),
       [data]: buffer,

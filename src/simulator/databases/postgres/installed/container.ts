@@ -83,7 +83,8 @@ export class ContainerHost implements PostgresHost {
   }
 
   start(script: string, args: readonly string[]): RunningProgram {
-    const [started, ended] = [this.#expectReply(), this.#expectReply()];
+    const started = this.#expectReply();
+    const ended = this.#expectReply();
     const log = `${ended.id}.log`;
     const command = ['sh', '-c', script, 'sh', ...args].map(shellQuote).join(' ');
     const report = `printf '%s\\n' "${ended.id} $? $(tail -c 1000 ${log} | tr '\\n' ' ')"`;

@@ -84,7 +84,8 @@ export class RequestQueue {
 
 /** Returns messages that execute a request and leave its commit to a later `Sync`. Null if there are none with the same meaning. */
 function withoutCommit(request: Request): Request | null {
-  const [last, flush] = [request.at(-1), encodeMessage('H')];
+  const last = request.at(-1);
+  const flush = encodeMessage('H');
   if (last !== undefined && messageType(last) === 'S') return [...request.slice(0, -1), flush];
   if (last === undefined || messageType(last) !== 'Q' || request.length > 1) return null;
   const [sql = ''] = readStrings(last, 1);

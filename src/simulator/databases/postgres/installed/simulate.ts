@@ -50,8 +50,7 @@ export async function simulateRealPostgres(
 function toUsageError(error: Error): Error {
   if (error instanceof ChaosError) return error;
   return new UsageError('not-simulated', `the real PostgreSQL server cannot be used: ${error.message}`, {
-    remedy:
-      "Check `settings` and `image`, and that the user nobody can run postgres.",
+    remedy: 'Check `settings` and `image`, and that the user nobody can run postgres.',
     cause: error,
   });
 }
