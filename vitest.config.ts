@@ -57,10 +57,14 @@ const compiledSources = {
   name: 'compiled-sources',
   enforce: 'pre' as const,
   resolveId(source: string, importer = '') {
-    if (!/^\.{1,2}\/.*\.ts$/.test(source)) return null;
+    if (!/^\.{1,2}\/.*\.ts$/.test(source)) {
+      return null;
+    }
     const path = relative('src', resolve(dirname(importer), source));
     // Scripts of pages are compiled to one file for each page.
-    if (path.startsWith('..') || path.startsWith('browser')) return null;
+    if (path.startsWith('..') || path.startsWith('browser')) {
+      return null;
+    }
     return resolve('dist', path.replace(/\.ts$/, '.js'));
   },
 };

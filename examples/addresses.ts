@@ -15,7 +15,9 @@ export async function freeAddresses(count: number): Promise<string[]> {
       () => true,
       () => false,
     );
-    if (isFree) servers.set(port, server);
+    if (isFree) {
+      servers.set(port, server);
+    }
   }
   for (const server of servers.values()) {
     server.close();

@@ -90,7 +90,9 @@ class RaftNode {
   /** Lets a running timer expire. */
   expire(timer: TimerName, afterMs: number): void {
     nowMs += afterMs;
-    if (this.timers.delete(timer)) this.handle({ type: 'timeout', timer, nowMs });
+    if (this.timers.delete(timer)) {
+      this.handle({ type: 'timeout', timer, nowMs });
+    }
   }
 
   broadcast(text: string): void {
@@ -124,7 +126,9 @@ function deliverMessages(): void {
 function settle(): void {
   while (network.length > 0 || [...running.values()].some(({ unsynced }) => unsynced.length > 0)) {
     deliverMessages();
-    for (const node of running.values()) node.sync();
+    for (const node of running.values()) {
+      node.sync();
+    }
   }
 }
 

@@ -18,7 +18,9 @@ async function main(): Promise<void> {
   const rafts = guests.map((self, guest) => new Raft({ peers: guests, self, path: join(directory, `guest-${guest}`) }));
   await Promise.all(rafts.map((raft) => raft.start()));
   const decisions = await Promise.all(rafts.map((raft, guest) => decide(raft, dinnerOptions[guest] ?? '')));
-  for (const [guest, decision] of decisions.entries()) console.log(`Guest ${guest}: we'll have dinner at ${decision}!`);
+  for (const [guest, decision] of decisions.entries()) {
+    console.log(`Guest ${guest}: we'll have dinner at ${decision}!`);
+  }
   await Promise.all(rafts.map((raft) => raft.stop()));
   rmSync(directory, { recursive: true });
 }
@@ -27,7 +29,9 @@ async function main(): Promise<void> {
 async function decide(raft: Raft, restaurant: string): Promise<string> {
   await raft.broadcast(new TextEncoder().encode(restaurant));
   for await (const { position, payload } of raft.deliveries()) {
-    if (position === dinnerOptions.length) return new TextDecoder().decode(payload);
+    if (position === dinnerOptions.length) {
+      return new TextDecoder().decode(payload);
+    }
   }
   throw new Error('the deliveries have ended');
 }

@@ -25,9 +25,17 @@ export default defineSystem({
     transferLeadership: (leader, to) => post(leader, `/transfer/${to.name}`),
     changeMembers: async (leader, { voters, learners }, { nodes }) => {
       const kept = [...voters, ...learners].map(({ name }) => name);
-      for (const { name } of voters) await post(leader, `/members/${name}/voter`);
-      for (const { name } of learners) await post(leader, `/members/${name}/learner`);
-      for (const { name } of nodes) if (!kept.includes(name)) await post(leader, `/members/${name}/none`);
+      for (const { name } of voters) {
+        await post(leader, `/members/${name}/voter`);
+      }
+      for (const { name } of learners) {
+        await post(leader, `/members/${name}/learner`);
+      }
+      for (const { name } of nodes) {
+        if (!kept.includes(name)) {
+          await post(leader, `/members/${name}/none`);
+        }
+      }
     },
   },
   clients: {

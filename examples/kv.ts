@@ -76,7 +76,9 @@ async function main(): Promise<void> {
 
   const session = await follower.raft.openSession();
   const add = () => session.broadcast(encode({ add: 1, to: 'count' }));
-  for (let i = 0; i < 50; i++) await add();
+  for (let i = 0; i < 50; i++) {
+    await add();
+  }
   const inFlight = Promise.all(Array.from({ length: 50 }, add));
   await leader.raft.stop();
   await inFlight;
@@ -84,7 +86,9 @@ async function main(): Promise<void> {
   console.log(`${leader.name} was stopped while 50 changes were in flight; ${successor.name} is the new leader`);
   // For about an election timeout, the leader keeps its log for a follower that may only be slow.
   await sleep(1500);
-  for (let i = 0; i < 400; i++) await add();
+  for (let i = 0; i < 400; i++) {
+    await add();
+  }
   assert.equal(await read(other, 'count'), 500);
   console.log('500 increments were applied, each exactly once');
 
@@ -106,7 +110,9 @@ async function read({ raft, values }: Node, key: string): Promise<number | undef
 async function leaderOf(nodes: readonly Node[]): Promise<Node> {
   for (;;) {
     const leader = nodes.find(({ raft }) => raft.status().role === 'leader');
-    if (leader !== undefined) return leader;
+    if (leader !== undefined) {
+      return leader;
+    }
     await sleep(20);
   }
 }

@@ -10,9 +10,12 @@ function leadershipPeriods(calls: readonly ClientCall[]): readonly (readonly Cli
   const current = new Map<string | undefined, ClientCall[]>();
   const periods: ClientCall[][] = [];
   for (const call of calls) {
-    if (call.outcome !== 'ok') continue;
-    if (call.output !== true) current.delete(call.node);
-    else if (current.get(call.node)?.push(call) === undefined) {
+    if (call.outcome !== 'ok') {
+      continue;
+    }
+    if (call.output !== true) {
+      current.delete(call.node);
+    } else if (current.get(call.node)?.push(call) === undefined) {
       const period = [call];
       current.set(call.node, period);
       periods.push(period);
@@ -31,7 +34,9 @@ const oneLeader = defineInvariant((calls) => {
       .filter((calls) => calls[0]?.node !== first.node)
       .flat()
       .find(isWithin);
-    if (other === undefined) return [];
+    if (other === undefined) {
+      return [];
+    }
     const sentence = `${other.node} led while ${first.node} led too.`;
     return [{ kind: 'two-leaders', sentence, calls: [first, other, last] }];
   });

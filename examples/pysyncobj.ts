@@ -9,7 +9,9 @@ export default defineSystem({
   },
   image: ({ version }) => {
     const library = `${import.meta.dirname}/pysyncobj/lib`;
-    if (!existsSync(library)) execFileSync('pip', ['install', '--target', library, 'pysyncobj==0.3.17']);
+    if (!existsSync(library)) {
+      execFileSync('pip', ['install', '--target', library, 'pysyncobj==0.3.17']);
+    }
     const run = version === 'patched' ? ['cat /app/*.patch | patch -p1 -d /app/lib'] : [];
     return { packages: ['python3', 'patch'], files: { '/app': './pysyncobj' }, run };
   },

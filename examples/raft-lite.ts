@@ -24,7 +24,9 @@ function buildServer(fixed: readonly string[]): string {
   const inputs = ['Cargo.toml', 'src/main.rs', ...patches].map((file) => readFileSync(join(source, file)));
   const folder = join(cache, `raft-lite-${createHash('sha256').update(inputs.join()).digest('hex').slice(0, 12)}`);
   const program = join(folder, 'bin', 'server');
-  if (existsSync(program)) return program;
+  if (existsSync(program)) {
+    return program;
+  }
 
   const run = (command: string, ...args: string[]) =>
     execFileSync(command, args, { cwd: folder, encoding: 'utf8', stdio: 'pipe', maxBuffer: Infinity });
@@ -35,7 +37,9 @@ function buildServer(fixed: readonly string[]): string {
   ).packages;
   const released = crates.find(({ name }) => name === 'raft-lite')?.manifest_path as string;
   cpSync(dirname(released), join(folder, 'library'), { recursive: true });
-  for (const patch of patches) run('patch', '-p1', '--directory=library', `--input=../${patch}`);
+  for (const patch of patches) {
+    run('patch', '-p1', '--directory=library', `--input=../${patch}`);
+  }
   const options = ['--config=patch.crates-io.raft-lite.path="library"', `--target-dir=${cache}/raft-lite-target`];
   run('cargo', 'install', '--quiet', '--debug', '--path=.', '--root=.', ...options);
   return program;

@@ -29,8 +29,12 @@ export default defineSystem({
     const raft = new Raft({ ...settings, stateMachine }, { clock, disk, network, random });
     await raft.start();
     const handle = async (path: string, change: unknown): Promise<unknown> => {
-      if (path === '/status') return { isLeader: raft.status().role === 'leader' };
-      if (path === '/write') return (await raft.apply(encode(change))).position;
+      if (path === '/status') {
+        return { isLeader: raft.status().role === 'leader' };
+      }
+      if (path === '/write') {
+        return (await raft.apply(encode(change))).position;
+      }
       await raft.read();
       return values[path.slice('/read/'.length)] ?? null;
     };

@@ -94,28 +94,42 @@ function next(state: TwoPhaseState, action: TwoPhaseAction): TwoPhaseState | nul
   const { managers, coordinator, prepared, sentPrepared, sentDecision } = state;
   switch (action.kind) {
     case 'commit':
-      if (coordinator !== 'waiting' || prepared.includes(false)) return null;
+      if (coordinator !== 'waiting' || prepared.includes(false)) {
+        return null;
+      }
       return { ...state, coordinator: 'committed', sentDecision: 'commit' };
     case 'abort':
-      if (coordinator !== 'waiting') return null;
+      if (coordinator !== 'waiting') {
+        return null;
+      }
       return { ...state, coordinator: 'aborted', sentDecision: 'abort' };
     case 'hear-prepared':
-      if (coordinator !== 'waiting' || !sentPrepared[action.manager] || prepared[action.manager]) return null;
+      if (coordinator !== 'waiting' || !sentPrepared[action.manager] || prepared[action.manager]) {
+        return null;
+      }
       return { ...state, prepared: prepared.with(action.manager, true) };
     case 'prepare':
-      if (managers[action.manager] !== 'working') return null;
+      if (managers[action.manager] !== 'working') {
+        return null;
+      }
       return {
         ...state,
         managers: managers.with(action.manager, 'prepared'),
         sentPrepared: sentPrepared.with(action.manager, true),
       };
     case 'abort-alone':
-      if (managers[action.manager] !== 'working') return null;
+      if (managers[action.manager] !== 'working') {
+        return null;
+      }
       return { ...state, managers: managers.with(action.manager, 'aborted') };
     case 'hear-decision': {
-      if (sentDecision === 'none') return null;
+      if (sentDecision === 'none') {
+        return null;
+      }
       const outcome = sentDecision === 'commit' ? 'committed' : 'aborted';
-      if (managers[action.manager] === outcome) return null;
+      if (managers[action.manager] === outcome) {
+        return null;
+      }
       return { ...state, managers: managers.with(action.manager, outcome) };
     }
   }

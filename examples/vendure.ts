@@ -27,7 +27,9 @@ export default defineSystem({
       const send = async <Data>(query: string) => {
         const headers = { authorization: `Bearer ${token}` };
         const { data, errors } = await node.post<{ data: Data; errors?: Error[] }>('/admin-api', { query }, headers);
-        if (errors !== undefined) throw new Error(errors[0]?.message);
+        if (errors !== undefined) {
+          throw new Error(errors[0]?.message);
+        }
         return data;
       };
       return {

@@ -10,9 +10,13 @@ interface NotesClient {
 const intactNotes = defineInvariant((calls) => {
   const saved = new Set(calls.filter(({ f }) => f === 'save').map(({ input }) => input));
   return calls.flatMap((call) => {
-    if (call.f !== 'read' || call.outcome !== 'ok') return [];
+    if (call.f !== 'read' || call.outcome !== 'ok') {
+      return [];
+    }
     const corrupted = (call.output as readonly string[]).find((note) => !saved.has(note));
-    if (corrupted === undefined) return [];
+    if (corrupted === undefined) {
+      return [];
+    }
     return [{ kind: 'damaged-note', sentence: `Nobody saved the note ${JSON.stringify(corrupted)}.`, calls: [call] }];
   });
 });

@@ -45,15 +45,21 @@ async function assemble(part, folder) {
     'types/package.json',
     'LICENSE',
   ];
-  for (const file of files) write(file, readFileSync(join(root, file), 'utf8'));
+  for (const file of files) {
+    write(file, readFileSync(join(root, file), 'utf8'));
+  }
 
   const readme = readFileSync(join(source, 'README.md'), 'utf8');
   const documents = new Map([[join(source, 'README.md'), 'README.md']]);
   for (const [, link] of readme.matchAll(/\]\(([^)#:]+\.md)/g)) {
     const name = relative(root, join(source, link));
-    if (name.startsWith('docs')) documents.set(join(root, name), name);
+    if (name.startsWith('docs')) {
+      documents.set(join(root, name), name);
+    }
   }
-  for (const [path, name] of documents) write(name, linkedWithin(documents, path));
+  for (const [path, name] of documents) {
+    write(name, linkedWithin(documents, path));
+  }
 
   const manifest = {
     ...JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')),
@@ -90,8 +96,12 @@ async function moduleGraph(entries) {
     // The modules are published unbundled, so Node.js loads even those of which nothing is used.
     treeshake: false,
     external: (specifier) => {
-      if (specifier.startsWith('.') || isAbsolute(specifier)) return false;
-      if (!isBuiltin(specifier)) packages.add(specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/'));
+      if (specifier.startsWith('.') || isAbsolute(specifier)) {
+        return false;
+      }
+      if (!isBuiltin(specifier)) {
+        packages.add(specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/'));
+      }
       return true;
     },
     plugins: [{ name: 'list-modules', load: (path) => void files.push(relative(root, path)) }],
@@ -111,7 +121,9 @@ function declarationFiles(entry) {
 
 function versionOf(name) {
   const version = main.dependencies[name];
-  if (version === undefined) throw new Error(`${name} is imported, and is no dependency`);
+  if (version === undefined) {
+    throw new Error(`${name} is imported, and is no dependency`);
+  }
   return version;
 }
 
@@ -121,8 +133,12 @@ function linkedWithin(documents, path) {
   return readFileSync(path, 'utf8').replaceAll(
     /```.*?```|`[^`]+`|(!?)\[([^\]]*)\]\(([^)#:\s]+)(#[^)]*)?\)/gs,
     (found, picture, words, link, part = '') => {
-      if (link === undefined) return found; // code
-      if (picture !== '') return '';
+      if (link === undefined) {
+        return found; // code
+      }
+      if (picture !== '') {
+        return '';
+      }
       const linked = documents.get(join(dirname(path), link));
       return linked === undefined ? words : `[${words}](${relative(from, linked)}${part})`;
     },

@@ -20,10 +20,11 @@ const author = ['-c', 'user.name=github-actions[bot]', '-c', 'user.email=github-
 process.chdir(join(import.meta.dirname, '..'));
 try {
   const [name = '', ...args] = process.argv.slice(2);
-  if (!Object.hasOwn(commands, name))
+  if (!Object.hasOwn(commands, name)) {
     throw new Error(
       'usage: release.mjs prepare VERSION | pack | push | npm | image NAME | runner NAME [TARBALL] | github',
     );
+  }
   await commands[name](...args);
 } catch (error) {
   process.stderr.write(`release: ${error.message}\n`);
@@ -32,8 +33,12 @@ try {
 
 /** Checks out the release commit: the one that an earlier attempt has pushed, or else a new one. Changes nothing in origin. */
 function prepare(version = '') {
-  if (!versionPattern.test(version)) throw new Error(`"${version}" is not a version such as 1.2.3`);
-  if (git('status', '--porcelain') !== '') throw new Error('the working tree has uncommitted changes');
+  if (!versionPattern.test(version)) {
+    throw new Error(`"${version}" is not a version such as 1.2.3`);
+  }
+  if (git('status', '--porcelain') !== '') {
+    throw new Error('the working tree has uncommitted changes');
+  }
   git('fetch', '--quiet', 'origin', 'HEAD');
   const tip = git('rev-parse', 'FETCH_HEAD');
   requireUnreleased(version);
@@ -42,8 +47,9 @@ function prepare(version = '') {
   const commits = git('log', '--format=%H %s', tip).split('\n');
   const pushed = commits.find((line) => line.slice(tip.length + 1) === subject)?.slice(0, tip.length);
   if (pushed === undefined) {
-    if (git('rev-parse', 'HEAD') !== tip)
+    if (git('rev-parse', 'HEAD') !== tip) {
       throw new Error('this is not the newest commit of the default branch. Start the release again from there');
+    }
     const changelog = datedChangelog(version);
     setVersion(version);
     writeFileSync('README.md', publishedReadme());
@@ -51,8 +57,9 @@ function prepare(version = '') {
     git(...author, 'commit', '--quiet', '--all', '--message', subject);
   } else {
     git('checkout', '--quiet', '--detach', pushed);
-    if (currentVersion() !== version || !releaseNotes(version))
+    if (currentVersion() !== version || !releaseNotes(version)) {
       throw new Error(`commit ${pushed} is called "${subject}", but is no release commit. Choose another version`);
+    }
     log(`resuming the release from commit ${pushed}`);
   }
 }
@@ -60,17 +67,25 @@ function prepare(version = '') {
 function requireUnreleased(version) {
   const tags = git('ls-remote', '--tags', '--refs', 'origin').matchAll(/\trefs\/tags\/v(.*)/g);
   const released = [...tags].map(([, name]) => name).filter((name) => versionPattern.test(name));
-  if (released.includes(version)) throw new Error(`the tag v${version} exists already`);
+  if (released.includes(version)) {
+    throw new Error(`the tag v${version} exists already`);
+  }
   // The version in package.json may be equal, as before the first release.
   const higher = [...released, currentVersion()].find(
     (other) => other.localeCompare(version, 'en', { numeric: true }) > 0,
   );
-  if (higher !== undefined) throw new Error(`${version} is not higher than ${higher}`);
+  if (higher !== undefined) {
+    throw new Error(`${version} is not higher than ${higher}`);
+  }
 }
 
 function datedChangelog(version) {
-  if (releaseNotes(version) !== undefined) throw new Error(`CHANGELOG.md has a section for ${version} already`);
-  if (!releaseNotes('Unreleased')) throw new Error('CHANGELOG.md has no changes under "## Unreleased"');
+  if (releaseNotes(version) !== undefined) {
+    throw new Error(`CHANGELOG.md has a section for ${version} already`);
+  }
+  if (!releaseNotes('Unreleased')) {
+    throw new Error('CHANGELOG.md has no changes under "## Unreleased"');
+  }
   const today = new Date().toISOString().slice(0, 10);
   return readFileSync('CHANGELOG.md', 'utf8').replace(/^## Unreleased$/m, `$&\n\n## ${version} (${today})`);
 }
@@ -92,8 +107,9 @@ function releaseNotes(name) {
 /** The other packages and the program take their version from package.json. The docs have it in the names of tarballs. */
 function setVersion(version) {
   const tarballs = new RegExp(`(?<=raft-chaos-(\\w+-)?)${currentVersion().replaceAll('.', '\\.')}(?=\\.tgz)`, 'g');
-  for (const page of git('ls-files', '*.md').split('\n'))
+  for (const page of git('ls-files', '*.md').split('\n')) {
     writeFileSync(page, readFileSync(page, 'utf8').replaceAll(tarballs, version));
+  }
   run('npm', 'version', version, '--no-git-tag-version', '--allow-same-version');
 }
 
@@ -108,27 +124,37 @@ function pack() {
 function push() {
   const [, branch] = /^ref: (\S+)/.exec(git('ls-remote', '--symref', 'origin', 'HEAD'));
   git('fetch', '--quiet', 'origin', branch);
-  if (git('rev-list', 'FETCH_HEAD..HEAD') !== '') run('git', 'push', 'origin', `HEAD:${branch}`);
+  if (git('rev-list', 'FETCH_HEAD..HEAD') !== '') {
+    run('git', 'push', 'origin', `HEAD:${branch}`);
+  }
   appendFileSync(variable('GITHUB_OUTPUT'), `commit=${git('rev-parse', 'HEAD')}\n`);
 }
 
 function publishPackages() {
   const version = currentVersion();
   const tarballs = readdirSync('packages').filter((file) => file.endsWith(`-${version}.tgz`));
-  if (tarballs.length === 0) throw new Error(`packages/ has no tarballs of ${version}`);
+  if (tarballs.length === 0) {
+    throw new Error(`packages/ has no tarballs of ${version}`);
+  }
   for (const tarball of tarballs.sort().map((file) => `./packages/${file}`)) {
     const { name } = JSON.parse(execFileSync('tar', ['-xOf', tarball, 'package/package.json'], { encoding: 'utf8' }));
     const id = `${name}@${version}`;
     const published = (field) => spawnSync('npm', ['view', id, field], { encoding: 'utf8' }).stdout.trim();
-    if (published('version') !== version) run('npm', 'publish', tarball, '--access', 'public', '--loglevel', 'warn');
-    else if (published('repository.url') === `git+${repositoryUrl()}.git`) log(`${id} is published already`);
-    else throw new Error(`${id} is on npm, but does not name this repository. Does somebody else own the name?`);
+    if (published('version') !== version) {
+      run('npm', 'publish', tarball, '--access', 'public', '--loglevel', 'warn');
+    } else if (published('repository.url') === `git+${repositoryUrl()}.git`) {
+      log(`${id} is published already`);
+    } else {
+      throw new Error(`${id} is on npm, but does not name this repository. Does somebody else own the name?`);
+    }
   }
 }
 
 /** Builds the agent's image exactly as a run does, and pushes it as `name:VERSION`. */
 async function publishImage(name) {
-  if (!name) throw new Error('the image needs a name, such as REGISTRY/OWNER/REPOSITORY/agent');
+  if (!name) {
+    throw new Error('the image needs a name, such as REGISTRY/OWNER/REPOSITORY/agent');
+  }
   const { connectEngine } = await import('../dist/cluster/docker/engine.js');
   const { podImages } = await import('../dist/cluster/docker/images/images.js');
   const { raft } = await import('../dist/node/raft.js');
@@ -142,7 +168,9 @@ async function publishImage(name) {
 
 /** Builds the base of users' runner images from the package's tarball, and pushes it as `name:VERSION`. */
 async function publishRunner(name, tarball = `packages/raft-chaos-${currentVersion()}.tgz`) {
-  if (!name) throw new Error('the image needs a name, such as REGISTRY/OWNER/REPOSITORY/runner');
+  if (!name) {
+    throw new Error('the image needs a name, such as REGISTRY/OWNER/REPOSITORY/runner');
+  }
   const { connectEngine } = await import('../dist/cluster/docker/engine.js');
   const { baseImage } = await import('../dist/cluster/docker/images/base-image.js');
   const base = await baseImage((await connectEngine()).docker, process.env, log);
@@ -175,7 +203,9 @@ async function publishRelease() {
       body: notes,
     }),
   });
-  if (!response.ok) throw new Error(`GitHub did not create the release: ${response.status} ${await response.text()}`);
+  if (!response.ok) {
+    throw new Error(`GitHub did not create the release: ${response.status} ${await response.text()}`);
+  }
 }
 
 function currentVersion() {
@@ -187,7 +217,9 @@ function repositoryUrl() {
 }
 
 function variable(name) {
-  if (!process.env[name]) throw new Error(`${name} is not set. The Release workflow sets it`);
+  if (!process.env[name]) {
+    throw new Error(`${name} is not set. The Release workflow sets it`);
+  }
   return process.env[name];
 }
 

@@ -4,8 +4,12 @@ import { defineSystem, type TestedNode } from 'raft-chaos';
 async function kvRequest({ host, port }: TestedNode, path: string, request: RequestInit = {}): Promise<string | null> {
   const response = await fetch(`http://${host}:${port}/v1/kv/${path}`, request);
   const text = await response.text();
-  if (response.status === 404) return null;
-  if (!response.ok) throw new Error(`status ${response.status}: ${text}`);
+  if (response.status === 404) {
+    return null;
+  }
+  if (!response.ok) {
+    throw new Error(`status ${response.status}: ${text}`);
+  }
   return text;
 }
 

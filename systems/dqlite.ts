@@ -12,8 +12,11 @@ const voterRole = 0;
 /** Encodes a number, or a null-terminated string, padded to 8-byte words. */
 function encode(field: number | string): Buffer {
   const bytes = Buffer.alloc(typeof field === 'number' ? 8 : 8 * Math.ceil((field.length + 1) / 8));
-  if (typeof field === 'number') bytes.writeUInt32LE(field);
-  else bytes.write(field);
+  if (typeof field === 'number') {
+    bytes.writeUInt32LE(field);
+  } else {
+    bytes.write(field);
+  }
   return bytes;
 }
 
@@ -34,11 +37,17 @@ async function open(address: { host: string; port: number }, signal?: AbortSigna
     let response = Buffer.alloc(0);
     while (response.length < 8 || response.length < 8 + 8 * response.readUInt32LE()) {
       const { done, value } = await chunks.next();
-      if (done) throw new Error('the connection was closed');
+      if (done) {
+        throw new Error('the connection was closed');
+      }
       response = Buffer.concat([response, value]);
     }
-    if (response[4] !== failureResponse) return response.subarray(8);
-    if (response.readUInt32LE(8) !== sqliteBusy) throw new Error(readString(response, 16));
+    if (response[4] !== failureResponse) {
+      return response.subarray(8);
+    }
+    if (response.readUInt32LE(8) !== sqliteBusy) {
+      throw new Error(readString(response, 16));
+    }
     // The statement had no effect, because another write is being replicated.
     await sleep(5);
     return request(type, ...fields);
@@ -56,7 +65,9 @@ async function findLeader(node: TestedNode, { nodes }: ClusterInfo): Promise<str
 /** Opens the database on the leader that a node knows of. Only leaders accept statements, so the report names the node that was used to discover the leader. */
 async function openDatabase(node: TestedNode, cluster: ClusterInfo) {
   const leader = await findLeader(node, cluster);
-  if (leader === undefined) throw new Error(`${node.name} knows of no leader`);
+  if (leader === undefined) {
+    throw new Error(`${node.name} knows of no leader`);
+  }
   const { request, close } = await open(await node.mappedAddress(port, leader));
   const id = (await request('open', 'registers', 0, 'volatile')).readUInt32LE();
   return { run: (type: 'execute' | 'query', sql: string) => request(type, id, sql), request, close };
@@ -85,9 +96,13 @@ export default defineSystem({
         let voters = 0;
         for (let end = 8; end < members.length; ) {
           end += 16 + encode(readString(members, end + 8)).length;
-          if (members[end - 8] === voterRole) voters++;
+          if (members[end - 8] === voterRole) {
+            voters++;
+          }
         }
-        if (voters < (nodes.length < 3 ? 1 : 3)) throw new Error(`only ${voters} nodes are voters`);
+        if (voters < (nodes.length < 3 ? 1 : 3)) {
+          throw new Error(`only ${voters} nodes are voters`);
+        }
         await run('execute', 'CREATE TABLE IF NOT EXISTS registers (key TEXT PRIMARY KEY, value INTEGER)');
       } finally {
         close();
@@ -102,7 +117,9 @@ export default defineSystem({
         run('execute', `REPLACE INTO registers VALUES ('${key}', ${value})`);
       const read = async (key: string) => {
         // A write that changes nothing might not be replicated.
-        if (cluster.options.before === 'write') await write('before-reads', 'random()');
+        if (cluster.options.before === 'write') {
+          await write('before-reads', 'random()');
+        }
         // The response holds the column count, the column name, the type and value of a row if there is one, and an end marker.
         const rows = await run('query', `SELECT value FROM registers WHERE key = '${key}'`);
         return rows.length > 24 ? rows.readInt32LE(24) : null;

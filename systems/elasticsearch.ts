@@ -19,7 +19,9 @@ function download(version: string): string {
   const archive = join(folder, `elasticsearch-${version}.zip`);
   const group = hasZen(version) ? 'org.elasticsearch' : 'org.elasticsearch.distribution.integ-test-zip';
   const args = [`-Dartifact=${group}:elasticsearch:${version}:zip`, `-DoutputDirectory=${folder}`];
-  if (!existsSync(archive)) execFileSync('mvn', ['--quiet', 'dependency:copy', ...args], { stdio: ['ignore', 2, 2] });
+  if (!existsSync(archive)) {
+    execFileSync('mvn', ['--quiet', 'dependency:copy', ...args], { stdio: ['ignore', 2, 2] });
+  }
   return archive;
 }
 
@@ -59,12 +61,16 @@ const add = (node: TestedNode, set: string, element: number) =>
 /** A search sees only what was refreshed. If shards are missing, it returns a partial result, which is not a valid read. */
 async function read(node: TestedNode, set: string): Promise<number[]> {
   const refreshed = await node.get<SearchResponse>('/sets/_refresh');
-  if (refreshed._shards.failed > 0) throw new Error('some shards were not refreshed');
+  if (refreshed._shards.failed > 0) {
+    throw new Error('some shards were not refreshed');
+  }
   const { _shards, hits } = await node.post<SearchResponse>('/sets/_search', {
     size: 10_000,
     query: { match_phrase: { set } },
   });
-  if (_shards.successful < _shards.total) throw new Error('some shards were not searched');
+  if (_shards.successful < _shards.total) {
+    throw new Error('some shards were not searched');
+  }
   return hits.hits.filter(({ _source }) => _source.set === set).map(({ _source }) => _source.element);
 }
 
@@ -116,11 +122,17 @@ export default defineSystem({
       const body = JSON.stringify({ index: { number_of_replicas: nodes.length - 1 } });
       const put = { method: 'PUT', headers: { 'content-type': 'application/json' }, body };
       const response = await fetch(`http://${node.host}:${node.port}/sets/_settings`, put);
-      if (!response.ok) throw new Error(await response.text());
+      if (!response.ok) {
+        throw new Error(await response.text());
+      }
       const health = await node.get<{ status: string }>('/_cluster/health');
-      if (health.status !== 'green') throw new Error(`the cluster is ${health.status}`);
+      if (health.status !== 'green') {
+        throw new Error(`the cluster is ${health.status}`);
+      }
       // A server's first search takes seconds.
-      for (const member of nodes) await read(member, 'first');
+      for (const member of nodes) {
+        await read(member, 'first');
+      }
     },
   },
   status: async (node) => {

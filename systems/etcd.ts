@@ -99,7 +99,9 @@ function lockedSetClient(node: TestedNode, cluster: ClusterInfo) {
         const compare = cluster.options['sets'] === 'fenced' ? [isHeld] : [];
         const success = [{ requestPut: { key: encode(set), value } }];
         const { succeeded } = await node.post<{ succeeded?: boolean }>('/v3/kv/txn', { compare, success });
-        if (succeeded !== true) throw new Refused('the lock was lost', 'lock-lost');
+        if (succeeded !== true) {
+          throw new Refused('the lock was lost', 'lock-lost');
+        }
       } finally {
         // If this fails, the lease expires.
         lease.revoke().catch(() => undefined);
@@ -128,9 +130,13 @@ class Lease {
   /** Waits for the lock. Resolves to the key that exists for as long as the lock is held. */
   async lock(name: string): Promise<string> {
     const lease = await this.#id;
-    if (this.#renewsWhileWaiting) this.#keepAlive(lease);
+    if (this.#renewsWhileWaiting) {
+      this.#keepAlive(lease);
+    }
     const { key } = await this.#node.post<{ key: string }>('/v3/lock/lock', { name: encode(name), lease });
-    if (!this.#renewsWhileWaiting) this.#keepAlive(lease);
+    if (!this.#renewsWhileWaiting) {
+      this.#keepAlive(lease);
+    }
     return key;
   }
 
@@ -146,7 +152,9 @@ class Lease {
   }
 
   #keepAlive(lease: string): void {
-    if (this.#isAbandoned) return;
+    if (this.#isAbandoned) {
+      return;
+    }
     const renew = () => void this.#node.post('/v3/lease/keepalive', { ID: lease }).catch(() => undefined);
     renew();
     this.#timer = setInterval(renew, (leaseSeconds * 1000) / 4);

@@ -9,7 +9,9 @@ function download(version: string): string {
   const folder = join(homedir(), '.cache', 'raft-chaos');
   const library = join(folder, `hazelcast-${version}.jar`);
   const args = [`-Dartifact=com.hazelcast:hazelcast:${version}`, `-DoutputDirectory=${folder}`];
-  if (!existsSync(library)) execFileSync('mvn', ['--quiet', 'dependency:copy', ...args], { stdio: ['ignore', 2, 2] });
+  if (!existsSync(library)) {
+    execFileSync('mvn', ['--quiet', 'dependency:copy', ...args], { stdio: ['ignore', 2, 2] });
+  }
   return library;
 }
 
@@ -86,9 +88,13 @@ export default defineSystem({
     cluster: async (nodes) => {
       for (const node of nodes) {
         const members = await node.get<number>('/members');
-        if (members < nodes.length) throw new Error(`${node.name} knows only ${members} members`);
+        if (members < nodes.length) {
+          throw new Error(`${node.name} knows only ${members} members`);
+        }
       }
-      for (const node of nodes) await node.post('/next', {});
+      for (const node of nodes) {
+        await node.post('/next', {});
+      }
     },
   },
   version: (node) => node.get<string>('/version'),

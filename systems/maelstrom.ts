@@ -74,7 +74,9 @@ export default defineSystem<'program' | 'folder' | 'packages' | 'consistency-mod
 /** Shows the messages that the bridges trace. No invariant is checked on them, because the program need not be Raft. */
 function messageObserver() {
   const { traces } = raftTraces();
-  if (traces === undefined) return {};
+  if (traces === undefined) {
+    return {};
+  }
   const { check: _, ...unchecked } = traces;
   return { traces: unchecked };
 }
@@ -87,14 +89,18 @@ function validate(options: Readonly<Record<string, string>>, { workload }: { rea
     topology: workload === 'eventual-broadcast',
   };
   for (const name of ['consistency-model', 'topology'] as const) {
-    if (isUsed[name] || options[name] === defaults[name]) continue;
+    if (isUsed[name] || options[name] === defaults[name]) {
+      continue;
+    }
     throw new UsageError('bad-option', `--option ${name} has no effect on this workload`, { remedy: 'Omit it.' });
   }
 }
 
 function resolveWorkload(name: string): string {
   const workload = otherWorkloads.includes(name) ? name : workloads.get(name);
-  if (workload !== undefined) return workload;
+  if (workload !== undefined) {
+    return workload;
+  }
   const problem = ['echo', 'kafka'].includes(name)
     ? 'raft-chaos has no checker for it'
     : 'Maelstrom has no such workload';

@@ -41,7 +41,9 @@ export default defineSystem({
       const client = await connect(node);
       const append = `INSERT INTO test.lists VALUES (?, ?) ON DUPLICATE KEY UPDATE list = CONCAT(list, ',', VALUES(list))`;
       const perform = async ([f, key, value]: ListOperation): Promise<ListOperation> => {
-        if (f === 'append') return client.query(append, [key, String(value)]).then(() => [f, key, value]);
+        if (f === 'append') {
+          return client.query(append, [key, String(value)]).then(() => [f, key, value]);
+        }
         const [rows] = await client.query<RowDataPacket[]>('SELECT list FROM test.lists WHERE name = ?', [key]);
         return [f, key, rows[0]?.['list'].split(',').map(Number) ?? null];
       };
@@ -50,13 +52,17 @@ export default defineSystem({
           await client.query(`SET TRANSACTION ISOLATION LEVEL ${isolation.replace('-', ' ')}`);
           await client.query('START TRANSACTION');
           const results = [];
-          for (const operation of operations) results.push(await perform(operation));
+          for (const operation of operations) {
+            results.push(await perform(operation));
+          }
           await client.query('COMMIT');
           return results;
         } catch (error) {
           // Error 1020 means that the record has changed, 1205 a lock timeout, 1213 a deadlock. After any other error the transaction may
           // have been committed.
-          if (![1020, 1205, 1213].includes((error as { errno?: number }).errno ?? 0)) throw error;
+          if (![1020, 1205, 1213].includes((error as { errno?: number }).errno ?? 0)) {
+            throw error;
+          }
           await client.query('ROLLBACK');
           throw new Refused((error as Error).message);
         }

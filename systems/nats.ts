@@ -24,7 +24,9 @@ function buildServer(version: string): string {
   const folder = join(homedir(), '.cache', 'raft-chaos', `nats-${version}`);
   const program = join(folder, 'nats-server');
   const env = { ...process.env, GOBIN: folder, CGO_ENABLED: '0' };
-  if (!existsSync(program)) execFileSync('go', ['install', `github.com/nats-io/nats-server/v2@v${version}`], { env });
+  if (!existsSync(program)) {
+    execFileSync('go', ['install', `github.com/nats-io/nats-server/v2@v${version}`], { env });
+  }
   return program;
 }
 
@@ -38,7 +40,9 @@ async function open({ host, port }: TestedNode) {
   const lines = reader[Symbol.asyncIterator]();
   const nextLine = async (): Promise<string> => {
     const { done, value } = await lines.next();
-    if (done) throw new Error('the connection was closed');
+    if (done) {
+      throw new Error('the connection was closed');
+    }
     return value;
   };
   const inbox = `inbox.${crypto.randomUUID()}`;
@@ -50,12 +54,20 @@ async function open({ host, port }: TestedNode) {
     socket.write(`PUB ${subject} ${replyTo} ${text.length}\r\n${text}\r\n`);
     for (;;) {
       const [verb, to] = (await nextLine()).split(' ');
-      if (verb === 'PING') socket.write('PONG\r\n');
-      if (to !== replyTo) continue;
+      if (verb === 'PING') {
+        socket.write('PONG\r\n');
+      }
+      if (to !== replyTo) {
+        continue;
+      }
       // A message with headers has a status instead of a response, such as 503 if no server has the stream.
-      if (verb === 'HMSG') throw new Error(await nextLine());
+      if (verb === 'HMSG') {
+        throw new Error(await nextLine());
+      }
       const response: ApiResponse = JSON.parse(await nextLine());
-      if (response.error !== undefined) throw new Error(response.error.description);
+      if (response.error !== undefined) {
+        throw new Error(response.error.description);
+      }
       return response;
     }
   };
@@ -117,7 +129,9 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
           return Object.keys(state?.subjects ?? {}).map((subject) => Number(subject.split('.').at(-1)));
         } catch (error) {
           // Only the cluster's leader returns this error, so whatever was in the stream is gone.
-          if ((error as Error).message === 'stream not found') return null;
+          if ((error as Error).message === 'stream not found') {
+            return null;
+          }
           throw error;
         }
       };

@@ -47,7 +47,9 @@ export default defineSystem({
     append: async (node, { options: { isolation } }) => {
       const client = await connect(node);
       const perform = async ([f, key, value]: ListOperation): Promise<ListOperation> => {
-        if (f === 'append') return client.query(append, [key, value]).then(() => [f, key, value]);
+        if (f === 'append') {
+          return client.query(append, [key, value]).then(() => [f, key, value]);
+        }
         const { rows } = await client.query('SELECT list FROM lists WHERE key = $1', [key]);
         return [f, key, rows[0]?.list ?? null];
       };
@@ -55,12 +57,16 @@ export default defineSystem({
         try {
           await client.query(`BEGIN ISOLATION LEVEL ${isolation.replace('-', ' ')}`);
           const results = [];
-          for (const operation of operations) results.push(await perform(operation));
+          for (const operation of operations) {
+            results.push(await perform(operation));
+          }
           await client.query('COMMIT');
           return results;
         } catch (error) {
           // Errors of class 40 mean that PostgreSQL has rolled back the transaction. After any other error it may have been committed.
-          if (!(error instanceof pg.DatabaseError && error.code?.startsWith('40'))) throw error;
+          if (!(error instanceof pg.DatabaseError && error.code?.startsWith('40'))) {
+            throw error;
+          }
           await client.query('ROLLBACK');
           throw new Refused(error.message, error.code);
         }

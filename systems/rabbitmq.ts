@@ -57,12 +57,16 @@ ${nodes.map(({ name }) => `cluster_formation.classic_config.nodes.${name} = rabb
     cluster: async (nodes, { options }) => {
       const [node] = nodes as [TestedNode];
       const isMirrored = options.queue === 'mirrored';
-      if (isMirrored) await send(node, 'policies/%2F/mirrors', mirrorToAll);
+      if (isMirrored) {
+        await send(node, 'policies/%2F/mirrors', mirrorToAll);
+      }
       const type = isMirrored ? 'classic' : 'quorum';
       await send(node, 'queues/%2F/jobs', { durable: true, arguments: { 'x-queue-type': type } });
       const queue = await getJson(node, 'queues/%2F/jobs');
       const online = queue.online ?? [queue.node, ...(queue.synchronised_slave_nodes ?? [])];
-      if (online.length < nodes.length) throw new Error(`the queue has only these members: ${online}`);
+      if (online.length < nodes.length) {
+        throw new Error(`the queue has only these members: ${online}`);
+      }
     },
   },
   status: async (node, { options }) => {
@@ -81,7 +85,9 @@ ${nodes.map(({ name }) => `cluster_formation.classic_config.nodes.${name} = rabb
       };
       const dequeue = async () => {
         const message = await channel.get('jobs');
-        if (message) channel.ack(message);
+        if (message) {
+          channel.ack(message);
+        }
         return message ? Number(message.content) : null;
       };
       return { enqueue, dequeue, close: () => connection.close() };

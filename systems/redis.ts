@@ -50,12 +50,14 @@ export default defineSystem({
   ready: {
     cluster: async (nodes) => {
       for (const node of nodes) {
-        if (/master_link_status:down/.test(await info(node, 'replication')))
+        if (/master_link_status:down/.test(await info(node, 'replication'))) {
           throw new Error(`${node.name} is not in sync yet`);
+        }
         // Sentinel looks for replicas every 10 seconds. Until it has found them, it cannot promote any.
         const expectedCounts = `slaves=${nodes.length - 1},sentinels=${nodes.length}`;
-        if (!(await info(await node.mappedAddress(26379), 'sentinel')).includes(expectedCounts))
+        if (!(await info(await node.mappedAddress(26379), 'sentinel')).includes(expectedCounts)) {
           throw new Error(`the Sentinel of ${node.name} has not discovered all nodes yet`);
+        }
       }
     },
   },
@@ -73,10 +75,14 @@ export default defineSystem({
       redis.on('error', ignore);
       return {
         add: async (set, element) => {
-          if (wait === '0') return redis.sadd(set, element);
+          if (wait === '0') {
+            return redis.sadd(set, element);
+          }
           // WAIT only covers the writes of its own connection, so the two are sent together.
           const [, replicas] = await Promise.all([redis.sadd(set, element), redis.wait(wait, 1000)]);
-          if (replicas < Number(wait)) throw new Error(`only ${replicas} replicas have the write`);
+          if (replicas < Number(wait)) {
+            throw new Error(`only ${replicas} replicas have the write`);
+          }
           return replicas;
         },
         read: async (set) => (await redis.smembers(set)).map(Number),

@@ -14,8 +14,12 @@ const sessionTimeoutMs = 3_600_000;
 type Field = number | string | Buffer;
 
 function encode(field: Field): Buffer {
-  if (typeof field === 'string') return Buffer.concat([encode(field.length), Buffer.from(field)]);
-  if (typeof field !== 'number') return field;
+  if (typeof field === 'string') {
+    return Buffer.concat([encode(field.length), Buffer.from(field)]);
+  }
+  if (typeof field !== 'number') {
+    return field;
+  }
   const bytes = Buffer.alloc(4);
   bytes.writeInt32BE(field);
   return bytes;
@@ -32,7 +36,9 @@ async function open({ host, port }: TestedNode) {
     let response = Buffer.alloc(0);
     while (response.length < 4 || response.length < 4 + response.readInt32BE()) {
       const { done, value } = await chunks.next();
-      if (done) throw new Error('the connection was closed');
+      if (done) {
+        throw new Error('the connection was closed');
+      }
       response = Buffer.concat([response, value]);
     }
     return response.subarray(4);
@@ -44,8 +50,12 @@ async function open({ host, port }: TestedNode) {
   const request = async (type: keyof typeof opCodes, ...fields: Field[]): Promise<Buffer | null> => {
     const response = await exchange(++requests, opCodes[type], ...fields);
     const error = response.readInt32BE(12);
-    if (error === noNode || error === nodeExists) return null;
-    if (error !== 0) throw new Error(`${type} failed with error ${error}`);
+    if (error === noNode || error === nodeExists) {
+      return null;
+    }
+    if (error !== 0) {
+      throw new Error(`${type} failed with error ${error}`);
+    }
     return response.subarray(16);
   };
   return { request, close: () => void socket.destroy() };
@@ -56,7 +66,9 @@ async function serverStats({ host, port }: TestedNode): Promise<string> {
   const socket = connect({ host, port, signal: AbortSignal.timeout(2000) });
   socket.write('srvr');
   const stats = await text(socket);
-  if (!stats.includes('Mode: ')) throw new Error(`the server is not serving requests: ${stats}`);
+  if (!stats.includes('Mode: ')) {
+    throw new Error(`the server is not serving requests: ${stats}`);
+  }
   return stats;
 }
 
@@ -93,8 +105,12 @@ ${nodes.map(({ host }, index) => `server.${index + 1}=${host}:2888:3888\n`).join
     register: async (node, { options: { before } }) => {
       const { request, close } = await open(node);
       const read = async (key: string) => {
-        if (before === 'sync') await request('sync', '/');
-        if (before === 'write') await request('setData', '/', '', anyVersion);
+        if (before === 'sync') {
+          await request('sync', '/');
+        }
+        if (before === 'write') {
+          await request('setData', '/', '', anyVersion);
+        }
         const withoutWatch = Buffer.alloc(1);
         const body = await request('getData', `/${key}`, withoutWatch);
         return body && Number(body.toString('utf8', 4, 4 + body.readInt32BE()));
@@ -105,7 +121,9 @@ ${nodes.map(({ host }, index) => `server.${index + 1}=${host}:2888:3888\n`).join
         const set = () => request('setData', `/${key}`, String(value), anyVersion);
         const create = () => request('create', `/${key}`, String(value), ...openToAll, persistent);
         // Another client may create the znode between the first two requests.
-        if (!((await set()) ?? (await create()) ?? (await set()))) throw new Error(`/${key} has disappeared`);
+        if (!((await set()) ?? (await create()) ?? (await set()))) {
+          throw new Error(`/${key} has disappeared`);
+        }
       };
       return { read, write, close };
     },

@@ -37,7 +37,9 @@ const files = readdirSync(source, { recursive: true, encoding: 'utf8' })
   .map((name) => name.split(sep).join('/'));
 
 function isPure(file: string): boolean {
-  if (impure.some((name) => file === name || (name.endsWith('/') && file.startsWith(name)))) return false;
+  if (impure.some((name) => file === name || (name.endsWith('/') && file.startsWith(name)))) {
+    return false;
+  }
   return pure.some((folder) =>
     folder.endsWith('/*') ? dirname(file) === folder.slice(0, -2) : file.startsWith(`${folder}/`),
   );
@@ -63,7 +65,9 @@ describe('layers', () => {
     for (const file of files.filter((name) => name.includes('/'))) {
       const from = layers.indexOf(file.split('/')[0] ?? '');
       for (const imported of importedFiles(file)) {
-        if (layers.indexOf(imported.split('/')[0] ?? '') > from) upwards.push(`${file} imports ${imported}`);
+        if (layers.indexOf(imported.split('/')[0] ?? '') > from) {
+          upwards.push(`${file} imports ${imported}`);
+        }
       }
     }
     expect(upwards).toEqual([]);
@@ -106,12 +110,20 @@ describe('layers', () => {
   it('has no cycles between files', () => {
     const done = new Set<string>();
     const visit = (file: string, path: string[]): void => {
-      if (path.includes(file)) throw new Error(`cycle: ${[...path.slice(path.indexOf(file)), file].join(' -> ')}`);
-      if (done.has(file)) return;
-      for (const next of importedFiles(file)) visit(next, [...path, file]);
+      if (path.includes(file)) {
+        throw new Error(`cycle: ${[...path.slice(path.indexOf(file)), file].join(' -> ')}`);
+      }
+      if (done.has(file)) {
+        return;
+      }
+      for (const next of importedFiles(file)) {
+        visit(next, [...path, file]);
+      }
       done.add(file);
     };
-    for (const file of files) visit(file, []);
+    for (const file of files) {
+      visit(file, []);
+    }
   });
 });
 
@@ -126,7 +138,9 @@ describe('names', () => {
         /^export (?:abstract |async )?(?:type|interface|class|function\*?) (\w+)/gm,
       )) {
         const known = filesByName.get(name) ?? [];
-        if (!known.includes(file)) filesByName.set(name, [...known, file]);
+        if (!known.includes(file)) {
+          filesByName.set(name, [...known, file]);
+        }
       }
     }
     expect(filesByName.size).toBeGreaterThan(1000);

@@ -41,8 +41,12 @@ it('Jest can require the package, although its `require` does not support ES mod
     const wrapper = `(function (module, require, __filename) {${readFileSync(path, 'utf8')}\n})`;
     const module = { exports: {} };
     const require = (name: string) => {
-      if (name === 'node:vm') return vm;
-      if (name.endsWith('.cjs')) return requireInJest(join(dirname(path), name));
+      if (name === 'node:vm') {
+        return vm;
+      }
+      if (name.endsWith('.cjs')) {
+        return requireInJest(join(dirname(path), name));
+      }
       throw new Error(`must use import to load ${name}`);
     };
     vm.runInNewContext(wrapper, { process: {} })(module, require, path);
@@ -99,7 +103,9 @@ describe.runIf(isLong)('the installed packages', () => {
       expect(examples).not.toHaveLength(0);
       for (const example of examples) {
         for (const [, other = ''] of example.matchAll(/'@raft-chaos\/(\w+)'/g)) {
-          if (!existsSync(join(project, 'node_modules/@raft-chaos', other))) install(project, other);
+          if (!existsSync(join(project, 'node_modules/@raft-chaos', other))) {
+            install(project, other);
+          }
         }
         const printed = [...example.matchAll(/^ *console\.log\(.*\/\/ (.*)$/gm)].map(([, output]) => output);
         // Compile as an ES module, then as CommonJS, which has no top-level `await`.

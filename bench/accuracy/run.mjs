@@ -38,8 +38,12 @@ const selected = cases.filter(
   (entry) => filters.length === 0 || filters.some((filter) => nameOf(entry).includes(filter)),
 );
 
-if (selected.some(({ system }) => system.startsWith('bench/npm-bugs/'))) installServices();
-if (selected.some(({ system }) => system === 'examples/shop.ts')) installServices(join(root, 'examples/shop'));
+if (selected.some(({ system }) => system.startsWith('bench/npm-bugs/'))) {
+  installServices();
+}
+if (selected.some(({ system }) => system === 'examples/shop.ts')) {
+  installServices(join(root, 'examples/shop'));
+}
 
 const startMs = Date.now();
 // A swarm uses all cores. Containers mostly wait, but a busy machine makes their verdicts unknown, so they do not run concurrently with a swarm.
@@ -65,16 +69,23 @@ if (inDocker.length > 0) {
   printMatrix('in Docker', inDocker);
   print(`The backends agree on ${inBoth.length - disagreements.length} of ${inBoth.length} systems.`);
 }
-if (onKubernetes.length > 0) printMatrix('Kubernetes', onKubernetes);
+if (onKubernetes.length > 0) {
+  printMatrix('Kubernetes', onKubernetes);
+}
 print('');
 for (const { entry, outcome } of simulated) {
-  if (outcome === 'valid' && entry.knownMiss) print(`Known miss: ${nameOf(entry)}: ${entry.knownMiss}`);
-  if (outcome === 'unknown' && entry.mayBeUnknown)
+  if (outcome === 'valid' && entry.knownMiss) {
+    print(`Known miss: ${nameOf(entry)}: ${entry.knownMiss}`);
+  }
+  if (outcome === 'unknown' && entry.mayBeUnknown) {
     print(`Accepted as unknown: ${nameOf(entry)}: ${entry.mayBeUnknown}`);
+  }
 }
 const problems = [...[...simulated, ...inDocker, ...onKubernetes].filter(isWrong).map(describeWrong), ...disagreements];
 print(`Problems: ${problems.length}. Time: ${secondsSince(startMs)} s.`);
-for (const problem of problems) process.stderr.write(`${problem}\n`);
+for (const problem of problems) {
+  process.stderr.write(`${problem}\n`);
+}
 process.exitCode = problems.length === 0 ? 0 : 1;
 
 function nameOf({ system, option, workload, bug }) {
@@ -84,7 +95,9 @@ function nameOf({ system, option, workload, bug }) {
 }
 
 function isWrong({ entry: { is, knownMiss, mayBeUnknown }, outcome }) {
-  if (outcome === 'unknown') return mayBeUnknown === undefined;
+  if (outcome === 'unknown') {
+    return mayBeUnknown === undefined;
+  }
   return outcome !== (is === 'correct' || knownMiss !== undefined ? 'valid' : 'invalid');
 }
 
@@ -96,7 +109,9 @@ function describeWrong({ entry, outcome, detail, args }) {
 async function runAll(entries, backend, concurrency) {
   const [pending, results] = [entries.values(), []];
   const work = async () => {
-    for (const entry of pending) results.push(await run(entry, backend));
+    for (const entry of pending) {
+      results.push(await run(entry, backend));
+    }
   };
   await Promise.all(Array.from({ length: concurrency }, work));
   return results;
@@ -107,8 +122,12 @@ async function run(entry, backend) {
     key in entry ? [`--${key}`, entry[key]] : [],
   );
   const args = ['run', ...options, ...backendArguments[backend]];
-  if (backend === 'sim') args.push('--seeds', String(entry.seeds ?? 10));
-  if (backend === 'kubernetes') args.push('--kubernetes', values.kubernetes, '--nemesis', entry.kubernetes);
+  if (backend === 'sim') {
+    args.push('--seeds', String(entry.seeds ?? 10));
+  }
+  if (backend === 'kubernetes') {
+    args.push('--kubernetes', values.kubernetes, '--nemesis', entry.kubernetes);
+  }
   const runsDirectory = resolve(values['runs-dir'], backend, nameOf(entry));
   const runStartMs = Date.now();
   const result = { entry, args, ...outcomeOf(await execute([...args, '--json', '--runs-dir', runsDirectory])) };
@@ -137,7 +156,9 @@ function outcomeOf({ status, stdout, stderr }) {
     };
   }
   const outcome = outcomes[status];
-  if (result.notValid === undefined) return { outcome, detail: result.summary };
+  if (result.notValid === undefined) {
+    return { outcome, detail: result.summary };
+  }
   const example = result.notValid.find(({ valid }) => valid === false) ?? result.notValid[0];
   const counts = `${result.valid} of ${result.completed} runs valid`;
   return { outcome, detail: example === undefined ? counts : `${counts}; seed ${example.seed}: ${example.summary}` };

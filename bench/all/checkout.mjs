@@ -10,9 +10,11 @@ export function withCheckout(commit, use) {
     const archive = join(folder, 'commit.tar');
     git('archive', '--output', archive, commit);
     output('tar', ['-xf', archive], folder);
-    if (dependenciesOf(folder) === dependenciesOf(root))
+    if (dependenciesOf(folder) === dependenciesOf(root)) {
       symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
-    else output('npm', ['ci', '--ignore-scripts'], folder);
+    } else {
+      output('npm', ['ci', '--ignore-scripts'], folder);
+    }
     output('npm', ['run', '-s', 'tsc', '--', '-p', 'tsconfig.build.json', '--noCheck'], folder);
     return use(folder);
   } finally {

@@ -46,8 +46,12 @@ function tableOf(peer, figures) {
 
 function cellsOf({ name, unit, ours, peer, ratio, timedOut }) {
   const amount = (number) => `${number.toLocaleString('en', { maximumSignificantDigits: 3 })} ${unit}`;
-  if (ratio === undefined) return [name, amount(ours)];
+  if (ratio === undefined) {
+    return [name, amount(ours)];
+  }
   const shown = ratio.toLocaleString('en', { minimumSignificantDigits: 2, maximumSignificantDigits: 2 });
-  if (timedOut) return [name, amount(ours), `no verdict in ${amount(peer)}`, `over ${shown}`];
+  if (timedOut) {
+    return [name, amount(ours), `no verdict in ${amount(peer)}`, `over ${shown}`];
+  }
   return [name, amount(ours), amount(peer), Number(shown) < 1 ? `**${shown}**` : shown];
 }

@@ -15,11 +15,14 @@ import { sections } from './sections.mjs';
 const [pageFile, resultsFile] = ['docs/benchmarks.md', 'bench/results.json'];
 const { values } = parseArgs({ options: { against: { type: 'string' }, nightly: { type: 'string' } } });
 const isNightly = values.nightly !== undefined;
-if (isNightly && values.against !== undefined) throw new Error('--nightly chooses the commit itself: remove --against');
+if (isNightly && values.against !== undefined) {
+  throw new Error('--nightly chooses the commit itself: remove --against');
+}
 // Beside the previous commit, a slower simulator would be its own peer a day later.
 const against = isNightly ? git('log', '-1', '--format=%H', '--', resultsFile) : (values.against ?? 'HEAD~1');
-if (isNightly && (against === '' || git('rev-parse', '--is-shallow-repository') === 'true'))
+if (isNightly && (against === '' || git('rev-parse', '--is-shallow-repository') === 'true')) {
   throw new Error(`--nightly needs the whole git history, and ${resultsFile} in it`);
+}
 
 const results = {
   date: new Date().toISOString().slice(0, 10),
@@ -34,13 +37,21 @@ const results = {
 writeFileSync(join(root, resultsFile), `${JSON.stringify(results, null, 2)}\n`);
 writeFileSync(join(root, pageFile), pageOf(results));
 print(`Wrote ${pageFile} and ${resultsFile}`);
-for (const { title, problem } of results.sections) if (problem !== undefined) fail(`${title}: ${problem}`);
-if (isNightly) checkForRegressions(values.nightly);
+for (const { title, problem } of results.sections) {
+  if (problem !== undefined) {
+    fail(`${title}: ${problem}`);
+  }
+}
+if (isNightly) {
+  checkForRegressions(values.nightly);
+}
 
 function measure(section) {
   const { title, tools } = section;
   const missing = Object.keys(tools).find((tool) => spawnSync('sh', ['-c', `command -v ${tool}`]).status !== 0);
-  if (missing !== undefined) return { title, figures: [], problem: `${tools[missing]} is not installed` };
+  if (missing !== undefined) {
+    return { title, figures: [], problem: `${tools[missing]} is not installed` };
+  }
   print(`${title} (after ${Math.round(process.uptime())} s)`);
   try {
     return { title, ...section.measure({ against }) };
@@ -64,15 +75,20 @@ function checkForRegressions(stateFile) {
   });
   mkdirSync(dirname(stateFile), { recursive: true });
   writeFileSync(stateFile, JSON.stringify(state));
-  if (worse.length === 0) print('No ratio is worse by half than its baseline');
-  else if (baseline.cores !== results.cores)
+  if (worse.length === 0) {
+    print('No ratio is worse by half than its baseline');
+  } else if (baseline.cores !== results.cores) {
     print(
       `warning: the baseline is from ${baseline.cores} cores and this run from ${results.cores}, which changes ratios. See "Regressions" in ${pageFile}`,
     );
+  }
   for (const { name, ratio, expected, isRepeated } of worse) {
     const finding = `${name}: ${ratio === 0 ? 'no ratio' : `ratio ${ratio}`}, baseline ${expected}`;
-    if (isRepeated) fail(`${finding}; worse by half twice in a row`);
-    else print(`warning: ${finding}; the next nightly run fails if this recurs`);
+    if (isRepeated) {
+      fail(`${finding}; worse by half twice in a row`);
+    } else {
+      print(`warning: ${finding}; the next nightly run fails if this recurs`);
+    }
   }
 }
 

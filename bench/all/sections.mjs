@@ -53,8 +53,9 @@ wrote Porcupine's models.`,
     const results = resultOf(this.script, args);
     const figures = Object.entries(histories).flatMap(([words, name]) => {
       const { ours, peer } = results.find((result) => result.words === words);
-      if (peer.gaveUp)
+      if (peer.gaveUp) {
         return { ...unwatched(cost(`${name}: cold`, 'ms', ours.first, 1000 * porcupineTimeoutS)), timedOut: true };
+      }
       return [cost(`${name}: cold`, 'ms', ours.first, peer.first), cost(`${name}: warm`, 'ms', ours.best, peer.best)];
     });
     return { peer: `Porcupine ${versionIn('checker/porcupine/go.mod', /porcupine v(\S+)/)}`, figures };
@@ -125,7 +126,9 @@ No other simulator runs the same system, so the peer is an earlier commit of thi
     const turns = withCheckout(commit, (checkout) => {
       // A commit runs its own script, which knows its internals, unless that script cannot print JSON.
       const [ours, theirs] = [root, checkout].map((folder) => join(folder, 'bench', this.script));
-      if (!readFileSync(theirs, 'utf8').includes('--json')) copyFileSync(ours, theirs);
+      if (!readFileSync(theirs, 'utf8').includes('--json')) {
+        copyFileSync(ours, theirs);
+      }
       return Array.from({ length: rounds }, () => [root, checkout].map((folder) => resultOf(this.script, [], folder)));
     });
     const speed = (name, runsOf) => {

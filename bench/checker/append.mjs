@@ -55,14 +55,18 @@ function ring(count) {
 function passOver(path) {
   let count = 0;
   streamHistory(path, 'auto', log, ({ operations }) => {
-    for (const _ of operations) count++;
+    for (const _ of operations) {
+      count++;
+    }
   });
   return count;
 }
 
 /** The measurements of one process. */
 async function measure({ kind, path, rounds, count }) {
-  if (kind === 'reading') return { cpuMs: timed(() => passOver(path)).cpuMs };
+  if (kind === 'reading') {
+    return { cpuMs: timed(() => passOver(path)).cpuMs };
+  }
   if (kind === 'command') {
     const { runCommandLine } = await import('../../dist/cli/program.js');
     const status = await runCommandLine(['check', path]);
@@ -104,9 +108,12 @@ function print(name, { readMs, checks, valid, reason, peakMb, largest }, referen
   log(
     `  reading ${seconds(readMs)} s; first check ${seconds(first.wallMs)} s (CPU ${seconds(first.cpuMs)} s); peak memory ${peakMb} MB`,
   );
-  if (later.length > 0)
+  if (later.length > 0) {
     log(`  later checks, the best of ${later.length}: ${seconds(best.wallMs)} s (CPU ${seconds(best.cpuMs)} s)`);
-  if (reference === undefined) return;
+  }
+  if (reference === undefined) {
+    return;
+  }
   const theirs = reference.later ?? reference.first;
   const runs =
     reference.later === null ? `${reference.first} s` : `first ${reference.first} s, later ${reference.later} s`;
@@ -146,7 +153,9 @@ async function main() {
     print('100,000 transactions, serializable', measured.serializable, elle.serializable);
     print('100,000 transactions, snapshot isolation', measured.snapshot, elle.snapshot);
     print('10,000 transactions in one cycle', await inOwnProcess({ kind: 'ring', count: 10_000, rounds: 3 }));
-    if (!values.large) return;
+    if (!values.large) {
+      return;
+    }
     const million = generated('million.jsonl', '1000000', '20');
     print('1,000,000 transactions, serializable', await inOwnProcess({ path: million, rounds: 2 }), elle.million);
     const reading = await inOwnProcess({ kind: 'reading', path: million });

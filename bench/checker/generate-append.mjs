@@ -33,16 +33,22 @@ function flush() {
 
 function record(client, type, value) {
   lines.push(`${JSON.stringify({ index, time: index * 1000, process: client, type, f: 'txn', value })}\n`);
-  if (++index % 20_000 === 0) flush();
+  if (++index % 20_000 === 0) {
+    flush();
+  }
 }
 
 function drawMicroOperation() {
   const slot = below(activeKeyCount);
   const key = activeKeys[slot];
-  if (random() < 0.5) return ['r', key, null];
+  if (random() < 0.5) {
+    return ['r', key, null];
+  }
   const element = (appendCounts.get(key) ?? 0) + 1;
   appendCounts.set(key, element);
-  if (element >= maxAppendsPerKey) activeKeys[slot] = nextKey++;
+  if (element >= maxAppendsPerKey) {
+    activeKeys[slot] = nextKey++;
+  }
   return ['append', key, element];
 }
 
@@ -52,12 +58,18 @@ function execute({ operations, snapshot }) {
   const written = new Map();
   const results = operations.map(([f, key, element]) => {
     const list = written.get(key) ?? visible.get(key) ?? null;
-    if (f === 'r') return [f, key, list];
+    if (f === 'r') {
+      return [f, key, list];
+    }
     written.set(key, [...(list ?? []), element]);
     return [f, key, element];
   });
-  if ([...written.keys()].some((key) => committed.get(key) !== visible.get(key))) return ['fail', operations];
-  for (const [key, list] of written) committed.set(key, list);
+  if ([...written.keys()].some((key) => committed.get(key) !== visible.get(key))) {
+    return ['fail', operations];
+  }
+  for (const [key, list] of written) {
+    committed.set(key, list);
+  }
   return ['ok', results];
 }
 

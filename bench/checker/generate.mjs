@@ -43,24 +43,41 @@ function schedule(time, action) {
 
 function drawOperation() {
   const draw = random();
-  if (kind === 'queue') return draw < 0.5 ? ['enqueue', ++lastUniqueValue] : ['dequeue', null];
-  if (kind === 'register-unique') return draw < 0.5 ? ['read', null] : ['write', ++lastUniqueValue];
-  if (draw < 1 / 3) return ['read', null];
+  if (kind === 'queue') {
+    return draw < 0.5 ? ['enqueue', ++lastUniqueValue] : ['dequeue', null];
+  }
+  if (kind === 'register-unique') {
+    return draw < 0.5 ? ['read', null] : ['write', ++lastUniqueValue];
+  }
+  if (draw < 1 / 3) {
+    return ['read', null];
+  }
   return draw < 2 / 3 ? ['write', below(valueCount)] : ['cas', [below(valueCount), below(valueCount)]];
 }
 
 /** Applies an operation to the object, and returns the type and value of its completion. */
 function apply(f, key, value) {
-  if (f === 'read') return ['ok', registers.get(key) ?? null];
-  if (f === 'dequeue') return ['ok', queue.shift() ?? null];
-  if (f === 'cas' && registers.get(key) !== value[0]) return ['fail', value];
-  if (f === 'enqueue') queue.push(value);
-  else registers.set(key, f === 'cas' ? value[1] : value);
+  if (f === 'read') {
+    return ['ok', registers.get(key) ?? null];
+  }
+  if (f === 'dequeue') {
+    return ['ok', queue.shift() ?? null];
+  }
+  if (f === 'cas' && registers.get(key) !== value[0]) {
+    return ['fail', value];
+  }
+  if (f === 'enqueue') {
+    queue.push(value);
+  } else {
+    registers.set(key, f === 'cas' ? value[1] : value);
+  }
   return ['ok', value];
 }
 
 function invoke(client) {
-  if (invoked++ >= operationCount) return;
+  if (invoked++ >= operationCount) {
+    return;
+  }
   const key = keyCount > 1 ? below(keyCount) : undefined;
   const [f, argument] = drawOperation();
   const record = (type, value) => history.push({ index: history.length, type, process: client, f, key, value });
@@ -89,16 +106,25 @@ function corruptLateRead() {
   const read = history
     .slice(Math.floor(history.length * 0.9))
     .find(({ type, f, value }) => type === 'ok' && (f === 'read' || f === 'dequeue') && value !== null);
-  if (read === undefined) return;
-  if (kind === 'queue') read.value += 1_000_000;
-  else read.value = kind === 'register-unique' ? 1 : (read.value + 1) % valueCount;
+  if (read === undefined) {
+    return;
+  }
+  if (kind === 'queue') {
+    read.value += 1_000_000;
+  } else {
+    read.value = kind === 'register-unique' ? 1 : (read.value + 1) % valueCount;
+  }
 }
 
-for (let client = 0; client < clientCount; client++) schedule(random(), () => invoke(client));
+for (let client = 0; client < clientCount; client++) {
+  schedule(random(), () => invoke(client));
+}
 while (agenda.length > 0) {
   const { time, action } = agenda.pop();
   now = time;
   action();
 }
-if (flags.bad) corruptLateRead();
+if (flags.bad) {
+  corruptLateRead();
+}
 process.stdout.write(`${history.map((operation) => JSON.stringify(operation)).join('\n')}\n`);

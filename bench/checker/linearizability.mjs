@@ -47,8 +47,11 @@ const generated = [
   { words: 'kv 100000 20 --keys 100', model: 'cas-register' },
 ];
 
-if (values.child === undefined) compare();
-else await check(values.child, values.model);
+if (values.child === undefined) {
+  compare();
+} else {
+  await check(values.child, values.model);
+}
 
 /** Runs in a child process and prints the measurements for one history. */
 async function check(path, modelName) {
@@ -82,10 +85,17 @@ function compare() {
     }
     print(`load average: ${loadavg()[0].toFixed(1)}; Node ${process.version}; milliseconds`);
     print(row('history', 'verdict', 'read', 'first', 'best', 'Porcupine first', 'best', 'ours/its first', 'best/best'));
-    for (const { words, ours, peer } of results) print(rowOf(words, ours, peer));
-    if (!isChosen('corpus')) return;
-    if (existsSync(`${values.corpus}/manifest.jsonl`)) compareCorpus(porcupine, folder);
-    else print(`skipped: Porcupine's own histories, because there is no corpus in ${values.corpus}`);
+    for (const { words, ours, peer } of results) {
+      print(rowOf(words, ours, peer));
+    }
+    if (!isChosen('corpus')) {
+      return;
+    }
+    if (existsSync(`${values.corpus}/manifest.jsonl`)) {
+      compareCorpus(porcupine, folder);
+    } else {
+      print(`skipped: Porcupine's own histories, because there is no corpus in ${values.corpus}`);
+    }
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -99,16 +109,24 @@ function compareOn({ words, model, unaided = false }, porcupine, path) {
   let gaveUp = unaided;
   for (let round = 0; round < rounds; round++) {
     ourTurns.push(measure(path, model));
-    if (gaveUp) continue;
+    if (gaveUp) {
+      continue;
+    }
     theirTurns.push(theirs(porcupine, path, model));
     gaveUp = theirTurns.at(-1).verdict === 'Unknown';
   }
   const medians = (turns, ...names) =>
     Object.fromEntries(names.map((name) => [name, median(turns.map((turn) => turn[name]))]));
   const ours = { verdict: ourTurns[0].verdict, ...medians(ourTurns, 'read', 'first', 'best') };
-  if (ours.verdict === 'unknown') throw new Error(`${words}: our checker reached no verdict`);
-  if (gaveUp) return { words, ours, peer: { gaveUp } };
-  if (ours.verdict !== String(theirTurns[0].verdict === 'Ok')) throw new Error(`${words}: the verdicts differ`);
+  if (ours.verdict === 'unknown') {
+    throw new Error(`${words}: our checker reached no verdict`);
+  }
+  if (gaveUp) {
+    return { words, ours, peer: { gaveUp } };
+  }
+  if (ours.verdict !== String(theirTurns[0].verdict === 'Ok')) {
+    throw new Error(`${words}: the verdicts differ`);
+  }
   return { words, ours, peer: medians(theirTurns, 'first', 'best') };
 }
 
@@ -175,7 +193,9 @@ function theirs(porcupine, path, model) {
 function run(command, args, into) {
   const stdout = into === undefined ? 'pipe' : openSync(into, 'w');
   const done = spawnSync(command, args, { encoding: 'utf8', stdio: ['ignore', stdout, 'pipe'], maxBuffer: 1 << 28 });
-  if (done.status !== 0) throw new Error(`${command} ${args.join(' ').slice(0, 200)}: ${done.error ?? done.stderr}`);
+  if (done.status !== 0) {
+    throw new Error(`${command} ${args.join(' ').slice(0, 200)}: ${done.error ?? done.stderr}`);
+  }
   return done.stdout ?? '';
 }
 

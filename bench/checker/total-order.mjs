@@ -30,11 +30,17 @@ function historyOf(messages, isSplit) {
     const [process, node] = [at % 10, nodes[at % 5]];
     record({ type: 'invoke', process, f: 'broadcast', value: log[at], node });
     record({ type: 'ok', process, f: 'broadcast', value: { message: log[at], position: at + 1 }, node });
-    if (at % piece !== piece - 1) continue;
+    if (at % piece !== piece - 1) {
+      continue;
+    }
     const isSecondHalf = at > messages / 2;
-    for (const each of nodes) read(each, each === 'n2' && isSecondHalf ? 2 : 1, at + 2 - piece);
+    for (const each of nodes) {
+      read(each, each === 'n2' && isSecondHalf ? 2 : 1, at + 2 - piece);
+    }
   }
-  for (let from = 1; from <= messages / 2; from += piece) read('n2', 2, from);
+  for (let from = 1; from <= messages / 2; from += piece) {
+    read('n2', 2, from);
+  }
   return history;
 }
 
@@ -43,10 +49,16 @@ function barePass(history) {
   const positions = new Map();
   let agreeing = 0;
   for (const { type, f, value } of history) {
-    if (type === 'invoke' && f === 'broadcast') positions.set(value, positions.size + 1);
-    if (type !== 'ok' || f !== 'deliveries') continue;
+    if (type === 'invoke' && f === 'broadcast') {
+      positions.set(value, positions.size + 1);
+    }
+    if (type !== 'ok' || f !== 'deliveries') {
+      continue;
+    }
     value.messages.forEach((message, at) => {
-      if (positions.get(message) === value.from + at) agreeing++;
+      if (positions.get(message) === value.from + at) {
+        agreeing++;
+      }
     });
   }
   return agreeing;
@@ -72,12 +84,14 @@ const results = [false, true].map((isSplit) => {
   const name = isSplit ? 'one node diverges' : 'valid history';
   return { name, seconds, bareSeconds: bare.seconds, valid: result.valid, deliveries: result.stats.deliveries };
 });
-if (values.json) process.stdout.write(`${JSON.stringify(results)}\n`);
-else {
+if (values.json) {
+  process.stdout.write(`${JSON.stringify(results)}\n`);
+} else {
   process.stdout.write(`${nodes.length} nodes, ${messages} messages, the best of ${rounds}, Node ${process.version}\n`);
-  for (const { name, seconds, bareSeconds, valid, deliveries } of results)
+  for (const { name, seconds, bareSeconds, valid, deliveries } of results) {
     process.stdout.write(
       `${name}: checked in ${seconds.toFixed(2)} s (${valid}; ${deliveries} deliveries), ` +
         `bare pass ${bareSeconds.toFixed(2)} s, ratio ${(seconds / bareSeconds).toFixed(2)}\n`,
     );
+  }
 }

@@ -45,7 +45,9 @@ const { values, positionals } = parseArgs({
   options: { page: { type: 'string', default: join(root, 'docs/reference/fault-table.md') } },
 });
 const unknown = positionals.filter((name) => !Object.hasOwn(systems, name));
-if (unknown.length > 0) throw new Error(`no such system: ${unknown.join(', ')}`);
+if (unknown.length > 0) {
+  throw new Error(`no such system: ${unknown.join(', ')}`);
+}
 const { docker } = await connectEngine();
 const say = (line) => process.stderr.write(`${line}\n`);
 const page = existsSync(values.page) ? readFileSync(values.page, 'utf8') : '';
@@ -87,8 +89,12 @@ async function underLoad(name, nemeses, work) {
   const cluster = await createCluster(options, definitions, runId, say);
   const [begunMs, successes, interrupt] = [new Map(), [], new Interrupt()];
   const record = ({ process, type, f }) => {
-    if (type === 'invoke') begunMs.set(process, performance.now());
-    if (type === 'ok' && f !== 'read') successes.push({ begunMs: begunMs.get(process), endMs: performance.now() });
+    if (type === 'invoke') {
+      begunMs.set(process, performance.now());
+    }
+    if (type === 'ok' && f !== 'read') {
+      successes.push({ begunMs: begunMs.get(process), endMs: performance.now() });
+    }
   };
   let enter;
   const running = new Promise((resolve) => {
@@ -139,8 +145,12 @@ async function inflicted({ cluster, successes }, spec) {
   const healed = await fault.heal(spec);
   const [undoMs, healedMs] = [takeMs(), performance.now()];
   const served = () => successes.find(({ begunMs }) => begunMs > healedMs);
-  while (served() === undefined && performance.now() < healedMs + servedWithinMs) await sleep(100);
-  if (served() === undefined) process.exitCode = 1;
+  while (served() === undefined && performance.now() < healedMs + servedWithinMs) {
+    await sleep(100);
+  }
+  if (served() === undefined) {
+    process.exitCode = 1;
+  }
   const servedAfter = served() === undefined ? 'never' : (served().endMs - healedMs).toFixed(0);
   // The next fault needs a node that has written since its start.
   await sleep(1000);
@@ -158,8 +168,12 @@ function timedCluster(cluster) {
     new Proxy(part, {
       get: (target, name) => {
         const member = target[name];
-        if (member && ['disks', 'power', 'clocks'].includes(name)) return wrapped(member);
-        if (!acting.includes(name)) return typeof member === 'function' ? member.bind(target) : member;
+        if (member && ['disks', 'power', 'clocks'].includes(name)) {
+          return wrapped(member);
+        }
+        if (!acting.includes(name)) {
+          return typeof member === 'function' ? member.bind(target) : member;
+        }
         return async (...given) => {
           const beginMs = performance.now();
           const result = await member.apply(target, given);

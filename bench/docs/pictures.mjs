@@ -26,9 +26,13 @@ async function updatePage(path, pictures) {
     const { stdout, stderr } = run(args.split(' '));
     const entries = stdout.trim().split(/\n(?= {0,2}\S)/);
     const lines = shown.split(' ').map((word) => entries.find((entry) => entry.trim().startsWith(word)));
-    if (lines.includes(undefined)) throw new Error(`expected ${shown} in:\n${stdout}${stderr}`);
+    if (lines.includes(undefined)) {
+      throw new Error(`expected ${shown} in:\n${stdout}${stderr}`);
+    }
     samples.push(`${head}${lines.join('\n').trimEnd()}\n`);
-    if (index < pictures.length) await open(latestReport, pictures[index]);
+    if (index < pictures.length) {
+      await open(latestReport, pictures[index]);
+    }
   }
   const updated = text.replaceAll(sample, () => samples.shift());
   writeFileSync(join(root, path), updated);
@@ -60,7 +64,9 @@ async function saveDuplicateOrder() {
   execFileSync('npm', ['install', '--no-package-lock'], { cwd: join(root, 'examples/orders'), stdio: 'inherit' });
   const options = ['--backend', 'sim', '--seeds', '100', '--seed', '1', '--shrink', '5m'];
   const { status, stdout, stderr } = run(['run', '--system', join(root, 'examples/orders.ts'), ...options]);
-  if (status !== 1) throw new Error(`expected a failure in:\n${stdout}${stderr}`);
+  if (status !== 1) {
+    throw new Error(`expected a failure in:\n${stdout}${stderr}`);
+  }
   await open(latestReport, (page) => save(page, 'story.png', '#verdict', '#diagram-steps'));
 }
 
@@ -71,7 +77,9 @@ async function saveExplorer() {
   try {
     for await (const line of createInterface(server.stdout)) {
       const address = /http:\S+\//.exec(line)?.[0];
-      if (address === undefined) continue;
+      if (address === undefined) {
+        continue;
+      }
       return await open(address, async (page) => {
         await page.setViewportSize({ width: 1280, height: 900 });
         await page.locator('li', { hasText: 'Election Safety' }).getByRole('link').first().click();

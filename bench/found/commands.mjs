@@ -34,7 +34,9 @@ export function seedOf(row, place) {
 
 /** The seeds of `--seed 1 --seeds 5`, the most promising first. A swarm stops at its first failure. Runs in Docker do not, so they are started one by one. */
 export function defaultSeeds({ simulations, profile = 1 }) {
-  if (simulations !== undefined) return [1];
+  if (simulations !== undefined) {
+    return [1];
+  }
   return [...new Set([profile, ...Array.from({ length: defaultRuns }, (_, place) => place + 1)])];
 }
 

@@ -61,7 +61,9 @@ ${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${shownSe
 /** Returns a section's heading, table and notes, or nothing if it has no rows. */
 function blocksOf({ title, text, standings, closing = [] }, all) {
   const rows = all.filter(({ standing }) => standings.includes(standing));
-  if (rows.length === 0) return [];
+  if (rows.length === 0) {
+    return [];
+  }
   const head = [
     '| system | anomaly, with its picture | report | found | control | default runs |',
     `|${' --- |'.repeat(6)}`,
@@ -89,12 +91,16 @@ function lineOf(row) {
 }
 
 function reportCell({ report, standing, draft }) {
-  if (report !== undefined) return `[${standing}](${report})`;
+  if (report !== undefined) {
+    return `[${standing}](${report})`;
+  }
   return `not yet reported upstream${draft === undefined ? '' : ` ([draft](found/${draft}))`}`;
 }
 
 function controlCell({ control, simulations }) {
-  if (control.length === 0) return 'not run';
+  if (control.length === 0) {
+    return 'not run';
+  }
   const count = (verdict) => control.filter(({ valid }) => valid === verdict).length;
   return [
     `${count(true)} of ${control.length} valid${simulations === undefined ? '' : ` (${simulations} simulations each)`}`,
@@ -105,8 +111,12 @@ function controlCell({ control, simulations }) {
 
 function defaultCell(row) {
   const run = findingDefault(row, row);
-  if (run !== undefined) return row.simulations === undefined ? `yes, run ${run.seed}` : 'yes';
-  if (row.default.length === 0) return 'not run';
+  if (run !== undefined) {
+    return row.simulations === undefined ? `yes, run ${run.seed}` : 'yes';
+  }
+  if (row.default.length === 0) {
+    return 'not run';
+  }
   const isComplete = row.default.length === defaultSeeds(row).length;
   return isComplete ? 'no' : `not in ${row.default.length} of them`;
 }

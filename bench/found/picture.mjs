@@ -11,7 +11,9 @@ export function takePicture(report, kinds) {
     await anomaly.evaluate((element) => {
       // The timeline stays in view, and would cover a part of the picture.
       element.ownerDocument.getElementById('timeline')?.remove();
-      for (let outer = element; outer !== null; outer = outer.parentElement.closest('details')) outer.open = true;
+      for (let outer = element; outer !== null; outer = outer.parentElement.closest('details')) {
+        outer.open = true;
+      }
       // A finding with a known cause has its proof folded away.
       element.querySelector('.lines:has(.cause) + details')?.setAttribute('open', '');
     });

@@ -40,14 +40,20 @@ requireKnown(
 );
 requireKnown('part', values.part, Object.keys(parts));
 for (const option of ['runs', 'controls']) {
-  if (!/^[1-9]\d*$/.test(values[option])) refuse(`--${option} ${values[option]}: give a number of runs, at least 1`);
+  if (!/^[1-9]\d*$/.test(values[option])) {
+    refuse(`--${option} ${values[option]}: give a number of runs, at least 1`);
+  }
 }
 
 const problems = [];
 for (const row of rows.filter(({ name }) => positionals.length === 0 || positionals.includes(name))) {
-  if (values.again) store(row, {});
+  if (values.again) {
+    store(row, {});
+  }
   try {
-    for (const part of values['page-only'] ? [] : values.part) await parts[part](row);
+    for (const part of values['page-only'] ? [] : values.part) {
+      await parts[part](row);
+    }
   } catch (error) {
     // A failure of the harness says nothing about the row. It is not stored, so the next invocation repeats that run.
     problems.push(`${row.name}: ${error.message}`);
@@ -57,17 +63,22 @@ for (const row of rows.filter(({ name }) => positionals.length === 0 || position
 }
 if (positionals.length === 0 && values.part.includes('defaults')) {
   const count = measuredRows().filter((row) => findingDefault(row, row) !== undefined).length;
-  if (count < leastByDefault)
+  if (count < leastByDefault) {
     problems.push(`default runs find ${count} of the rows, and should find ${leastByDefault}`);
+  }
 }
-for (const problem of problems) process.stderr.write(`${problem}\n`);
+for (const problem of problems) {
+  process.stderr.write(`${problem}\n`);
+}
 process.exitCode = problems.length === 0 ? 0 : 1;
 
 async function measureBug(row) {
   let needsPicture = values.again || !existsSync(pictureOf(row));
   for (let place = 0; place < Number(values.runs); place++) {
     const run = runOf(row, 'bug', seedOf(row, place));
-    if (!needsPicture || run.folder === undefined || !isFind(row, run)) continue;
+    if (!needsPicture || run.folder === undefined || !isFind(row, run)) {
+      continue;
+    }
     const { takePicture } = await import('./picture.mjs');
     writeWhole(pictureOf(row), await takePicture(join(run.folder, 'report.html'), row.kinds));
     needsPicture = false;
@@ -75,14 +86,20 @@ async function measureBug(row) {
 }
 
 function measureControl(row) {
-  for (let place = 0; place < Number(values.controls); place++) runOf(row, 'control', seedOf(row, place));
+  for (let place = 0; place < Number(values.controls); place++) {
+    runOf(row, 'control', seedOf(row, place));
+  }
 }
 
 /** Performs default runs until one finds the bug. */
 function measureDefaults(row) {
   for (const seed of defaultSeeds(row)) {
-    if (isFind(row, runOf(row, 'default', seed))) runOf(row, 'defaultControl', seed);
-    if (findingDefault(row, measuredOf(row, storedOf(row))) !== undefined) return;
+    if (isFind(row, runOf(row, 'default', seed))) {
+      runOf(row, 'defaultControl', seed);
+    }
+    if (findingDefault(row, measuredOf(row, storedOf(row))) !== undefined) {
+      return;
+    }
   }
 }
 
@@ -109,7 +126,9 @@ function runOf(row, part, seed) {
   const command = commandOf(row, part);
   const measured = measuredOf(row, storedOf(row));
   const isWanted = (run) => run.command === command && run.seed === seed;
-  if (measured[part].some(isWanted)) return measured[part].find(isWanted);
+  if (measured[part].some(isWanted)) {
+    return measured[part].find(isWanted);
+  }
   installPackages(row);
   // A row without settings has the same run in two parts.
   const twin = Object.values(measured).flat().find(isWanted);
@@ -130,7 +149,9 @@ function execute(command, seed, runsDirectory) {
   });
   // Exit statuses 0, 1 and 2 are the verdicts.
   const valid = [true, false, 'unknown'][status];
-  if (valid === undefined) throw new Error(`${command} --seed ${seed} failed: ${stderr.slice(-1000)}`);
+  if (valid === undefined) {
+    throw new Error(`${command} --seed ${seed} failed: ${stderr.slice(-1000)}`);
+  }
   const answer = JSON.parse(stdout);
   // A swarm lists its runs that are not valid.
   const runs = (answer.notValid ?? [answer]).filter((run) => run.valid === valid);
@@ -153,11 +174,17 @@ function clusterStartMs({ folder }) {
 
 /** An example's packages are listed in the folder that has the name of its module. */
 function installPackages({ module }) {
-  if (module.startsWith('bench/npm-bugs/')) installServices();
+  if (module.startsWith('bench/npm-bugs/')) {
+    installServices();
+  }
   const cwd = join(root, module.replace(/\.ts$/, ''));
-  if (!existsSync(join(cwd, 'package.json')) || existsSync(join(cwd, 'node_modules'))) return;
+  if (!existsSync(join(cwd, 'package.json')) || existsSync(join(cwd, 'node_modules'))) {
+    return;
+  }
   const { status, stderr } = spawnSync('npm', ['ci', '--ignore-scripts'], { cwd, encoding: 'utf8' });
-  if (status !== 0) throw new Error(`npm ci failed in ${cwd}: ${stderr}`);
+  if (status !== 0) {
+    throw new Error(`npm ci failed in ${cwd}: ${stderr}`);
+  }
 }
 
 function storedOf({ name }) {
@@ -182,7 +209,9 @@ function writeWhole(file, content) {
 
 function requireKnown(noun, given, known) {
   const unknown = given.find((name) => !known.includes(name));
-  if (unknown !== undefined) refuse(`there is no ${noun} ${unknown}; choose among ${known.join(', ')}`);
+  if (unknown !== undefined) {
+    refuse(`there is no ${noun} ${unknown}; choose among ${known.join(', ')}`);
+  }
 }
 
 function refuse(message) {

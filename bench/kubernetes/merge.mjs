@@ -20,7 +20,9 @@ try {
   const nemesis = 'partition:shape=isolate-leader:every=1:for=0.9';
   const { record } = nightly('--tests', JSON.stringify([{ ...test, nemesis }]), '--seeds', '20', '--seed', '5');
   const template = readNightly(join(directory, 'nightly-runs', record.id));
-  for (const rate of failureRates) measure(template, rate);
+  for (const rate of failureRates) {
+    measure(template, rate);
+  }
 } finally {
   rmSync(directory, { recursive: true });
 }
@@ -31,7 +33,9 @@ function measure(template, rate) {
   rmSync(join(directory, 'shards'), { recursive: true });
   assert.deepEqual(record.tests[0].counts, { valid: 1e6 * (1 - rate), invalid: 1e6 * rate, inconclusive: 0 });
   process.stdout.write(`${100 * rate} % of the runs failed: ${seconds.toFixed(1)} s, ${megabytes.toFixed(0)} MB\n`);
-  if (!(seconds < 60 && megabytes < 1000)) process.exitCode = 1;
+  if (!(seconds < 60 && megabytes < 1000)) {
+    process.exitCode = 1;
+  }
 }
 
 /** Writes a shard whose failures are copies of a real one. The first has its folder. */

@@ -33,12 +33,15 @@ try {
   const { id } = swarm('--kubernetes', target, '--shards=2', '--runner-image', image);
   // This excludes the start of the pods, but not that of each batch's processes.
   const { batches } = readNightly(join(directory, 'runs/swarms', id));
-  for (const { index, startedAt, seconds, valid } of batches)
+  for (const { index, startedAt, seconds, valid } of batches) {
     process.stdout.write(`batch ${index}: started at ${startedAt}, ${valid} valid runs in ${seconds} s\n`);
+  }
   const seconds = timeUsedMs(batches) / 1000;
   const ratio = local.seconds / seconds;
   process.stdout.write(`${seeds} runs: local ${local.seconds} s, two shards ${seconds} s, ratio ${ratio.toFixed(2)}\n`);
-  if (!(ratio >= 0.8)) process.exitCode = 1;
+  if (!(ratio >= 0.8)) {
+    process.exitCode = 1;
+  }
   rmSync(directory, { recursive: true });
 } catch (error) {
   process.stderr.write(`The benchmark failed. Its runs are kept in ${directory}\n`);

@@ -35,7 +35,9 @@ const contenders = [
 ];
 const measured = contenders.map(() => []);
 for (let round = 0; round < Number(values.rounds); round++) {
-  for (const [at, { command }] of contenders.entries()) measured[at].push(measure(command));
+  for (const [at, { command }] of contenders.entries()) {
+    measured[at].push(measure(command));
+  }
 }
 
 const medians = measured.map((runs) => ({
@@ -46,8 +48,11 @@ const medians = measured.map((runs) => ({
   processor: median(runs.map((run) => run.processor)),
 }));
 const [rust, plain, symmetric] = medians;
-if (values.json) print(JSON.stringify({ rust, plain, symmetric }));
-else report();
+if (values.json) {
+  print(JSON.stringify({ rust, plain, symmetric }));
+} else {
+  report();
+}
 
 function report() {
   print(`depth ${values.depth}, ${availableParallelism()} cores, the median of ${values.rounds} alternating rounds\n`);

@@ -53,7 +53,9 @@ export const moduleOf = (name) => `bench/npm-bugs/${name}.mjs`;
 
 /** Installs the packages of the services, unless they are there. They are old and many, so `npm ci` of the repository leaves them out. */
 export function installServices(cwd = join(import.meta.dirname, 'services')) {
-  if (existsSync(join(cwd, 'node_modules'))) return;
+  if (existsSync(join(cwd, 'node_modules'))) {
+    return;
+  }
   // `npm run` passes the repository's `engine-strict` on, and one package asks for a newer Node.js than it needs.
   execFileSync('npm', ['ci', '--no-engine-strict'], { cwd, stdio: ['ignore', 'ignore', 'inherit'] });
 }

@@ -29,9 +29,15 @@ installServices();
 
 for (const seed of values.seed) {
   let passed = 0;
-  for (const entry of selected) if (await measure(entry, seed)) passed++;
+  for (const entry of selected) {
+    if (await measure(entry, seed)) {
+      passed++;
+    }
+  }
   print(`first seed ${seed}: ${passed} of ${selected.length} ${values.controls ? 'controls pass' : 'bugs found'}`);
-  if (passed < selected.length - (values.controls ? 0 : 1)) process.exitCode = 1;
+  if (passed < selected.length - (values.controls ? 0 : 1)) {
+    process.exitCode = 1;
+  }
 }
 
 /** Runs one swarm and prints its result. Returns whether the bug was found, or the control has passed. */
@@ -41,13 +47,20 @@ async function measure({ name, workload, kinds, control, secondBug }, seed) {
   const others = [];
   let [find, counts] = [];
   const emit = (event) => {
-    if (event.type !== 'swarm' || interrupt.requested) return;
+    if (event.type !== 'swarm' || interrupt.requested) {
+      return;
+    }
     const { failure } = event;
     counts = event.counts;
-    if (failure && !values.controls && failure.anomalies.some(({ kind }) => kinds.includes(kind))) find = failure;
-    else if (failure) others.push(failure);
+    if (failure && !values.controls && failure.anomalies.some(({ kind }) => kinds.includes(kind))) {
+      find = failure;
+    } else if (failure) {
+      others.push(failure);
+    }
     // Ending by force skips the reports.
-    if (find !== undefined || counts.completed === counts.requested) interrupt.force();
+    if (find !== undefined || counts.completed === counts.requested) {
+      interrupt.force();
+    }
   };
   const option = { lib: values.controls ? control : 'old' };
   const options = { system: moduleOf(name), workload, option, backend: 'sim', seed, seeds: values.seeds };
@@ -67,8 +80,12 @@ async function measure({ name, workload, kinds, control, secondBug }, seed) {
       `    ${run.anomalies.map(({ kind }) => kind).join(' ') || run.valid}: ${run.summary.slice(0, 200)}\n      ${run.command}`,
     );
   }
-  if (!values.controls) return find !== undefined && others.length === 0;
-  if (others.length > 0 && secondBug) print(`    Compare with its second bug: ${secondBug}`);
+  if (!values.controls) {
+    return find !== undefined && others.length === 0;
+  }
+  if (others.length > 0 && secondBug) {
+    print(`    Compare with its second bug: ${secondBug}`);
+  }
   return others.every(({ valid }) => valid === false && secondBug !== undefined);
 }
 

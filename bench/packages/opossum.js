@@ -2,11 +2,15 @@ import CircuitBreaker from 'opossum';
 
 let works = false;
 const call = async () => {
-  if (works) return 'answer';
+  if (works) {
+    return 'answer';
+  }
   throw new Error('no answer');
 };
 const breaker = new CircuitBreaker(call, { volumeThreshold: 2, resetTimeout: 300 });
-for (const event of ['open', 'halfOpen', 'close']) breaker.on(event, () => console.log(event));
+for (const event of ['open', 'halfOpen', 'close']) {
+  breaker.on(event, () => console.log(event));
+}
 const fire = () => breaker.fire().then(console.log, ({ message }) => console.log(message));
 await fire();
 await fire();

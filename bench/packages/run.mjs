@@ -26,8 +26,9 @@ const chosen = process.argv.slice(2);
 const folder = process.env.FOLDER ?? mkdtempSync(join(tmpdir(), 'packages-'));
 
 cpSync(source, folder, { recursive: true });
-if (!existsSync(join(folder, 'node_modules')))
+if (!existsSync(join(folder, 'node_modules'))) {
   execFileSync('npm', ['install', '--no-audit', '--no-fund'], { cwd: folder, stdio: 'inherit' });
+}
 if (!existsSync(join(folder, 'key.pem'))) {
   const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost'];
   const words = ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '3650', ...names];
@@ -52,7 +53,9 @@ const servers = [
 async function runReally(file, server) {
   const started = await server?.start();
   const env = { ...process.env, TMPDIR: mkdtempSync(join(tmpdir(), 'program-')) };
-  if (started) env[server.variable] = server.url.replace('PLACE', `127.0.0.1:${started.port}`);
+  if (started) {
+    env[server.variable] = server.url.replace('PLACE', `127.0.0.1:${started.port}`);
+  }
   const printed = await new Promise((resolve) => {
     execFile(process.execPath, [file], { cwd: folder, env, timeout: 60_000 }, (error, output, errors) => {
       resolve(error === null ? output.trimEnd() : `${output}${errors || error}`);
@@ -95,7 +98,9 @@ async function runSimulated(file, server) {
   const serves = Promise.resolve(server?.simulated.simulate(machineOf('db', () => undefined)));
   const started = serves.then(() => void program.run());
   await Promise.all([started, world.clock.run(10e9)]);
-  for (const stop of stops) stop();
+  for (const stop of stops) {
+    stop();
+  }
   return { printed: lines.join('\n').trimEnd(), trace };
 }
 
@@ -104,7 +109,9 @@ const runsTypeScript = process.features.typescript !== undefined && process.feat
 let failures = 0;
 for (const file of files) {
   const { name, ext } = parse(file);
-  if (chosen.length > 0 && !chosen.includes(name)) continue;
+  if (chosen.length > 0 && !chosen.includes(name)) {
+    continue;
+  }
   const path = join(folder, file);
   const server = servers.find(({ variable }) => readFileSync(path, 'utf8').includes(variable));
   const { printed, trace } = await runSimulated(path, server);
@@ -115,9 +122,13 @@ for (const file of files) {
     ...(printed === real ? [] : [`prints\n${printed}\ninstead of\n${real}`]),
     ...(differs < 0 ? [] : [`differs when it is run again:\n${trace[differs]}\n${again[differs]}`]),
   ];
-  if (problems.length > 0) failures += 1;
+  if (problems.length > 0) {
+    failures += 1;
+  }
   console.log(`${name}: ${problems.join('; ') || `the same, with a trace of ${trace.length} lines`}`);
 }
 console.log(`${failures} of the programs failed on Node.js ${process.version}`);
-if (process.env.FOLDER === undefined) rmSync(folder, { recursive: true });
+if (process.env.FOLDER === undefined) {
+  rmSync(folder, { recursive: true });
+}
 process.exit(failures === 0 ? 0 : 1);

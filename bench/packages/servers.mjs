@@ -31,9 +31,13 @@ async function start(prepare) {
     const ready = new Promise((resolve) => {
       const take = (text) => {
         output += text;
-        if (/ready to accept connections/i.test(output)) resolve();
+        if (/ready to accept connections/i.test(output)) {
+          resolve();
+        }
       };
-      for (const stream of [server.stdout, server.stderr]) stream.on('data', take);
+      for (const stream of [server.stdout, server.stderr]) {
+        stream.on('data', take);
+      }
     });
     await Promise.race([ready, ended.then(() => Promise.reject(new Error(`${program} has ended:\n${output}`)))]);
     const stop = async () => {

@@ -7,8 +7,9 @@ new Server(3000).on('connection', (socket) => {
 const socket = io('http://127.0.0.1:3000');
 socket.on('connect', async () => {
   console.log(await socket.emitWithAck('add', 1, 2));
-  if (socket.io.engine.transport.name === 'polling')
+  if (socket.io.engine.transport.name === 'polling') {
     await new Promise((done) => socket.io.engine.once('upgrade', done));
+  }
   console.log(socket.io.engine.transport.name, await socket.emitWithAck('add', 3, 4));
   process.exit();
 });

@@ -3,7 +3,9 @@ import { Agent, fetch, request } from 'undici';
 
 createServer(async (incoming, response) => {
   let length = 0;
-  for await (const part of incoming) length += part.length;
+  for await (const part of incoming) {
+    length += part.length;
+  }
   response.end(String(length));
 }).listen(3000, async () => {
   const dispatcher = new Agent({ connections: 2 });

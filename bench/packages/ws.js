@@ -10,7 +10,9 @@ socket.on('open', () => {
 });
 socket.on('message', (data, isBinary) => {
   console.log(isBinary ? data.length : String(data));
-  if (isBinary) socket.close(4000, 'enough');
+  if (isBinary) {
+    socket.close(4000, 'enough');
+  }
 });
 socket.on('close', (code, reason) => {
   console.log(code, String(reason));

@@ -31,7 +31,9 @@ export function blockState(megabytes) {
       for (const [at, page] of now.entries()) {
         yield page;
         held[at] = 0;
-        if (pages[at] !== page) spare.push(page);
+        if (pages[at] !== page) {
+          spare.push(page);
+        }
       }
     },
     restoreFrom: async (chunks, position) => {

@@ -10,7 +10,9 @@ const host = '127.0.0.1';
 
 export async function startEtcd(directory) {
   const members = [];
-  for (const id of ['n1', 'n2', 'n3']) members.push({ id, clientPort: await freePort(), peerPort: await freePort() });
+  for (const id of ['n1', 'n2', 'n3']) {
+    members.push({ id, clientPort: await freePort(), peerPort: await freePort() });
+  }
   const initial = members.map(({ id, peerPort }) => `${id}=http://${host}:${peerPort}`).join(',');
   const processes = members.map(({ id, clientPort, peerPort }) =>
     spawn(
@@ -67,7 +69,9 @@ export async function startRaft(directory) {
 /** Starts nodes of our library. This process can query their status and `restart` them. */
 export async function startMembers(directory, ids, compaction, stateMegabytes = 0) {
   const ports = new Map();
-  for (const id of ids) ports.set(id, { client: await freePort(), peer: await freePort() });
+  for (const id of ids) {
+    ports.set(id, { client: await freePort(), peer: await freePort() });
+  }
   const peers = Object.fromEntries([...ports].map(([id, { peer }]) => [id, `${host}:${peer}`]));
   return await Promise.all(
     [...ports].map(([id, { client: clientPort }]) => {
@@ -122,7 +126,9 @@ function cluster(members, processes, leaderIndex, term) {
 }
 
 async function stopProcess(process) {
-  if (process.exitCode !== null || process.signalCode !== null) return;
+  if (process.exitCode !== null || process.signalCode !== null) {
+    return;
+  }
   const ended = once(process, 'exit');
   process.kill('SIGTERM');
   const kill = setTimeout(() => process.kill('SIGKILL'), 5000);
@@ -134,8 +140,12 @@ export async function until(description, probe, withinMs = 30_000) {
   const deadlineMs = performance.now() + withinMs;
   for (;;) {
     const response = await probe().catch(() => null);
-    if (response !== null) return response;
-    if (performance.now() > deadlineMs) throw new Error(`not within ${withinMs / 1000} s: ${description}`);
+    if (response !== null) {
+      return response;
+    }
+    if (performance.now() > deadlineMs) {
+      throw new Error(`not within ${withinMs / 1000} s: ${description}`);
+    }
     await sleep(100);
   }
 }

@@ -58,14 +58,21 @@ const disk = { appendMs: [], overwriteMs: [] };
 try {
   for (let round = 0; round < rounds; round++) {
     const bare = measureRawDisk(directory, 300);
-    for (const variant of ['appendMs', 'overwriteMs']) disk[variant].push(...bare[variant]);
-    for (const system of round % 2 === 0 ? systems : systems.toReversed()) await measureSystem(system, round);
+    for (const variant of ['appendMs', 'overwriteMs']) {
+      disk[variant].push(...bare[variant]);
+    }
+    for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
+      await measureSystem(system, round);
+    }
   }
 } finally {
   rmSync(directory, { recursive: true, force: true });
 }
-if (values.json) print(JSON.stringify(summary()));
-else report();
+if (values.json) {
+  print(JSON.stringify(summary()));
+} else {
+  report();
+}
 
 async function measureSystem({ name, start }, round) {
   const systemDirectory = join(directory, `${name}-${round}`);
@@ -140,9 +147,13 @@ function report() {
     '\n| bytes | clients | at | system | operations/s | p50, ms | p99, ms | servers, processor s | a message, µs | generator, s | others, s | failed | elections |',
   );
   print('| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |');
-  for (const load of cases) reportCase(load);
+  for (const load of cases) {
+    reportCase(load);
+  }
   print('');
-  for (const load of cases) reportRatio(load);
+  for (const load of cases) {
+    reportRatio(load);
+  }
 }
 
 function reportCase(load) {

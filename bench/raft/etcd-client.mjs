@@ -61,25 +61,38 @@ export function etcdClient({ host, port }, name, value, { opened, onResponse, br
           succeeded = true;
           return;
         case frameTypes.headers:
-          if ((flag & flags.endStream) === 0) return;
+          if ((flag & flags.endStream) === 0) {
+            return;
+          }
           onResponse(succeeded);
           return;
         case frameTypes.settings:
-          if ((flag & flags.ack) !== 0) return;
+          if ((flag & flags.ack) !== 0) {
+            return;
+          }
           for (let at = 0; at < body.length; at += 6) {
-            if (body.readUInt16BE(at) !== initialWindowSetting) continue;
+            if (body.readUInt16BE(at) !== initialWindowSetting) {
+              continue;
+            }
             window += body.readUInt32BE(at + 2) - streamWindow;
             streamWindow = body.readUInt32BE(at + 2);
           }
           socket.write(frame(frameTypes.settings, flags.ack, 0, Buffer.alloc(0)));
           return;
         case frameTypes.windowUpdate:
-          if (onStream === 0) connectionWindow += body.readUInt32BE(0);
-          else if (onStream === stream) window += body.readUInt32BE(0);
-          if (sent < put.length) socket.write(Buffer.concat(nextFrames()));
+          if (onStream === 0) {
+            connectionWindow += body.readUInt32BE(0);
+          } else if (onStream === stream) {
+            window += body.readUInt32BE(0);
+          }
+          if (sent < put.length) {
+            socket.write(Buffer.concat(nextFrames()));
+          }
           return;
         case frameTypes.ping:
-          if ((flag & flags.ack) === 0) acknowledgement = frame(frameTypes.ping, flags.ack, 0, body);
+          if ((flag & flags.ack) === 0) {
+            acknowledgement = frame(frameTypes.ping, flags.ack, 0, body);
+          }
           return;
         case frameTypes.resetStream:
         case frameTypes.goAway:
@@ -145,7 +158,9 @@ function frameReader(take) {
     let at = 0;
     while (bytes.length - at >= frameHeaderBytes) {
       const end = at + frameHeaderBytes + bytes.readUIntBE(at, 3);
-      if (end > bytes.length) break;
+      if (end > bytes.length) {
+        break;
+      }
       take(bytes[at + 3], bytes[at + 4], bytes.readUInt32BE(at + 5), bytes.subarray(at + frameHeaderBytes, end));
       at = end;
     }

@@ -22,14 +22,20 @@ export async function startLoad(connect, addresses, clientCount, payload) {
       };
       const onResponse = (ok) => {
         if (measured.measuring) {
-          if (ok) measured.latenciesMs.push(performance.now() - sentMs);
-          else measured.failed += 1;
+          if (ok) {
+            measured.latenciesMs.push(performance.now() - sentMs);
+          } else {
+            measured.failed += 1;
+          }
         }
         if (stopped) {
           client.close();
           left();
-        } else if (ok) send();
-        else setTimeout(send, retryMs);
+        } else if (ok) {
+          send();
+        } else {
+          setTimeout(send, retryMs);
+        }
       };
       const opened = () => resolve(send);
       const name = `client${String(at).padStart(2, '0')}`;
@@ -44,7 +50,9 @@ export async function startLoad(connect, addresses, clientCount, payload) {
     Promise.all(Array.from({ length: clientCount }, (_, at) => startClient(at))),
     broken,
   ]);
-  for (const send of starts) send();
+  for (const send of starts) {
+    send();
+  }
 
   return {
     /** Rejects when a connection breaks. */

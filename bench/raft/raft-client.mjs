@@ -26,8 +26,11 @@ export function raftClient({ host, port }, _name, payload, { opened, onResponse,
       return;
     }
     left = bytes.subarray(responseBytes);
-    if (bytes.readUInt32BE(0) !== number) broken(new Error('response does not match the request'));
-    else onResponse(bytes[4] === 1);
+    if (bytes.readUInt32BE(0) !== number) {
+      broken(new Error('response does not match the request'));
+    } else {
+      onResponse(bytes[4] === 1);
+    }
   });
   return {
     send: () => {

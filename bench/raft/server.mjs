@@ -39,7 +39,9 @@ const delay = monitorEventLoopDelay({ resolution: 5 });
 /** The longest pause of the garbage collector, which is part of that. Its length follows from the objects that the state machine has. */
 let maxGcPauseMs = 0;
 new PerformanceObserver((list) => {
-  for (const { duration } of list.getEntries()) maxGcPauseMs = Math.max(maxGcPauseMs, duration);
+  for (const { duration } of list.getEntries()) {
+    maxGcPauseMs = Math.max(maxGcPauseMs, duration);
+  }
 }).observe({ entryTypes: ['gc'] });
 
 const startedMs = performance.now();
@@ -51,7 +53,9 @@ const server = createServer({ noDelay: true }, serve);
 server.listen(clientPort, '127.0.0.1', () => process.send({ kind: 'ready', startMs }));
 
 process.on('message', ({ collected, measures }) => {
-  if (collected) globalThis.gc();
+  if (collected) {
+    globalThis.gc();
+  }
   const { role, leader, term, commitIndex, snapshotIndex } = raft.status();
   const memory = process.memoryUsage();
   const { count, hash } = stateMachine;
@@ -85,13 +89,19 @@ function serve(socket) {
   socket.on('data', (chunk) => {
     chunks.push(chunk);
     length += chunk.length;
-    if (length < needed) return;
+    if (length < needed) {
+      return;
+    }
     const bytes = chunks.length === 1 ? chunk : Buffer.concat(chunks);
     let at = 0;
     for (;;) {
       needed = requestHeaderBytes;
-      if (bytes.length - at >= needed) needed += bytes.readUInt32BE(at + 4);
-      if (bytes.length - at < needed) break;
+      if (bytes.length - at >= needed) {
+        needed += bytes.readUInt32BE(at + 4);
+      }
+      if (bytes.length - at < needed) {
+        break;
+      }
       respond(socket, bytes.readUInt32BE(at), bytes.subarray(at + requestHeaderBytes, at + needed));
       at += needed;
     }

@@ -26,8 +26,12 @@ const { values, positionals } = parseArgs({
   },
 });
 const unknown = [...positionals, values.from].filter((name) => !mistakes.some((mistake) => mistake.name === name));
-if (unknown.length > 0) throw new Error(`no such mistake: ${unknown.join(', ')}`);
-if (Number(values.runs) < 2) throw new Error('--runs must be at least 2, because one run is not a swarm');
+if (unknown.length > 0) {
+  throw new Error(`no such mistake: ${unknown.join(', ')}`);
+}
+if (Number(values.runs) < 2) {
+  throw new Error('--runs must be at least 2, because one run is not a swarm');
+}
 const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-mistakes-'));
 /** The rows of the table by the name of the mistake. */
 const rows = new Map(rowsOf(values.page).filter(([name]) => mistakes.some((mistake) => mistake.name === name)));
@@ -36,17 +40,23 @@ try {
   // Nothing is planted. Any failure here is a false positive.
   const unchanged = swarm(join(root, 'dist'), ['--seeds', values.control, '--shrink', '0']);
   const alarm = unchanged.notValid.find(isInvalid);
-  if (alarm !== undefined) throw new Error(`false positive with seed ${alarm.seed}: ${alarm.summary}`);
+  if (alarm !== undefined) {
+    throw new Error(`false positive with seed ${alarm.seed}: ${alarm.summary}`);
+  }
   print(`unchanged: ${values.control} runs, no alarm`);
   for (const mistake of mistakes.slice(mistakes.findIndex(({ name }) => name === values.from))) {
-    if (positionals.length > 0 && !positionals.includes(mistake.name)) continue;
+    if (positionals.length > 0 && !positionals.includes(mistake.name)) {
+      continue;
+    }
     const dist = plant(mistake, folder);
     const options = ['--seeds', values.runs, '--shrink', values['keep-shrunk'] ? '0' : values.shrink];
     const usual = swarm(dist, options);
     const isHard = !usual.notValid.some(isInvalid);
     const { completed, notValid, shrunk } = isHard ? swarm(dist, [...options, '--nemesis', raftStressNemesis]) : usual;
     const found = notValid.find(isInvalid) ?? null;
-    if (found === null) missed++;
+    if (found === null) {
+      missed++;
+    }
     rows.set(
       mistake.name,
       rowOf({
@@ -67,7 +77,9 @@ process.exitCode = missed === 0 ? 0 : 1;
 
 /** Ignores runs with an unknown verdict. Throws if the harness failed. */
 function isInvalid({ valid, seed, summary }) {
-  if (valid === null) throw new Error(`the run of seed ${seed} failed: ${summary}`);
+  if (valid === null) {
+    throw new Error(`the run of seed ${seed} failed: ${summary}`);
+  }
   return valid === false;
 }
 

@@ -8,11 +8,14 @@ export const root = join(import.meta.dirname, '../..');
 /** Copies the build to a subfolder of `folder`, plants the mistake there, and returns the copy's `dist`. */
 export function plant({ name, also, ...change }, folder) {
   const copy = join(folder, name);
-  for (const part of ['dist', 'package.json']) cpSync(join(root, part), join(copy, part), { recursive: true });
+  for (const part of ['dist', 'package.json']) {
+    cpSync(join(root, part), join(copy, part), { recursive: true });
+  }
   symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'));
   const dist = join(copy, 'dist');
-  for (const { file, ...texts } of also === undefined ? [change] : [change, also])
+  for (const { file, ...texts } of also === undefined ? [change] : [change, also]) {
     edit(join(dist, 'raft', `${file}.js`), texts);
+  }
   rebundle(dist);
   return dist;
 }
@@ -25,7 +28,9 @@ function rebundle(dist) {
 /** Replaces a string in a file. It must occur once, or `occurrences` times. */
 export function edit(path, { from, to, occurrences = 1 }) {
   const parts = readFileSync(path, 'utf8').split(from);
-  if (parts.length !== occurrences + 1) throw new Error(`${path} has its text ${parts.length - 1} times: ${from}`);
+  if (parts.length !== occurrences + 1) {
+    throw new Error(`${path} has its text ${parts.length - 1} times: ${from}`);
+  }
   writeFileSync(path, parts.join(to));
 }
 

@@ -60,7 +60,9 @@ function bareQueueRate() {
   const queue = new EventQueue();
   const random = seededRandom(1);
   const count = 2_000_000;
-  for (let i = 0; i < 128; i++) queue.push(random.integer(0, 1e6), null, () => {});
+  for (let i = 0; i < 128; i++) {
+    queue.push(random.integer(0, 1e6), null, () => {});
+  }
   const startedMs = performance.now();
   for (let i = 0; i < count; i++) {
     const event = queue.pop();

@@ -18,7 +18,9 @@ const base = `/${process.env['DOCS_BASE'] ?? ''}/`.replaceAll(/\/+/g, '/');
 /** The repository's address on GitHub, if it is known. */
 function findRepository(): string | undefined {
   const { GITHUB_REPOSITORY: name, GITHUB_SERVER_URL: server = 'https://github.com' } = process.env;
-  if (name) return `${server}/${name}`;
+  if (name) {
+    return `${server}/${name}`;
+  }
   const url = typeof manifest.repository === 'string' ? manifest.repository : manifest.repository?.url;
   const [, declared] = /(?:^|github(?:\.com)?[:/])([\w-]+\/[\w.-]+?)(?:\.git)?$/.exec(url ?? '') ?? [];
   return declared === undefined ? undefined : `https://github.com/${declared}`;
@@ -34,7 +36,9 @@ const api = Object.keys(manifest.exports)
 
 const sidebar = Object.entries(sections).map(([text, pages]) => {
   const items: DefaultTheme.SidebarItem[] = Object.entries(pages).map(([path, text]) => ({ text, link: `/${path}` }));
-  if (text === 'Reference') items.push({ text: 'API', collapsed: true, items: api });
+  if (text === 'Reference') {
+    items.push({ text: 'API', collapsed: true, items: api });
+  }
   return { text, collapsed: false, items };
 });
 
@@ -71,7 +75,9 @@ export default defineConfig({
   },
   transformPageData({ relativePath, frontmatter }) {
     const isApi = relativePath.startsWith('api/');
-    if (isApi) Object.assign(frontmatter, { outline: [2, 3], pageClass: 'api' });
+    if (isApi) {
+      Object.assign(frontmatter, { outline: [2, 3], pageClass: 'api' });
+    }
     // A table with five or more columns needs the room of the outline.
     else if (/^(\| *:?-+:? *){5,}\|$/m.test(readFileSync(join(root, 'docs', relativePath), 'utf8'))) {
       Object.assign(frontmatter, { aside: false, pageClass: 'wide' });

@@ -24,10 +24,14 @@ export class FileLinks {
       for (const token of tokens.flatMap(({ children }) => children ?? [])) {
         const link = token.type === 'link_open' ? token.attrGet('href') : null;
         const address = link === null ? null : this.#addressOf(link, (env as MarkdownEnv).path, markdown);
-        if (address === null) continue;
+        if (address === null) {
+          continue;
+        }
         token.attrSet('href', address);
         // VitePress treats a link without a target as one to a page.
-        if (address.startsWith(this.#base)) token.attrSet('target', '_self');
+        if (address.startsWith(this.#base)) {
+          token.attrSet('target', '_self');
+        }
       }
     });
   }
@@ -41,10 +45,14 @@ export class FileLinks {
 
   /** Returns null for a link that VitePress handles. */
   #addressOf(link: string, page: string, { utils }: MarkdownRenderer): string | null {
-    if (/^(\w+:|#|\/)/.test(link)) return null;
+    if (/^(\w+:|#|\/)/.test(link)) {
+      return null;
+    }
     const [name = '', anchor] = link.split('#');
     const file = resolve(dirname(page), decodeURI(name));
-    if (!existsSync(file)) throw new Error(`${relative(this.#root, page)} has a dead link: ${link}`);
+    if (!existsSync(file)) {
+      throw new Error(`${relative(this.#root, page)} has a dead link: ${link}`);
+    }
     const path = relative(this.#root, file);
     const isFolder = statSync(file).isDirectory();
     if (path.startsWith('docs/') && !isFolder) {

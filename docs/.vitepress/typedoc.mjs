@@ -34,12 +34,18 @@ function nameModules(app) {
  */
 function showWrittenTypes(app) {
   const convert = (context, reflection, node) => {
-    if (node?.type) reflection.type = app.converter.convertType(context, node.type);
+    if (node?.type) {
+      reflection.type = app.converter.convertType(context, node.type);
+    }
   };
   app.converter.on(Converter.EVENT_CREATE_SIGNATURE, (context, { parameters = [] }, declaration) => {
     for (const [index, parameter] of parameters.entries()) {
-      if (parameter.name === '__namedParameters') parameter.name = 'options';
-      if (isOptionTable(parameter.type)) convert(context, parameter, declaration?.parameters?.[index]);
+      if (parameter.name === '__namedParameters') {
+        parameter.name = 'options';
+      }
+      if (isOptionTable(parameter.type)) {
+        convert(context, parameter, declaration?.parameters?.[index]);
+      }
     }
   });
   app.converter.on(Converter.EVENT_CREATE_DECLARATION, (context, reflection) => {

@@ -21,7 +21,9 @@ const worker = new Worker('mails', sendMail, {
   stalledInterval: 3000,
   maxStalledCount: process.env.STALLED === 'fail' ? 0 : 1,
 });
-for (const emitter of [redis, queue, events, worker]) emitter.on('error', () => undefined);
+for (const emitter of [redis, queue, events, worker]) {
+  emitter.on('error', () => undefined);
+}
 
 /** Sends a mail once, however often it is requested. */
 async function send(key) {

@@ -38,10 +38,16 @@ interface AnyValue {
 
 function decode(value: AnyValue): unknown {
   const { stringValue, intValue, arrayValue, kvlistValue } = value;
-  if (stringValue !== undefined) return decodeString(stringValue);
+  if (stringValue !== undefined) {
+    return decodeString(stringValue);
+  }
   // An integer beyond 2^53 stays a string, so that distinct integers remain distinct.
-  if (intValue !== undefined) return Number.isSafeInteger(Number(intValue)) ? Number(intValue) : intValue;
-  if (arrayValue !== undefined) return (arrayValue.values ?? []).map(decode);
+  if (intValue !== undefined) {
+    return Number.isSafeInteger(Number(intValue)) ? Number(intValue) : intValue;
+  }
+  if (arrayValue !== undefined) {
+    return (arrayValue.values ?? []).map(decode);
+  }
   if (kvlistValue !== undefined) {
     return Object.fromEntries((kvlistValue.values ?? []).map((entry) => [entry.key, decode(entry.value)]));
   }
@@ -63,9 +69,13 @@ function toCall({ name, startTimeUnixNano, endTimeUnixNano, attributes = [], sta
   const fields: Record<string, unknown> = {};
   for (const { key, value } of attributes) {
     const field = fieldByAttribute.get(key);
-    if (field !== undefined) fields[field] = decode(value);
+    if (field !== undefined) {
+      fields[field] = decode(value);
+    }
   }
-  if (!['key', 'value', 'result'].some((field) => field in fields)) return null;
+  if (!['key', 'value', 'result'].some((field) => field in fields)) {
+    return null;
+  }
   const hasFailed = status?.code === 2 || status?.code === 'STATUS_CODE_ERROR';
   const outcome = hasFailed ? { type: 'info', error: status.message ?? 'error' } : { type: 'ok' };
   return { f: name, ...outcome, ...fields, start: startTimeUnixNano, end: endTimeUnixNano };
@@ -73,11 +83,15 @@ function toCall({ name, startTimeUnixNano, endTimeUnixNano, attributes = [], sta
 
 const counts = { converted: 0, skipped: 0 };
 for await (const line of createInterface({ input: process.stdin })) {
-  if (line.trim() === '') continue;
+  if (line.trim() === '') {
+    continue;
+  }
   const { resourceSpans }: Traces = JSON.parse(line);
   const spans = resourceSpans.flatMap(({ scopeSpans = [] }) => scopeSpans).flatMap((scope) => scope.spans ?? []);
   for (const call of spans.map(toCall)) {
-    if (call !== null) console.log(JSON.stringify(call));
+    if (call !== null) {
+      console.log(JSON.stringify(call));
+    }
     counts[call === null ? 'skipped' : 'converted']++;
   }
 }

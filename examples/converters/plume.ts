@@ -23,10 +23,14 @@ const current = { line: 0, session: 0, transaction: 0 };
 for await (const untrimmed of createInterface({ input: process.stdin })) {
   const line = untrimmed.trim();
   current.line++;
-  if (line === '') continue;
+  if (line === '') {
+    continue;
+  }
   if (/^[-=]+$/.test(line)) {
     current.transaction++;
-    if (line.startsWith('=')) current.session++;
+    if (line.startsWith('=')) {
+      current.session++;
+    }
     continue;
   }
   const groups = accessPattern.exec(line)?.filter((group) => group !== undefined) ?? [];
@@ -36,11 +40,17 @@ for await (const untrimmed of createInterface({ input: process.stdin })) {
     process.exit(2);
   }
   const isAborted = transaction === '-1';
-  if (isAborted && f === 'r') continue;
-  if (f === 'w' && value === '0') keysWithZeroWritten.add(key);
+  if (isAborted && f === 'r') {
+    continue;
+  }
+  if (f === 'w' && value === '0') {
+    keysWithZeroWritten.add(key);
+  }
   // The format does not say which aborted writes belong together, so each becomes a transaction.
   const id = isAborted ? `aborted ${current.line}` : `${session} ${transaction}`;
-  if (!transactions.has(id)) transactions.set(id, { type: isAborted ? 'fail' : 'ok', session, accesses: [] });
+  if (!transactions.has(id)) {
+    transactions.set(id, { type: isAborted ? 'fail' : 'ok', session, accesses: [] });
+  }
   transactions.get(id)?.accesses.push([f, key, value]);
 }
 

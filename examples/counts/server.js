@@ -34,7 +34,9 @@ async function add(name, amount) {
 
 async function handle(request) {
   const name = request.url.slice('/counts/'.length);
-  if (request.method === 'GET') return (await pool.query(select, [name])).rows[0]?.value ?? 0;
+  if (request.method === 'GET') {
+    return (await pool.query(select, [name])).rows[0]?.value ?? 0;
+  }
   await add(name, (await json(request)).amount);
   return 'counted';
 }

@@ -31,7 +31,9 @@ async function leadByLease() {
     return redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2], 'NX')`;
   const tryRenew = async () => {
     const sentMs = performance.now();
-    if (await redis.eval(renew, 1, 'job', NODE_NAME, ttl).catch(() => null)) expiresMs = sentMs + ttl;
+    if (await redis.eval(renew, 1, 'job', NODE_NAME, ttl).catch(() => null)) {
+      expiresMs = sentMs + ttl;
+    }
     setTimeout(tryRenew, 500);
   };
   void tryRenew();

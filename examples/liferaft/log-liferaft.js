@@ -14,7 +14,9 @@ export function startLog({ name, names, post, onCommit }) {
   raft.on('error', () => {});
   // The package does not handle all rejections of its log.
   process.on('unhandledRejection', () => {});
-  for (const member of names) raft.join(member);
+  for (const member of names) {
+    raft.join(member);
+  }
   raft.on('commit', onCommit);
   let appended = Promise.resolve();
   return {

@@ -10,5 +10,7 @@ export async function startLog({ name, names, onCommit }) {
 }
 
 async function deliver(raft, onCommit) {
-  for await (const { payload } of raft.deliveries()) onCommit(JSON.parse(Buffer.from(payload).toString()));
+  for await (const { payload } of raft.deliveries()) {
+    onCommit(JSON.parse(Buffer.from(payload).toString()));
+  }
 }

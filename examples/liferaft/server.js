@@ -7,8 +7,11 @@ const post = (host, path, body) =>
   new Promise((resolve, reject) => {
     const sent = request({ host, port: PORT, method: 'POST', path }, async (response) => {
       const text = await textOf(response);
-      if (response.statusCode === 200) resolve(JSON.parse(text));
-      else reject(new Error(text));
+      if (response.statusCode === 200) {
+        resolve(JSON.parse(text));
+      } else {
+        reject(new Error(text));
+      }
     });
     sent.on('error', reject).end(JSON.stringify(body));
   });

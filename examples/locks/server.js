@@ -19,10 +19,14 @@ async function add(list, element) {
     const changed = JSON.stringify([...(await read(list)), element]);
     // This stands for the work that the lock protects.
     await sleep(20);
-    if (FENCE === 'no') return await redis.set(list, changed);
+    if (FENCE === 'no') {
+      return await redis.set(list, changed);
+    }
     // The fix: Redis checks the lock and writes in one step.
     const written = await redis.eval(setIfHeld, 2, lock.resource, list, lock.value, changed);
-    if (written === null) throw new Error('the lock has expired');
+    if (written === null) {
+      throw new Error('the lock has expired');
+    }
     return written;
   } finally {
     await lock.unlock().catch(() => undefined);

@@ -33,7 +33,9 @@ await db.read();
 createServer(async (request, response) => {
   if (request.method === 'POST') {
     const note = await text(request).catch(() => null);
-    if (note !== null) await db.update(({ notes }) => notes.push(JSON.parse(note)));
+    if (note !== null) {
+      await db.update(({ notes }) => notes.push(JSON.parse(note)));
+    }
   }
   response.end(JSON.stringify(request.method === 'POST' ? 'saved' : db.data.notes));
 }).listen(process.env.PORT);

@@ -17,7 +17,9 @@ async function withRetries(work, attempts = 5) {
     try {
       return await work();
     } catch (error) {
-      if (attempt === attempts) throw error;
+      if (attempt === attempts) {
+        throw error;
+      }
       console.warn(`attempt ${attempt}: ${error.message}`);
       await new Promise((resolve) => setTimeout(resolve, 200 * attempt));
     }
@@ -27,14 +29,18 @@ async function withRetries(work, attempts = 5) {
 // The fix: a unique index makes the insert idempotent.
 const isUnique = KEYS === 'unique';
 // An instance that starts while the database is unavailable waits for it.
-if (isUnique) await withRetries(() => pool.query('CREATE UNIQUE INDEX IF NOT EXISTS once ON orders (key)'), Infinity);
+if (isUnique) {
+  await withRetries(() => pool.query('CREATE UNIQUE INDEX IF NOT EXISTS once ON orders (key)'), Infinity);
+}
 const insert = `INSERT INTO orders (key, item) VALUES ($1, $2) ${isUnique ? 'ON CONFLICT (key) DO NOTHING' : ''}`;
 
 const app = express().use(express.json());
 app.post('/orders', async (request, response) => {
   const { key, item } = request.body;
   const existing = await withRetries(() => pool.query('SELECT FROM orders WHERE key = $1', [key]));
-  if (existing.rowCount === 0) await withRetries(() => pool.query(insert, [key, item]));
+  if (existing.rowCount === 0) {
+    await withRetries(() => pool.query(insert, [key, item]));
+  }
   response.status(201).json('placed');
 });
 app.get('/orders', async (_request, response) => {

@@ -101,15 +101,23 @@ export function parseCommand(argv: readonly string[]): Command {
   const [commandName = '', ...args] = argv;
   const name = commandName.toLowerCase();
   const definition = Object.hasOwn(definitions, name) ? definitions[name] : undefined;
-  if (definition === undefined) return reply(unknownCommand(commandName, args));
+  if (definition === undefined) {
+    return reply(unknownCommand(commandName, args));
+  }
   const [from, to] = definition.arguments;
-  if (args.length < from || args.length > to) return wrongArityReply(name);
+  if (args.length < from || args.length > to) {
+    return wrongArityReply(name);
+  }
   try {
     const parsed = definition.parse(args);
-    if ('kind' in parsed) return parsed;
+    if ('kind' in parsed) {
+      return parsed;
+    }
     return isRead(parsed) ? { kind: 'read', read: parsed } : { kind: 'write', write: parsed, argv };
   } catch (error) {
-    if (error instanceof CommandError) return reply(failure(`ERR ${error.message}`));
+    if (error instanceof CommandError) {
+      return reply(failure(`ERR ${error.message}`));
+    }
     throw error;
   }
 }
@@ -132,7 +140,9 @@ function wrongArityReply(name: string): Command {
 }
 
 function setAll(args: readonly string[]): Command | Write {
-  if (args.length % 2 !== 0) return wrongArityReply('mset');
+  if (args.length % 2 !== 0) {
+    return wrongArityReply('mset');
+  }
   const pairs = Array.from({ length: args.length / 2 }, (_, index): [string, string] => [
     args[2 * index] ?? '',
     args[2 * index + 1] ?? '',
@@ -143,13 +153,17 @@ function setAll(args: readonly string[]): Command | Write {
 /** Parses EXPIRE and PEXPIRE. A time of zero or less deletes the key. */
 function expire(args: readonly string[], unitMs: number, name: string): Write {
   const afterMs = Number(requireInteger(second(args))) * unitMs;
-  if (!Number.isSafeInteger(afterMs)) throw invalidExpireError(name);
+  if (!Number.isSafeInteger(afterMs)) {
+    throw invalidExpireError(name);
+  }
   return { type: 'expire', key: first(args), afterMs };
 }
 
 /** There are no settings to read. redis-benchmark asks for `save` and `appendonly`. */
 function config(args: readonly string[]): Command {
-  if (first(args).toLowerCase() !== 'get') return reply(failure('ERR only CONFIG GET is supported'));
+  if (first(args).toLowerCase() !== 'get') {
+    return reply(failure('ERR only CONFIG GET is supported'));
+  }
   const known: Readonly<Record<string, string>> = { save: '', appendonly: 'yes' };
   const requested = args.slice(1).map((name) => name.toLowerCase());
   return reply(array(requested.flatMap((name) => (name in known ? [bulk(name), bulk(known[name] ?? '')] : []))));
@@ -158,13 +172,19 @@ function config(args: readonly string[]): Command {
 /** Accepts the name of a connection, but does not store it. */
 function client(args: readonly string[]): Command {
   const subcommand = first(args).toLowerCase();
-  if (subcommand === 'getname') return reply(nil);
-  if (['setname', 'setinfo'].includes(subcommand)) return reply(ok);
+  if (subcommand === 'getname') {
+    return reply(nil);
+  }
+  if (['setname', 'setinfo'].includes(subcommand)) {
+    return reply(ok);
+  }
   return reply(failure(`ERR unknown subcommand '${first(args).slice(0, 128)}'. Try CLIENT HELP.`));
 }
 
 function hello([version = '2']: readonly string[]): Command {
-  if (version !== '2') return reply(failure('NOPROTO unsupported protocol version'));
+  if (version !== '2') {
+    return reply(failure('NOPROTO unsupported protocol version'));
+  }
   const fields = { server: 'redis-kv', version: '7.0.0', proto: 2, mode: 'standalone', role: 'master' };
   const encoded = Object.entries(fields).map(([name, value]) => [
     bulk(name),

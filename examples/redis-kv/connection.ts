@@ -39,23 +39,31 @@ export function serveClient(socket: Socket, service: Service): void {
         socket.end();
         return;
       }
-      if (socket.writableLength > maxUnsentBytes) await drained(socket);
+      if (socket.writableLength > maxUnsentBytes) {
+        await drained(socket);
+      }
     }
     working = false;
     socket.resume();
   };
 
   socket.on('data', (chunk: Buffer) => {
-    if (ended) return;
+    if (ended) {
+      return;
+    }
     const { commands, error } = parser.parse(chunk);
     queue.push(...commands.map(parseCommand));
     if (error !== null) {
       ended = true;
       queue.push({ kind: 'quit', reply: failure(error) });
     }
-    if (queue.length > maxQueuedCommands) socket.pause();
+    if (queue.length > maxQueuedCommands) {
+      socket.pause();
+    }
     // A rejection here would be a bug, and crashes the process.
-    if (!working) void work();
+    if (!working) {
+      void work();
+    }
   });
   // Ignore socket errors: the client is gone.
   socket.on('error', () => {});
@@ -85,9 +93,13 @@ function takeWrites(queue: Command[]): readonly (readonly string[])[] {
   const batch: (readonly string[])[] = [];
   let bytes = 0;
   for (const command of queue) {
-    if (command.kind !== 'write') break;
+    if (command.kind !== 'write') {
+      break;
+    }
     bytes += command.argv.reduce((sum, argument) => sum + argument.length, 0);
-    if (batch.length > 0 && bytes > batchBytes) break;
+    if (batch.length > 0 && bytes > batchBytes) {
+      break;
+    }
     batch.push(command.argv);
   }
   queue.splice(0, batch.length);

@@ -27,9 +27,13 @@ export class Deadlines {
   /** Removes and returns the earliest deadline, if it is not later than `nowMs`. */
   takeDue(nowMs: number): Deadline | null {
     const [first] = this.#heap;
-    if (first === undefined || first.atMs > nowMs) return null;
+    if (first === undefined || first.atMs > nowMs) {
+      return null;
+    }
     const last = this.#heap.pop() as Deadline;
-    if (this.#heap.length > 0) this.#siftDown(last);
+    if (this.#heap.length > 0) {
+      this.#siftDown(last);
+    }
     return first;
   }
 
@@ -43,7 +47,9 @@ export class Deadlines {
     for (;;) {
       const left = 2 * index + 1;
       const child = this.#deadlineAt(left + 1) < this.#deadlineAt(left) ? left + 1 : left;
-      if (this.#deadlineAt(child) >= deadline.atMs) break;
+      if (this.#deadlineAt(child) >= deadline.atMs) {
+        break;
+      }
       this.#heap[index] = this.#heap[child] as Deadline;
       index = child;
     }

@@ -33,7 +33,9 @@ export function infoReply(status: RaftStatus, store: Store, section: string | nu
     section !== null && !['all', 'everything', 'default'].includes(section) ? [section] : Object.keys(sections);
   const texts = selected.flatMap((name) => {
     const fields = Object.hasOwn(sections, name) ? sections[name] : undefined;
-    if (fields === undefined) return [];
+    if (fields === undefined) {
+      return [];
+    }
     const lines = Object.entries(fields).map(([field, value]) => `${field}:${value}\r\n`);
     return [`# ${name.charAt(0).toUpperCase()}${name.slice(1)}\r\n${lines.join('')}`];
   });

@@ -24,7 +24,9 @@ export class StoreMachine implements StateMachine<string> {
 
   #execute(argv: readonly string[]): string {
     const command = parseCommand(argv);
-    if (command.kind !== 'write') throw new Error(`invalid log message: ${argv[0]}`);
+    if (command.kind !== 'write') {
+      throw new Error(`invalid log message: ${argv[0]}`);
+    }
     return this.store.execute(command.write);
   }
 }

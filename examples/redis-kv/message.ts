@@ -23,6 +23,8 @@ export function encodeMessage({ wallMs, commands }: Message): Uint8Array {
 export function decodeMessage(payload: Uint8Array): Message {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
   const { commands, error } = new RequestParser().parse(bytes.subarray(headerBytes));
-  if (error !== null) throw new Error(`invalid log message: ${error}`);
+  if (error !== null) {
+    throw new Error(`invalid log message: ${error}`);
+  }
   return { wallMs: bytes.readDoubleLE(0), commands };
 }

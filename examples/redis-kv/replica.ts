@@ -45,10 +45,14 @@ export class Replica {
     try {
       await this.#raft.read();
       const nowMs = Date.now();
-      if (reads.some((read) => store.touchesExpiredKey(read, nowMs))) await this.#apply([]);
+      if (reads.some((read) => store.touchesExpiredKey(read, nowMs))) {
+        await this.#apply([]);
+      }
       return reads.map((read) => store.query(read, nowMs)).join('');
     } catch (error) {
-      if (!(error instanceof RaftError)) throw error;
+      if (!(error instanceof RaftError)) {
+        throw error;
+      }
       // A read changes nothing, so it is safe to say that it was not executed.
       return notExecutedReply(error.message).repeat(reads.length);
     }
@@ -62,7 +66,9 @@ export class Replica {
   #tick(): void {
     const { store } = this.#machine;
     const isLate = Date.now() - store.timeMs >= this.#tickMs;
-    if (store.volatile === 0 || !isLate || this.#isTicking || this.#raft.status().role !== 'leader') return;
+    if (store.volatile === 0 || !isLate || this.#isTicking || this.#raft.status().role !== 'leader') {
+      return;
+    }
     this.#isTicking = true;
     const done = () => {
       this.#isTicking = false;
@@ -77,7 +83,9 @@ export class Replica {
  * executed, or may be later.
  */
 function errorReply(error: unknown): string {
-  if (!(error instanceof RaftError)) throw error;
+  if (!(error instanceof RaftError)) {
+    throw error;
+  }
   return error.definite
     ? notExecutedReply(error.message)
     : failure(`UNKNOWN whether the command is executed: ${error.message}`);

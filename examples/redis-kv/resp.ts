@@ -41,14 +41,20 @@ export class RequestParser {
     this.#chunks.push(chunk);
     this.#unreadBytes += chunk.length;
     const commands: (readonly string[])[] = [];
-    if (this.#unreadBytes < this.#neededBytes) return { commands, error: null };
+    if (this.#unreadBytes < this.#neededBytes) {
+      return { commands, error: null };
+    }
     this.#join();
     try {
       for (let command = this.#command(); command !== null; command = this.#command()) {
-        if (command.length > 0) commands.push(command);
+        if (command.length > 0) {
+          commands.push(command);
+        }
       }
     } catch (error) {
-      if (error instanceof ProtocolError) return { commands, error: `ERR Protocol error: ${error.message}` };
+      if (error instanceof ProtocolError) {
+        return { commands, error: `ERR Protocol error: ${error.message}` };
+      }
       throw error;
     }
     return { commands, error: null };
@@ -64,17 +70,25 @@ export class RequestParser {
   #command(): readonly string[] | null {
     if (this.#remainingArguments === 0) {
       const line = this.#line('too big inline request');
-      if (line === null) return null;
-      if (!line.startsWith('*')) return inlineArguments(line);
+      if (line === null) {
+        return null;
+      }
+      if (!line.startsWith('*')) {
+        return inlineArguments(line);
+      }
       const count = parseLength(line);
-      if (count === null || count > limits.arguments) throw new ProtocolError('invalid multibulk length');
+      if (count === null || count > limits.arguments) {
+        throw new ProtocolError('invalid multibulk length');
+      }
       this.#arguments = [];
       this.#commandBytes = 0;
       this.#remainingArguments = Math.max(0, count);
     }
     while (this.#remainingArguments > 0) {
       const argument = this.#argument();
-      if (argument === null) return null;
+      if (argument === null) {
+        return null;
+      }
       this.#arguments.push(argument);
       this.#remainingArguments--;
     }
@@ -85,9 +99,13 @@ export class RequestParser {
 
   #argument(): string | null {
     this.#nextLength ??= this.#argumentLength();
-    if (this.#nextLength === null) return null;
+    if (this.#nextLength === null) {
+      return null;
+    }
     const end = this.#offset + this.#nextLength;
-    if (end + 2 > this.#input.length) return this.#wait(this.#nextLength + 2);
+    if (end + 2 > this.#input.length) {
+      return this.#wait(this.#nextLength + 2);
+    }
     const argument = this.#input.toString('latin1', this.#offset, end);
     this.#skip(this.#nextLength + 2);
     this.#nextLength = null;
@@ -96,20 +114,32 @@ export class RequestParser {
 
   #argumentLength(): number | null {
     const line = this.#line('too big bulk count string');
-    if (line === null) return null;
-    if (!line.startsWith('$')) throw new ProtocolError(`expected '$', got '${line.charAt(0)}'`);
+    if (line === null) {
+      return null;
+    }
+    if (!line.startsWith('$')) {
+      throw new ProtocolError(`expected '$', got '${line.charAt(0)}'`);
+    }
     const length = parseLength(line);
-    if (length === null || length < 0 || length > limits.argumentBytes) throw new ProtocolError('invalid bulk length');
+    if (length === null || length < 0 || length > limits.argumentBytes) {
+      throw new ProtocolError('invalid bulk length');
+    }
     this.#commandBytes += length;
-    if (this.#commandBytes > limits.commandBytes) throw new ProtocolError('too big command');
+    if (this.#commandBytes > limits.commandBytes) {
+      throw new ProtocolError('too big command');
+    }
     return length;
   }
 
   #line(tooLongMessage: string): string | null {
     const end = this.#input.indexOf(lineFeed, this.#offset);
     const length = (end < 0 ? this.#input.length : end) - this.#offset;
-    if (length > limits.lineBytes) throw new ProtocolError(tooLongMessage);
-    if (end < 0) return this.#wait(length + 1);
+    if (length > limits.lineBytes) {
+      throw new ProtocolError(tooLongMessage);
+    }
+    if (end < 0) {
+      return this.#wait(length + 1);
+    }
     const line = this.#input.toString('latin1', this.#offset, end);
     this.#skip(length + 1);
     return line.endsWith('\r') ? line.slice(0, -1) : line;
@@ -141,11 +171,15 @@ function inlineArguments(line: string): readonly string[] {
   for (let offset = line.search(/\S/); offset >= 0 && offset < line.length; ) {
     inlineArgument.lastIndex = offset;
     const match = inlineArgument.exec(line);
-    if (match === null) throw new ProtocolError('unbalanced quotes in request');
+    if (match === null) {
+      throw new ProtocolError('unbalanced quotes in request');
+    }
     const [whole, quoted, literal, plain] = match;
     args.push(plain ?? literal?.replaceAll("\\'", "'") ?? unescapeArgument(quoted ?? ''));
     offset += whole.length;
-    while (/\s/.test(line.charAt(offset))) offset++;
+    while (/\s/.test(line.charAt(offset))) {
+      offset++;
+    }
   }
   return args;
 }

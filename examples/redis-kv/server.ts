@@ -59,7 +59,9 @@ function toRaftConfig(settings: Settings, machine: StoreMachine): RaftConfig<str
 }
 
 function compactionOf(snapshotEvery: number | 'never'): Compaction | null {
-  if (snapshotEvery === 'never') return null;
+  if (snapshotEvery === 'never') {
+    return null;
+  }
   return { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) };
 }
 
@@ -68,8 +70,11 @@ function log(line: string): void {
 }
 
 function fail(error: unknown): void {
-  if (error instanceof UsageError) console.error(`${error.message}\n${usage}`);
-  else log(`stopped: ${error instanceof Error ? error.message : error}`);
+  if (error instanceof UsageError) {
+    console.error(`${error.message}\n${usage}`);
+  } else {
+    log(`stopped: ${error instanceof Error ? error.message : error}`);
+  }
   process.exit(error instanceof UsageError ? 2 : 1);
 }
 

@@ -11,7 +11,9 @@ const maxInt64 = 2n ** 63n - 1n;
 
 /** Parses a 64-bit integer like Redis: without spaces, plus sign or leading zeros. Null for anything else. */
 export function parseInteger(text: string): bigint | null {
-  if (text.length > 20 || !/^(0|-?[1-9]\d*)$/.test(text)) return null;
+  if (text.length > 20 || !/^(0|-?[1-9]\d*)$/.test(text)) {
+    return null;
+  }
   const value = BigInt(text);
   return isInt64(value) ? value : null;
 }
@@ -22,7 +24,9 @@ export function isInt64(value: bigint): boolean {
 
 export function requireInteger(text: string): bigint {
   const value = parseInteger(text);
-  if (value === null) throw new CommandError('value is not an integer or out of range');
+  if (value === null) {
+    throw new CommandError('value is not an integer or out of range');
+  }
   return value;
 }
 
@@ -38,10 +42,15 @@ export function setCommand([key = '', value = '', ...options]: readonly string[]
   for (const arg of args) {
     const option = arg.toUpperCase();
     const found = { condition: parseCondition(option, args), expiry: parseExpiry(option, args) };
-    if (found.condition !== null && condition.type === 'none') condition = found.condition;
-    else if (found.expiry !== null && expiry.type === 'never') expiry = found.expiry;
-    else if (option === 'GET') returnsOld = true;
-    else throw new CommandError('syntax error');
+    if (found.condition !== null && condition.type === 'none') {
+      condition = found.condition;
+    } else if (found.expiry !== null && expiry.type === 'never') {
+      expiry = found.expiry;
+    } else if (option === 'GET') {
+      returnsOld = true;
+    } else {
+      throw new CommandError('syntax error');
+    }
   }
   return { type: 'set', key, value, condition, expiry, returnsOld };
 }
@@ -78,12 +87,16 @@ function parseExpiry(option: string, args: Iterator<string, undefined>): Expiry 
 
 function nextArg(args: Iterator<string, undefined>): string {
   const { value } = args.next();
-  if (value === undefined) throw new CommandError('syntax error');
+  if (value === undefined) {
+    throw new CommandError('syntax error');
+  }
   return value;
 }
 
 function timeMs(text: string, unitMs: number): number {
   const ms = Number(requireInteger(text)) * unitMs;
-  if (ms <= 0 || !Number.isSafeInteger(ms)) throw invalidExpireError('set');
+  if (ms <= 0 || !Number.isSafeInteger(ms)) {
+    throw invalidExpireError('set');
+  }
   return ms;
 }

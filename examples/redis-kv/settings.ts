@@ -45,11 +45,15 @@ export function parseSettings(args: readonly string[], environment: NodeJS.Proce
     flags[name] ?? environment[`REDIS_KV_${name.replaceAll('-', '_').toUpperCase()}`];
   const required = (name: (typeof names)[number]): string => {
     const text = optional(name);
-    if (text === undefined || text === '') throw new UsageError(`--${name} is missing`);
+    if (text === undefined || text === '') {
+      throw new UsageError(`--${name} is missing`);
+    }
     return text;
   };
   const [id, peers] = [required('id'), parsePeers(required('peers'))];
-  if (!Object.hasOwn(peers, id)) throw new UsageError(`--id ${id} is not one of --peers ${Object.keys(peers)}`);
+  if (!Object.hasOwn(peers, id)) {
+    throw new UsageError(`--id ${id} is not one of --peers ${Object.keys(peers)}`);
+  }
   const count = (name: (typeof names)[number]): number | null => {
     const text = optional(name);
     return text === undefined ? null : parseCount(name, text);
@@ -79,14 +83,18 @@ function parseFlags(args: readonly string[]): Readonly<Record<string, string | u
 function parsePeers(text: string): Readonly<Record<string, string>> {
   const pairs = text.split(',').map((pair) => pair.split('='));
   for (const [name, address] of pairs) {
-    if (!name || !address) throw new UsageError(`--peers ${text}: expected NAME=HOST:PORT,...`);
+    if (!name || !address) {
+      throw new UsageError(`--peers ${text}: expected NAME=HOST:PORT,...`);
+    }
   }
   return Object.fromEntries(pairs);
 }
 
 function parseAddress(text: string): Settings['listen'] {
   const [, host, port] = /^(.+):(\d{1,5})$/.exec(text) ?? [];
-  if (host === undefined || Number(port) > 65_535) throw new UsageError(`--listen ${text}: expected HOST:PORT`);
+  if (host === undefined || Number(port) > 65_535) {
+    throw new UsageError(`--listen ${text}: expected HOST:PORT`);
+  }
   return { host, port: Number(port) };
 }
 
@@ -99,6 +107,8 @@ function parseRange(text: string): readonly [number, number] {
 }
 
 function parseCount(name: string, text: string): number {
-  if (!/^[1-9]\d{0,8}$/.test(text)) throw new UsageError(`--${name} ${text}: expected a positive integer`);
+  if (!/^[1-9]\d{0,8}$/.test(text)) {
+    throw new UsageError(`--${name} ${text}: expected a positive integer`);
+  }
   return Number(text);
 }

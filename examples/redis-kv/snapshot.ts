@@ -31,7 +31,9 @@ export function readSnapshot(snapshot: Uint8Array, store: Store): void {
   const text = (length: number): string => bytes.toString('latin1', advance(length), offset);
   const u32 = (): number => bytes.readUInt32LE(advance(4));
   const f64 = (): number => bytes.readDoubleLE(advance(8));
-  if (text(magic.length) !== magic) throw new Error('not a redis-kv snapshot, or an unsupported version');
+  if (text(magic.length) !== magic) {
+    throw new Error('not a redis-kv snapshot, or an unsupported version');
+  }
   store.reset(f64());
   const entries = u32();
   for (let entry = 0; entry < entries; entry++) {
@@ -46,6 +48,8 @@ const entryBytes = 4 + 4 + 8;
 
 function sizeOf(store: Store): number {
   let size = headerBytes;
-  for (const [key, value] of store.entries()) size += entryBytes + key.length + value.length;
+  for (const [key, value] of store.entries()) {
+    size += entryBytes + key.length + value.length;
+  }
   return size;
 }

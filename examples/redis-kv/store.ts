@@ -36,10 +36,14 @@ export class Store {
 
   /** Sets the clock forward, and removes the keys that have expired. */
   advance(timeMs: number): void {
-    if (timeMs <= this.#timeMs) return;
+    if (timeMs <= this.#timeMs) {
+      return;
+    }
     this.#timeMs = timeMs;
     for (let due = this.#deadlines.takeDue(timeMs); due !== null; due = this.#deadlines.takeDue(timeMs)) {
-      if (this.#entries.get(due.key)?.deadlineMs === due.atMs) this.#delete(due.key);
+      if (this.#entries.get(due.key)?.deadlineMs === due.atMs) {
+        this.#delete(due.key);
+      }
     }
   }
 
@@ -49,7 +53,9 @@ export class Store {
       case 'set':
         return this.#setIf(write);
       case 'set-all':
-        for (const [key, value] of write.pairs) this.#set(key, value, never);
+        for (const [key, value] of write.pairs) {
+          this.#set(key, value, never);
+        }
         return ok;
       case 'delete':
         return integer(write.keys.filter((key) => this.#delete(key)).length);
@@ -94,8 +100,9 @@ export class Store {
 
   /** All entries. The deadline is null for keys that do not expire. */
   *entries(): Generator<readonly [key: string, value: string, deadlineMs: number | null]> {
-    for (const [key, { value, deadlineMs }] of this.#entries)
+    for (const [key, { value, deadlineMs }] of this.#entries) {
       yield [key, value, deadlineMs === never ? null : deadlineMs];
+    }
   }
 
   /** Removes all entries and sets the clock. `put` then adds the entries of a snapshot. */
@@ -121,15 +128,21 @@ export class Store {
 
   #timeToLive(key: string, unitMs: number, nowMs: number): number {
     const entry = this.#entries.get(key);
-    if (entry === undefined) return -2;
+    if (entry === undefined) {
+      return -2;
+    }
     return entry.deadlineMs === never ? -1 : Math.round((entry.deadlineMs - nowMs) / unitMs);
   }
 
   #setIf({ key, value, condition, expiry, returnsOld }: Write & { readonly type: 'set' }): string {
     const entry = this.#entries.get(key);
     const holds = conditionHolds(condition, entry);
-    if (holds) this.#set(key, value, this.#deadlineOf(expiry, entry));
-    if (returnsOld) return entry === undefined ? nil : bulk(entry.value);
+    if (holds) {
+      this.#set(key, value, this.#deadlineOf(expiry, entry));
+    }
+    if (returnsOld) {
+      return entry === undefined ? nil : bulk(entry.value);
+    }
     return holds ? ok : nil;
   }
 
@@ -149,23 +162,31 @@ export class Store {
   #add(key: string, by: bigint): string {
     const entry = this.#entries.get(key);
     const before = parseInteger(entry?.value ?? '0');
-    if (before === null) return failure('ERR value is not an integer or out of range');
+    if (before === null) {
+      return failure('ERR value is not an integer or out of range');
+    }
     const sum = before + by;
-    if (!isInt64(sum)) return failure('ERR increment or decrement would overflow');
+    if (!isInt64(sum)) {
+      return failure('ERR increment or decrement would overflow');
+    }
     this.#set(key, String(sum), entry?.deadlineMs ?? never);
     return integer(sum);
   }
 
   #expire(key: string, afterMs: number): string {
     const entry = this.#entries.get(key);
-    if (entry === undefined) return integer(0);
+    if (entry === undefined) {
+      return integer(0);
+    }
     this.#set(key, entry.value, this.#timeMs + afterMs);
     return integer(1);
   }
 
   #persist(key: string): string {
     const entry = this.#entries.get(key);
-    if (entry === undefined || entry.deadlineMs === never) return integer(0);
+    if (entry === undefined || entry.deadlineMs === never) {
+      return integer(0);
+    }
     this.#set(key, entry.value, never);
     return integer(1);
   }
@@ -178,19 +199,31 @@ export class Store {
     }
     const before = this.#entries.get(key)?.deadlineMs ?? never;
     this.#entries.set(key, { value, deadlineMs });
-    if (before === deadlineMs) return;
-    if (before !== never) this.#volatile--;
-    if (deadlineMs === never) return;
+    if (before === deadlineMs) {
+      return;
+    }
+    if (before !== never) {
+      this.#volatile--;
+    }
+    if (deadlineMs === never) {
+      return;
+    }
     this.#volatile++;
     this.#deadlines.add(key, deadlineMs);
-    if (this.#deadlines.size > 2 * this.#volatile + 1000) this.#rebuildDeadlines();
+    if (this.#deadlines.size > 2 * this.#volatile + 1000) {
+      this.#rebuildDeadlines();
+    }
   }
 
   #delete(key: string): boolean {
     const entry = this.#entries.get(key);
-    if (entry === undefined) return false;
+    if (entry === undefined) {
+      return false;
+    }
     this.#entries.delete(key);
-    if (entry.deadlineMs !== never) this.#volatile--;
+    if (entry.deadlineMs !== never) {
+      this.#volatile--;
+    }
     return true;
   }
 
@@ -198,7 +231,9 @@ export class Store {
   #rebuildDeadlines(): void {
     this.#deadlines.clear();
     for (const [key, { deadlineMs }] of this.#entries) {
-      if (deadlineMs !== never) this.#deadlines.add(key, deadlineMs);
+      if (deadlineMs !== never) {
+        this.#deadlines.add(key, deadlineMs);
+      }
     }
   }
 }

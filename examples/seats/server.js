@@ -11,7 +11,9 @@ pool.on('error', () => undefined).on('connect', (client) => client.on('error', (
 /** Two buyers can both pass the check, and a crash can come between the two writes. Resolves to the free seats, or undefined if there was none. */
 async function bookInSteps(show, buyer) {
   const available = await pool.query('SELECT FROM shows WHERE name = $1 AND free > 0', [show]);
-  if (available.rowCount === 0) return undefined;
+  if (available.rowCount === 0) {
+    return undefined;
+  }
   const { rows } = await pool.query('UPDATE shows SET free = free - 1 WHERE name = $1 RETURNING free', [show]);
   await pool.query('INSERT INTO tickets VALUES ($1, $2)', [show, buyer]);
   return rows[0].free;
@@ -29,10 +31,13 @@ async function bookAtomically(show, buyer) {
 
 async function handle(request) {
   const { show, seats, buyer } = await json(request);
-  if (request.url === '/shows')
+  if (request.url === '/shows') {
     return (await pool.query('INSERT INTO shows VALUES ($1, $2, $2)', [show, seats])).rowCount;
+  }
   const free = await (BOOKING === 'atomic' ? bookAtomically : bookInSteps)(show, buyer);
-  if (free < 0) console.error(`BUG: ${show} has ${free} free seats`);
+  if (free < 0) {
+    console.error(`BUG: ${show} has ${free} free seats`);
+  }
   return free !== undefined;
 }
 

@@ -41,7 +41,9 @@ export async function callInSubprocess<Result>(
     return { error: errorToJson(asChaosError(thrown, 'the runs')) };
   } finally {
     clearTimeout(timer);
-    for (const listener of unsubscribe) listener();
+    for (const listener of unsubscribe) {
+      listener();
+    }
     await subprocess.end();
   }
 }

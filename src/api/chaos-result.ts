@@ -69,7 +69,9 @@ export function summarize(details: RunsResult): Summary {
 }
 
 function describeRun(run: CheckedRun | null): readonly string[] {
-  if (run === null) return [];
+  if (run === null) {
+    return [];
+  }
   const active = (run.findings[0]?.faults ?? []).flatMap((index) => run.faults[index] ?? []);
   const names = active.filter(({ effective }) => effective).map((fault) => `${fault.nemesis} ${fault.description}`);
   const faults = names.length === 0 ? [] : [`Active faults: ${[...new Set(names)].join('; ')}`];
@@ -78,8 +80,12 @@ function describeRun(run: CheckedRun | null): readonly string[] {
 
 function errorOf(status: number, worst: RunResult | undefined, summary: string): ChaosError | null {
   const { code = 'harness-failure', message = summary, remedy } = worst?.error ?? {};
-  if (status === exitStatus.usage) return new UsageError(code, message, { remedy });
-  if (status === exitStatus.failure) return new ChaosError(code, message, { remedy });
+  if (status === exitStatus.usage) {
+    return new UsageError(code, message, { remedy });
+  }
+  if (status === exitStatus.failure) {
+    return new ChaosError(code, message, { remedy });
+  }
   const wasAborted = status === exitStatus.unknown && worst?.error !== undefined && code !== 'interrupted';
   return wasAborted ? new AbortedError(code, message, { remedy }) : null;
 }

@@ -1,11 +1,11 @@
 import { ChaosError } from '../base/errors.ts';
 import { escapeControlLines } from '../base/escape.ts';
 import { Interrupt } from '../base/interrupt.ts';
+import type { NightlyResult } from '../nightly/result.ts';
 import type { ApiCall } from './call.ts';
 import type { ChaosResult } from './chaos-result.ts';
 import type { CheckResult } from './check/check.ts';
 import type { CheckOptions } from './check/options.ts';
-import type { NightlyResult } from '../nightly/result.ts';
 import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
 import type { Context, ProgressEvent } from './progress.ts';
 import type { ReplayResult } from './replay.ts';
@@ -39,9 +39,13 @@ export async function runChaos({
   const details = await call<RunsResult>({ name: 'run', options }, { signal, onProgress }, callerStack);
   const { summarize } = await import('./chaos-result.ts');
   const { error, explanation, ...summary } = summarize(details);
-  if (error !== null) throw adaptForTestRunner(error, callerStack);
+  if (error !== null) {
+    throw adaptForTestRunner(error, callerStack);
+  }
   const assertValid = (): void => {
-    if (summary.valid === true) return;
+    if (summary.valid === true) {
+      return;
+    }
     const failure = new ChaosError(summary.valid === false ? 'invalid' : 'unknown', explanation);
     throw adaptForTestRunner(Object.assign(failure, { shrunk: summary.shrunk }), captureCallerStack(assertValid));
   };
@@ -94,8 +98,12 @@ async function call<Result>(task: ApiCall, { signal, onProgress }: CallOptions, 
   try {
     const result = await (isCloneable(task) ? callInSubprocess : callInProcess)(task, { interrupt, emit }).finally(
       () => {
-        if (listenerErrors.length > 0) throw listenerErrors[0];
-        if (task.name === 'check') signal?.throwIfAborted();
+        if (listenerErrors.length > 0) {
+          throw listenerErrors[0];
+        }
+        if (task.name === 'check') {
+          signal?.throwIfAborted();
+        }
       },
     );
     return result as Result;
@@ -111,7 +119,9 @@ async function callInSubprocess(task: ApiCall, context: Context): Promise<unknow
   const { Subprocess } = await import('../base/subprocess/subprocess.ts');
   const subprocess = new Subprocess({ execArgv: [] });
   // A check cannot stop gracefully, and has nothing to clean up.
-  if (task.name === 'check') context.interrupt.onRequest(() => subprocess.child.kill('SIGKILL'));
+  if (task.name === 'check') {
+    context.interrupt.onRequest(() => subprocess.child.kill('SIGKILL'));
+  }
   return subprocess.call(new URL('./worker.js', import.meta.url), task, context).finally(() => subprocess.end());
 }
 
@@ -121,7 +131,9 @@ let lastModuleCall: Promise<unknown> = Promise.resolve();
 async function callInProcess(task: ApiCall, context: Context): Promise<unknown> {
   const { default: execute } = await import('./worker.ts');
   const { restoreEnvironment } = await import('../system/module-environment.ts');
-  if (task.name === 'run' && typeof task.options.system !== 'string') return execute(task, context);
+  if (task.name === 'run' && typeof task.options.system !== 'string') {
+    return execute(task, context);
+  }
   const result = lastModuleCall.then(() => execute(task, context)).finally(() => restoreEnvironment({}));
   lastModuleCall = result.catch(() => undefined);
   return result;

@@ -11,8 +11,8 @@ import {
   stringType,
 } from '../base/options.ts';
 import { type Fields, isRecord, tryParseJson } from '../base/value-checks.ts';
-import type { Shard } from '../nightly/scheduler.ts';
 import { codeOptions, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
+import type { Shard } from '../nightly/scheduler.ts';
 import { checkOptions, historyOptions } from './check/options.ts';
 
 /* The options of the API's functions, and of the commands that call them. */

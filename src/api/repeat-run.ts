@@ -1,7 +1,7 @@
 import { asChaosError, ChaosError } from '../base/errors.ts';
-import type { SimulationPool } from '../search/pool.ts';
 import type { Definitions } from '../controller/spec/definitions.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
+import type { SimulationPool } from '../search/pool.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 import type { Context } from './progress.ts';
 import { failedResult, type ReportedRunRequest, runAndReport } from './reported-run.ts';
@@ -40,7 +40,9 @@ export default async function repeatRun(
 
 /** Returns an error if a repeated run's history differs from the original's, or null otherwise. */
 function differenceOf({ original, options }: RepeatTask, { historySha256 }: StoredRun): ChaosError | null {
-  if (original === undefined || original.historySha256 === historySha256) return null;
+  if (original === undefined || original.historySha256 === historySha256) {
+    return null;
+  }
   const problem =
     original.valid === null
       ? `failed in the swarm (${original.summary}), but not when it was repeated`

@@ -68,7 +68,9 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   do {
     const request = { options: spec, isReplay: true, runsDirectory, shrunkFrom, ...definitions, ...method.request };
     replays.push(await runAndReport(request, context));
-    if (times > 1) context.emit({ type: 'log', message: `${replays.length} of ${times} replays done` });
+    if (times > 1) {
+      context.emit({ type: 'log', message: `${replays.length} of ${times} replays done` });
+    }
   } while (replays.length < times && !context.interrupt.requested);
   const runs = replays.map(({ result }) => result);
   return {
@@ -82,10 +84,15 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
 /** A stored run is untrusted, so only the user names the Kubernetes context of its replay. */
 function withKubernetes(test: TestRecord, kubernetes: string | undefined): TestRecord {
   const stored = test.options.kubernetes;
-  if (stored === undefined && kubernetes === undefined) return test;
-  if (stored === undefined)
+  if (stored === undefined && kubernetes === undefined) {
+    return test;
+  }
+  if (stored === undefined) {
     throw new UsageError('bad-option', 'the run had no nodes on Kubernetes', { remedy: 'Omit --kubernetes.' });
-  if (kubernetes !== undefined) return { ...test, options: { ...test.options, kubernetes } };
+  }
+  if (kubernetes !== undefined) {
+    return { ...test, options: { ...test.options, kubernetes } };
+  }
   throw new UsageError('bad-option', `the run was on Kubernetes, in ${stored}`, {
     remedy: 'Name the cluster for its replay with --kubernetes CONTEXT/NAMESPACE.',
   });
@@ -115,7 +122,9 @@ function replayInDocker(
       replays.flatMap(({ run }) => run?.results ?? []),
     );
     const { times, reproduced, rate, interval } = reproduction;
-    if (rate === null || interval === null) return { summary: 'reproduced: no replay completed', ...reproduction };
+    if (rate === null || interval === null) {
+      return { summary: 'reproduced: no replay completed', ...reproduction };
+    }
     const [percent, low, high] = [rate, ...interval].map((part) => `${Math.round(100 * part)} %`);
     return {
       summary: `reproduced: ${reproduced} of ${times} (${percent}; 95 % interval ${low} to ${high})`,
@@ -130,7 +139,9 @@ function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod 
   // The program's digest does not cover the files of a system's module.
   const codeChanged = test.options.system.module !== null || isDifferentBuild(test.versions);
   const differenceOf = (run: StoredRun): ChaosError | null => {
-    if (codeChanged || historySha256 === null || run.historySha256 === historySha256) return null;
+    if (codeChanged || historySha256 === null || run.historySha256 === historySha256) {
+      return null;
+    }
     const where = history === 'readable' ? ` from line ${firstDifferingLine(source, run)} on` : '';
     return new ChaosError('replay-differs', `the replay's history differs from that of ${source}${where}`, {
       remedy:
@@ -146,7 +157,9 @@ function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod 
       const summary = `the code has changed since the original run: ${compareVerdicts(results, other.results)}`;
       return { summary, ...counts, reproduced: isReproduced(results, other.results) };
     }
-    if (historySha256 === null) return { summary: 'replayed: the original has no history to compare with', ...counts };
+    if (historySha256 === null) {
+      return { summary: 'replayed: the original has no history to compare with', ...counts };
+    }
     return {
       summary: `replayed: ${identical} of ${replays.length} had the same history`,
       ...counts,
@@ -158,7 +171,11 @@ function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod 
 
 function compareVerdicts(original: OriginalResults, replayed: Results): string {
   const isSame = isReproduced(original, replayed);
-  if (original.valid !== false) return isSame ? 'the verdict is the same' : 'the verdict differs';
-  if (isSame) return 'the failure recurred';
+  if (original.valid !== false) {
+    return isSame ? 'the verdict is the same' : 'the verdict differs';
+  }
+  if (isSame) {
+    return 'the failure recurred';
+  }
   return `the failure did not recur${replayed.valid === false ? ', but another one occurred' : ''}`;
 }

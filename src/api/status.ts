@@ -7,13 +7,17 @@ import type { ErrorJson } from '../nightly/outcome.ts';
 export const exitStatus = { valid: 0, invalid: 1, unknown: 2, usage: 254, failure: 255 } as const;
 
 export function exitStatusOf(valid: Validity): number {
-  if (valid === 'unknown') return exitStatus.unknown;
+  if (valid === 'unknown') {
+    return exitStatus.unknown;
+  }
   return valid ? exitStatus.valid : exitStatus.invalid;
 }
 
 /** A run that was stopped by the user, or aborted, has an unknown verdict. It is not a harness failure. */
 export function statusOfError(error: ChaosError): number {
-  if (error instanceof UsageError) return exitStatus.usage;
+  if (error instanceof UsageError) {
+    return exitStatus.usage;
+  }
   return isInterruptedError(error) || error instanceof AbortedError ? exitStatus.unknown : exitStatus.failure;
 }
 

@@ -2,7 +2,6 @@ import { existsSync, realpathSync } from 'node:fs';
 import { relative } from 'node:path';
 import { UsageError } from '../base/errors.ts';
 import type { ValuesOf } from '../base/options.ts';
-import type { PoolCode } from '../search/pool.ts';
 import { systemOf } from '../controller/spec/definitions.ts';
 import { validateSpec } from '../controller/spec/resolve.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
@@ -10,6 +9,7 @@ import { chooseServers } from '../controller/spec/servers.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import type { TestRecord } from '../controller/store/run-folder.ts';
 import { isModule } from '../nemesis/spec.ts';
+import type { PoolCode } from '../search/pool.ts';
 import { redacted } from '../simulator/tracing/redact.ts';
 import { restoreEnvironment } from '../system/module-environment.ts';
 import type { storedCodeOptions } from './options.ts';
@@ -41,8 +41,9 @@ export async function loadStoredCode(
     ...Object.fromEntries(known.map(([name, option]) => [name, option.default])),
     ...Object.fromEntries(Object.entries(stored.system.options).filter(([, value]) => value !== redacted)),
   };
-  for (const name of stored.system.overridden.filter((each) => stored.system.options[each] === redacted))
+  for (const name of stored.system.overridden.filter((each) => stored.system.options[each] === redacted)) {
     loggerOf(context, 'warning')(`the report lacks the option ${name}, which may be a secret. Its default is used`);
+  }
   const servers = stored.backend === 'sim' && chooseServers(system, stored.nemeses, stored.system.servers);
   const spec = { ...stored, system: { ...stored.system, options, ...servers } };
   validateSpec(spec, definitionsOf(code));

@@ -62,10 +62,18 @@ export class SwarmTally {
     this.#endMs = Date.now();
     const { options, warnings = [], faultKinds = {} } = run;
     this.#statuses.push(statusOf(run));
-    for (const server of describeServers(options.system)) this.servers.add(server);
-    if (run.valid === true) this.#checkedWorkloads.add(options.workload.name);
+    for (const server of describeServers(options.system)) {
+      this.servers.add(server);
+    }
+    if (run.valid === true) {
+      this.#checkedWorkloads.add(options.workload.name);
+    }
     const ineffective = Object.keys(faultKinds).filter((kind) => !faultKinds[kind]);
-    for (const kind of Object.keys(faultKinds)) if (faultKinds[kind]) this.#effectiveFaults.add(kind);
+    for (const kind of Object.keys(faultKinds)) {
+      if (faultKinds[kind]) {
+        this.#effectiveFaults.add(kind);
+      }
+    }
     const faultWarnings = ineffective.map((ineffectiveFault) => ({
       sentence: `no ${ineffectiveFault} fault took effect`,
       ineffectiveFault,
@@ -74,11 +82,17 @@ export class SwarmTally {
       const { runs = 0, seed = options.seed } = this.#warnings.get(warning.sentence) ?? {};
       this.#warnings.set(warning.sentence, { ...warning, runs: runs + 1, seed: Math.min(seed, options.seed) });
     }
-    if (run.valid !== true) this.notValid.push(run);
-    if (run.livenessWindows > 0) this.#livenessChecked++;
+    if (run.valid !== true) {
+      this.notValid.push(run);
+    }
+    if (run.livenessWindows > 0) {
+      this.#livenessChecked++;
+    }
     this.#virtualNs += run.virtualNs;
     this.#events += run.eventCount;
-    for (const state of run.reachedStates) this.#coverage.set(state, (this.#coverage.get(state) ?? 0) + 1);
+    for (const state of run.reachedStates) {
+      this.#coverage.set(state, (this.#coverage.get(state) ?? 0) + 1);
+    }
   }
 
   /** Counts a passed determinism check: a run that was executed a second time and gave the same result. */
@@ -99,8 +113,9 @@ export class SwarmTally {
     const unknown = this.notValid
       .filter(({ valid }) => valid === 'unknown')
       .map(({ options }) => options.workload.name);
-    if (unknown.length > maxUnknownRatio * this.#statuses.length)
+    if (unknown.length > maxUnknownRatio * this.#statuses.length) {
       return `more than ${100 * maxUnknownRatio} % of the runs could not be checked`;
+    }
     const unchecked = unknown.find((name, index) => !this.#checkedWorkloads.has(name) && unknown.indexOf(name) < index);
     return unchecked === undefined ? null : `no run of the workload ${unchecked} could be checked`;
   }
@@ -132,7 +147,11 @@ export class SwarmTally {
 }
 
 function statusOf({ valid, abortCode, isUsageError }: SwarmRun): number {
-  if (valid !== null) return exitStatusOf(valid);
-  if (isUsageError) return exitStatus.usage;
+  if (valid !== null) {
+    return exitStatusOf(valid);
+  }
+  if (isUsageError) {
+    return exitStatus.usage;
+  }
   return abortCode === undefined ? exitStatus.failure : exitStatus.unknown;
 }

@@ -1,11 +1,11 @@
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
-import type { SimulationPool } from '../search/pool.ts';
 import type { RunRequest } from '../controller/spec/resolve.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import { readOriginal } from '../controller/store/replay.ts';
 import { readRunHistory } from '../controller/store/run-folder.ts';
+import type { SimulationPool } from '../search/pool.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 import type { Context } from './progress.ts';
@@ -95,7 +95,9 @@ async function shrinkExample(
   { folder, report }: CheckedRun,
   context: Context,
 ): Promise<RunShrinkResult | null> {
-  if (budgetMs === 0) return null;
+  if (budgetMs === 0) {
+    return null;
+  }
   try {
     const { test, results } = readOriginal(folder);
     const { operations } = readRunHistory(folder);
@@ -121,12 +123,16 @@ async function storeExamples(
 ): Promise<readonly RunResult[]> {
   const interrupt = new Interrupt();
   outer.onForce(() => interrupt.force());
-  if (!outer.requested) outer.onRequest(() => interrupt.request());
+  if (!outer.requested) {
+    outer.onRequest(() => interrupt.request());
+  }
   const repeatable = notValid.filter(({ abortCode }) => abortCode === undefined);
   const worstFirst = pickExamples([...repeatable.filter(isFailure), ...repeatable.filter((run) => !isFailure(run))]);
   const stored: RunResult[] = [];
   for (const run of worstFirst.slice(0, outer.requested ? 1 : undefined)) {
-    if (interrupt.requested) break;
+    if (interrupt.requested) {
+      break;
+    }
     stored.push(
       await repeatRunIn(pool, { options: run.options, runsDirectory, configured, original: run }, { interrupt, emit }),
     );

@@ -5,7 +5,9 @@ export class AssertionError extends Error {
 
 /** Throws unless `condition` holds. `message` states the invariant; pass a function if the message is expensive to build. */
 export function assert(condition: unknown, message: string | (() => string)): asserts condition {
-  if (!condition) throw new AssertionError(typeof message === 'string' ? message : message());
+  if (!condition) {
+    throw new AssertionError(typeof message === 'string' ? message : message());
+  }
 }
 
 /** Marks a switch as exhaustive. A missing case is a compile error, and reaching this call at run time throws. */

@@ -7,8 +7,11 @@ export function binarySearch(low: number, high: number, predicate: (number: numb
   let to = high;
   while (from < to) {
     const middle = (from + to) >>> 1;
-    if (predicate(middle)) to = middle;
-    else from = middle + 1;
+    if (predicate(middle)) {
+      to = middle;
+    } else {
+      from = middle + 1;
+    }
   }
   return to;
 }

@@ -70,7 +70,9 @@ export class ByteWriter {
 
   /** Writes a string as UTF-8, without a length prefix. Throws `malformed` on a lone surrogate, which UTF-8 cannot encode. */
   text(text: string): this {
-    if (!text.isWellFormed()) throw malformed('cannot encode a string with a lone surrogate as UTF-8');
+    if (!text.isWellFormed()) {
+      throw malformed('cannot encode a string with a lone surrogate as UTF-8');
+    }
     const offset = this.#reserve(maxUtf8BytesPerUnit * text.length);
     this.#end = offset + utf8Encoder.encodeInto(text, this.#buffer.subarray(offset)).written;
     return this;
@@ -93,7 +95,9 @@ export class ByteWriter {
 
   /** Reserves `count` bytes and returns their offset. This may reallocate the buffer, so read `#buffer` only after the call. */
   #reserve(count: number): number {
-    if (this.#end + count > this.#buffer.length) this.#grow(count);
+    if (this.#end + count > this.#buffer.length) {
+      this.#grow(count);
+    }
     const offset = this.#end;
     this.#end += count;
     return offset;
@@ -140,7 +144,9 @@ export class ByteReader {
   u53(): number {
     const offset = this.#advance(8);
     const high = readU32(this.#source, offset + 4);
-    if (high > u53HighMax) throw malformed(`integer exceeds 2^53 at byte ${offset}`);
+    if (high > u53HighMax) {
+      throw malformed(`integer exceeds 2^53 at byte ${offset}`);
+    }
     const low = readU32(this.#source, offset);
     // Skip the multiplication for values below 2^32. It would yield a floating-point number, and V8 would then heap-allocate every Raft term and log
     // index derived from that number.
@@ -172,13 +178,16 @@ export class ByteReader {
 
   /** Throws `malformed` unless every byte has been read. */
   finish(): void {
-    if (this.remaining > 0) throw malformed(`${this.remaining} unexpected trailing bytes at offset ${this.#offset}`);
+    if (this.remaining > 0) {
+      throw malformed(`${this.remaining} unexpected trailing bytes at offset ${this.#offset}`);
+    }
   }
 
   #advance(count: number): number {
     checkUnsigned(count, Number.MAX_SAFE_INTEGER);
-    if (count > this.remaining)
+    if (count > this.remaining) {
       throw malformed(`expected ${count} bytes at offset ${this.#offset}, but only ${this.remaining} remain`);
+    }
     const offset = this.#offset;
     this.#offset += count;
     return offset;
@@ -203,11 +212,15 @@ function byteAt(bytes: Uint8Array, offset: number): number {
  * decoding.
  */
 function decodeShortAscii(bytes: Uint8Array, start: number, end: number): string | null {
-  if (end - start > maxShortStringBytes) return null;
+  if (end - start > maxShortStringBytes) {
+    return null;
+  }
   let text = '';
   for (let offset = start; offset < end; offset++) {
     const unit = byteAt(bytes, offset);
-    if (unit > asciiMax) return null;
+    if (unit > asciiMax) {
+      return null;
+    }
     text += String.fromCharCode(unit);
   }
   return text;
@@ -249,7 +262,9 @@ function checkUnsigned(value: number, max: number): void {
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   const [only] = parts;
   // Call `Uint8Array`'s `slice` explicitly to get a copy. The part may be a `Buffer`, whose own `slice` returns a view.
-  if (only !== undefined && parts.length === 1) return Uint8Array.prototype.slice.call(only);
+  if (only !== undefined && parts.length === 1) {
+    return Uint8Array.prototype.slice.call(only);
+  }
   const bytes = new Uint8Array(totalLength(parts));
   let offset = 0;
   for (const part of parts) {

@@ -31,7 +31,9 @@ export type Range = readonly [low: number, high: number];
 export function parseDurationRangeUs(text: string, label: string): Range {
   const [lowText = '', highText = lowText, ...rest] = text.split('..');
   const range = [parseDurationUs(lowText, label), parseDurationUs(highText, label)] as const;
-  if (rest.length === 0 && range[0] <= range[1]) return range;
+  if (rest.length === 0 && range[0] <= range[1]) {
+    return range;
+  }
   throw new UsageError('bad-duration', `${label}: ${JSON.stringify(text)} is not a range of durations`, {
     remedy: 'Use the format MIN..MAX, such as 50us..2ms.',
   });

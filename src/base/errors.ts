@@ -8,7 +8,9 @@ export function brandErrorClass(errorClass: abstract new (...parameters: never) 
   Object.defineProperty(errorClass.prototype, brand, { value: true });
   Object.defineProperty(errorClass, Symbol.hasInstance, {
     value(this: unknown, thrown: unknown): boolean {
-      if (this !== errorClass) return isInstance.call(this, thrown);
+      if (this !== errorClass) {
+        return isInstance.call(this, thrown);
+      }
       return typeof thrown === 'object' && thrown !== null && brand in thrown;
     },
   });
@@ -62,14 +64,18 @@ export function errorCode(thrown: unknown): string | undefined {
 
 /** Converts any thrown value to a ChaosError. System errors keep their code, such as `ENOSPC`. */
 export function asChaosError(thrown: unknown, context: string): ChaosError {
-  if (thrown instanceof ChaosError) return thrown;
+  if (thrown instanceof ChaosError) {
+    return thrown;
+  }
   const text = thrown instanceof Error ? thrown.message : String(thrown);
   return new ChaosError(errorCode(thrown) ?? 'internal', `${context}: ${text}`, { cause: thrown });
 }
 
 /** Creates the error for a failed write to `path`. `flag` is the command-line option that selects a different path, or null if there is none. */
 export function writeError(thrown: unknown, path: string, flag: string | null = '--runs-dir'): ChaosError {
-  if (thrown instanceof ChaosError) return thrown;
+  if (thrown instanceof ChaosError) {
+    return thrown;
+  }
   const { code, message } = asChaosError(thrown, `cannot write ${path}`);
   const flagHint = flag === null ? '' : ` with ${flag}`;
   const remedy =
@@ -122,7 +128,9 @@ export function closestMatch(word: string, known: readonly string[]): string | n
   let minDistance = Number.POSITIVE_INFINITY;
   for (const other of known) {
     const distance = editDistance(word.toLowerCase(), other.toLowerCase());
-    if (distance >= minDistance || distance > Math.max(word.length, other.length) / 3) continue;
+    if (distance >= minDistance || distance > Math.max(word.length, other.length) / 3) {
+      continue;
+    }
     [nearest, minDistance] = [other, distance];
   }
   return nearest;

@@ -9,16 +9,24 @@ export function plural(count: number, noun: string, nouns = `${noun}s`): string 
 
 /** Truncates `text` to `limit` characters and appends the number of characters omitted. */
 export function truncateText(text: string, limit: number): string {
-  if (text.length <= limit) return text;
+  if (text.length <= limit) {
+    return text;
+  }
   return `${text.slice(0, limit)}… (${formatCount(text.length - limit)} more characters)`;
 }
 
 /** A duration in a suitable unit: `0.35 ms`, `120 ms`, `4.2 s`, `12 min`. */
 export function formatDuration(ns: number): string {
   const ms = ns / 1e6;
-  if (ms < 1) return `${formatDecimal(ms, 3)} ms`;
-  if (ms < 1000) return `${formatDecimal(ms, ms < 10 ? 2 : 0)} ms`;
-  if (ms < 120_000) return `${formatDecimal(ms / 1000, ms < 10_000 ? 2 : 1)} s`;
+  if (ms < 1) {
+    return `${formatDecimal(ms, 3)} ms`;
+  }
+  if (ms < 1000) {
+    return `${formatDecimal(ms, ms < 10 ? 2 : 0)} ms`;
+  }
+  if (ms < 120_000) {
+    return `${formatDecimal(ms / 1000, ms < 10_000 ? 2 : 1)} s`;
+  }
   return `${formatDecimal(ms / 60_000, 1)} min`;
 }
 
@@ -28,8 +36,12 @@ export function formatElapsed(ns: number): string {
 }
 
 export function formatBytes(bytes: number): string {
-  if (bytes < 1000) return `${bytes} B`;
-  if (bytes < 1e6) return `${formatDecimal(bytes / 1000, 1)} kB`;
+  if (bytes < 1000) {
+    return `${bytes} B`;
+  }
+  if (bytes < 1e6) {
+    return `${formatDecimal(bytes / 1000, 1)} kB`;
+  }
   return `${formatDecimal(bytes / 1e6, 1)} MB`;
 }
 

@@ -37,9 +37,13 @@ export class HttpErrors {
   /** Returns the error status for a request that has come this far, or null to let it pass. */
   nextStatus(when: HttpError['when']): number | null {
     for (const fault of this.#faults.values()) {
-      if (fault.when !== when) continue;
+      if (fault.when !== when) {
+        continue;
+      }
       fault.requests++;
-      if (100 * this.#randomFraction() >= fault.percent) continue;
+      if (100 * this.#randomFraction() >= fault.percent) {
+        continue;
+      }
       fault.errors++;
       return fault.status;
     }

@@ -38,15 +38,22 @@ class Signal {
   readonly #listeners = new Set<() => void>();
 
   fire(): void {
-    if (this.fired) return;
+    if (this.fired) {
+      return;
+    }
     this.fired = true;
-    for (const listener of this.#listeners) listener();
+    for (const listener of this.#listeners) {
+      listener();
+    }
     this.#listeners.clear();
   }
 
   listen(listener: () => void): () => void {
-    if (this.fired) listener();
-    else this.#listeners.add(listener);
+    if (this.fired) {
+      listener();
+    } else {
+      this.#listeners.add(listener);
+    }
     return () => this.#listeners.delete(listener);
   }
 }

@@ -5,7 +5,9 @@ export function getOrCreate<Key, Value>(
   create: () => Value,
 ): Value {
   const existing = entries.get(key);
-  if (existing !== undefined) return existing;
+  if (existing !== undefined) {
+    return existing;
+  }
   const created = create();
   entries.set(key, created);
   return created;

@@ -58,7 +58,9 @@ export type WithDefaults<Table extends OptionTable> = ValuesOf<Table> & {
 export function parseOptions<Table extends OptionTable>(table: Table, input: InputOf<Table>): ValuesOf<Table> {
   const entries = Object.entries<unknown>(input).flatMap(([name, value]) => {
     const found = Object.entries(table).find(([, option]) => option.name === name);
-    if (found === undefined) throw unknownNameError('bad-option', 'option', name, optionNames(table));
+    if (found === undefined) {
+      throw unknownNameError('bad-option', 'option', name, optionNames(table));
+    }
     const [key, { type }] = found;
     return value === undefined ? [] : [[key, parseOption(flagOf(name), type, value)]];
   });
@@ -69,7 +71,9 @@ export function parseOptions<Table extends OptionTable>(table: Table, input: Inp
 export function parseOption<Input, Value>(flag: string, type: OptionType<Input, Value>, input: unknown): Value {
   const parse = v.transform((rawValue: Input) => type.parse(rawValue, flag) as Value);
   const result = v.safeParse(v.pipe(type.input, parse, type.value), input);
-  if (result.success) return result.output;
+  if (result.success) {
+    return result.output;
+  }
   throw badOption(flag, input, type.expected);
 }
 
@@ -98,7 +102,9 @@ export function argsOf<Table extends OptionTable>(table: Table, values: NoInfer<
   return Object.entries(table).flatMap(([key, { name, type }]) => {
     const flag = flagOf(name);
     const value = values[key];
-    if (type.placeholder === null || value === undefined) return value === true ? flag : [];
+    if (type.placeholder === null || value === undefined) {
+      return value === true ? flag : [];
+    }
     const args =
       type.isRepeatable && isRecord(value) ? formatPairs(value as Record<string, string>) : [type.format(value)];
     return args.flatMap((arg) => [flag, arg]);
@@ -148,8 +154,12 @@ export function parsePairs(flag: string, pairs: readonly string[]): Record<strin
   const values = new Map<string, string>();
   for (const pair of pairs) {
     const [, name, value] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
-    if (name === undefined || value === undefined) throw badOption(flag, pair, 'NAME=VALUE');
-    if ((values.get(name) ?? value) !== value) throw givenTwice(`${flag} ${name}`, values.get(name), value);
+    if (name === undefined || value === undefined) {
+      throw badOption(flag, pair, 'NAME=VALUE');
+    }
+    if ((values.get(name) ?? value) !== value) {
+      throw givenTwice(`${flag} ${name}`, values.get(name), value);
+    }
     values.set(name, value);
   }
   return Object.fromEntries(values);
@@ -213,7 +223,9 @@ export function choiceType<const Choice extends string>(choices: readonly Choice
     input: v.custom<Choice>((input) => typeof input === 'string'),
     value: v.picklist(choices),
     parse: (input, flag) => {
-      if (choices.includes(input)) return input;
+      if (choices.includes(input)) {
+        return input;
+      }
       throw unknownNameError('bad-option', flag, input, choices);
     },
     format: String,

@@ -24,20 +24,28 @@ export class PairTable {
     for (let slot = hash(first, second) & this.#mask; ; slot = (slot + 1) & this.#mask) {
       const offset = entryWords * slot;
       const value = table[offset + 2]!;
-      if (value === 0) return 0;
-      if (table[offset] === first && table[offset + 1] === second) return value;
+      if (value === 0) {
+        return 0;
+      }
+      if (table[offset] === first && table[offset + 1] === second) {
+        return value;
+      }
     }
   }
 
   /** Adds a pair, which must not be in the table yet. */
   add(first: number, second: number, value: number): void {
-    if (2 * ++this.#size > this.#mask) this.#grow();
+    if (2 * ++this.#size > this.#mask) {
+      this.#grow();
+    }
     this.#insert(first, second, value);
   }
 
   #insert(first: number, second: number, value: number): void {
     let slot = hash(first, second) & this.#mask;
-    while (this.#table[entryWords * slot + 2] !== 0) slot = (slot + 1) & this.#mask;
+    while (this.#table[entryWords * slot + 2] !== 0) {
+      slot = (slot + 1) & this.#mask;
+    }
     this.#table[entryWords * slot] = first;
     this.#table[entryWords * slot + 1] = second;
     this.#table[entryWords * slot + 2] = value;
@@ -48,7 +56,9 @@ export class PairTable {
     this.#table = new Int32Array(2 * old.length);
     this.#mask = 2 * this.#mask + 1;
     for (let offset = 0; offset < old.length; offset += entryWords) {
-      if (old[offset + 2] !== 0) this.#insert(old[offset]!, old[offset + 1]!, old[offset + 2]!);
+      if (old[offset + 2] !== 0) {
+        this.#insert(old[offset]!, old[offset + 1]!, old[offset + 2]!);
+      }
     }
   }
 }

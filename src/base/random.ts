@@ -58,7 +58,9 @@ export function reseedableRandom(seed: number): ReseedableRandom {
     ...createStream(seed, reseeders),
     timeSeeded: (nowNs) => createStream(seed, reseeders, nowNs),
     reseed: (label) => {
-      for (const reseed of reseeders) reseed(label);
+      for (const reseed of reseeders) {
+        reseed(label);
+      }
     },
   };
 }
@@ -144,6 +146,8 @@ function timeSeededGenerator(seed: number, nowNs: () => number): RandomGenerator
 /** Hashes a label with seeded FNV-1a to derive a separate seed for each random stream. Not cryptographically secure. */
 function hashLabel(seed: number, label: string): number {
   let hash = (0x811c9dc5 ^ seed) >>> 0;
-  for (let i = 0; i < label.length; i++) hash = Math.imul(hash ^ label.charCodeAt(i), 0x01000193) >>> 0;
+  for (let i = 0; i < label.length; i++) {
+    hash = Math.imul(hash ^ label.charCodeAt(i), 0x01000193) >>> 0;
+  }
   return hash;
 }

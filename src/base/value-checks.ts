@@ -77,9 +77,15 @@ export function isNullOr(check: ValueCheck): ValueCheck {
 
 /** Describes an unexpected value for an error message. */
 export function foundText(value: unknown): string {
-  if (typeof value === 'function') return 'a function';
-  if (isRecord(value) && typeof value['then'] === 'function') return 'a promise';
-  if (typeof value === 'number' || typeof value === 'bigint') return String(value);
+  if (typeof value === 'function') {
+    return 'a function';
+  }
+  if (isRecord(value) && typeof value['then'] === 'function') {
+    return 'a promise';
+  }
+  if (typeof value === 'number' || typeof value === 'bigint') {
+    return String(value);
+  }
   return (JSON.stringify(value) ?? String(value)).slice(0, 80);
 }
 

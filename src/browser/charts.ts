@@ -58,7 +58,9 @@ export function drawChart(id: string, spec: ChartSpec): void {
     ...overrides,
     ticks: { color: () => cssVariable('muted'), ...overrides.ticks },
   });
-  for (const dataset of series) applyColours(dataset);
+  for (const dataset of series) {
+    applyColours(dataset);
+  }
   charts[id] = new Chart<ChartKind, Value[]>(byId(id, HTMLCanvasElement), {
     type,
     data: { labels: [...labels], datasets: [...series] },
@@ -86,7 +88,9 @@ export function enableRedraw(): void {
 /** Redraws all charts using the style sheet's current colours and sizes. */
 function redraw(): void {
   for (const chart of Object.values(charts)) {
-    for (const dataset of chart.data.datasets) applyColours(dataset as Series);
+    for (const dataset of chart.data.datasets) {
+      applyColours(dataset as Series);
+    }
     chart.update('none');
   }
 }
@@ -94,8 +98,11 @@ function redraw(): void {
 function applyColours(series: Series): void {
   const { colour } = series;
   series.borderColor = cssVariable(colour);
-  if (!('pointRadius' in series)) series.backgroundColor = lighten(colour);
-  else series.backgroundColor = series.pointStyle === 'crossRot' ? 'transparent' : translucent(colour);
+  if (!('pointRadius' in series)) {
+    series.backgroundColor = lighten(colour);
+  } else {
+    series.backgroundColor = series.pointStyle === 'crossRot' ? 'transparent' : translucent(colour);
+  }
 }
 
 /** Gives a chart's vertical axis a fixed width, so that its time axis lines up with the per-node timelines on the same page. */

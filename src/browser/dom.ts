@@ -3,7 +3,9 @@ export function byId(id: string): HTMLElement;
 export function byId<Type extends HTMLElement>(id: string, type: abstract new () => Type): Type;
 export function byId(id: string, type: abstract new () => HTMLElement = HTMLElement): HTMLElement {
   const element = document.getElementById(id);
-  if (element instanceof type) return element;
+  if (element instanceof type) {
+    return element;
+  }
   throw new Error(`the page has no ${type.name} with the id ${id}`);
 }
 

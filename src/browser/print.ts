@@ -4,12 +4,16 @@ export function enablePrintMode(repaint: () => void = () => {}): void {
   addEventListener('beforeprint', () => {
     closed = [...document.querySelectorAll<HTMLDetailsElement>('details:not([open])')];
     document.documentElement.dataset['print'] = '';
-    for (const details of closed) details.open = true;
+    for (const details of closed) {
+      details.open = true;
+    }
     repaint();
   });
   addEventListener('afterprint', () => {
     delete document.documentElement.dataset['print'];
-    for (const details of closed) details.open = false;
+    for (const details of closed) {
+      details.open = false;
+    }
     repaint();
   });
 }

@@ -4,7 +4,9 @@ export function linearTicks(from: number, to: number, maxTicks: number): number[
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = ([1, 2, 5].find((factor) => factor * power >= rough) ?? 10) * power;
   const ticks: number[] = [];
-  for (let i = Math.ceil(from / step); i * step <= to; i++) ticks.push(Number((i * step).toPrecision(10)));
+  for (let i = Math.ceil(from / step); i * step <= to; i++) {
+    ticks.push(Number((i * step).toPrecision(10)));
+  }
   return ticks;
 }
 
@@ -12,7 +14,11 @@ export function linearTicks(from: number, to: number, maxTicks: number): number[
 export function logarithmicRange(values: readonly (number | null)[]): readonly [min: number, max: number] {
   let low = Number.POSITIVE_INFINITY;
   let high = 0;
-  for (const value of values) if (value !== null) [low, high] = [Math.min(low, value), Math.max(high, value)];
+  for (const value of values) {
+    if (value !== null) {
+      [low, high] = [Math.min(low, value), Math.max(high, value)];
+    }
+  }
   return high === 0 ? [1, 1000] : [low / 1.8, high * 2.5];
 }
 
@@ -21,7 +27,9 @@ export function logarithmicTicks(min: number, max: number): number[] {
   const factors = max / min > 60 ? [1] : [1, 2, 5];
   const ticks: number[] = [];
   for (let power = Math.floor(Math.log10(min)); power <= Math.log10(max); power++) {
-    for (const factor of factors) ticks.push(Number((factor * 10 ** power).toPrecision(1)));
+    for (const factor of factors) {
+      ticks.push(Number((factor * 10 ** power).toPrecision(1)));
+    }
   }
   return ticks.filter((tick) => tick >= min && tick <= max);
 }

@@ -31,7 +31,9 @@ export function analyzeHistory(
   machine?: MachineLoad,
 ): Results {
   const results: Record<string, CheckerResult> = {};
-  for (const [name, checker] of Object.entries(checkers)) results[name] = checkSafely(() => checker(history));
+  for (const [name, checker] of Object.entries(checkers)) {
+    results[name] = checkSafely(() => checker(history));
+  }
   return buildResults(results, buildOverview(history), machine);
 }
 
@@ -44,13 +46,15 @@ export function analyzeStream(history: Iterable<Operation>, name: string, checke
   const source = history[Symbol.iterator]();
   const next = (): IteratorResult<Operation> => {
     const step = source.next();
-    if (!step.done) overview.add(step.value);
+    if (!step.done) {
+      overview.add(step.value);
+    }
     return step;
   };
   // The iterator has no `return` method, so a loop that exits early does not close the source.
   const result = checkSafely(() => checker({ [Symbol.iterator]: () => ({ next }) }));
   // If the checker failed early, read the rest of the history anyway to collect its faults and statistics.
-  while (!next().done);
+  while (!next().done) {}
   return buildResults({ [name]: result }, overview);
 }
 
@@ -70,7 +74,9 @@ function buildResults(
   );
   const anomalies = sortRootCausesFirst(Object.values(results).flatMap((result) => result.anomalies));
   const all = new AnomalyCollector();
-  for (const result of Object.values(allResults)) all.addAll(result);
+  for (const result of Object.values(allResults)) {
+    all.addAll(result);
+  }
   const findings = groupFindings(anomalies, all, faults, overview);
   const plainAnomalies = sortRootCausesFirst(Object.values(allResults).flatMap((result) => result.anomalies));
   return {
@@ -109,7 +115,9 @@ const maxErrorLength = 160;
 function describeRefusal({ operations }: Anomaly, { refusals }: Overview): string {
   const refused = operations.find((index) => refusals.has(index));
   const refusal = refused === undefined ? undefined : refusals.get(refused);
-  if (refusal === undefined) return '';
+  if (refusal === undefined) {
+    return '';
+  }
   const { name, node, error } = refusal;
   const by = node === undefined ? '' : ` by ${node}`;
   const code = error.code === error.message ? '' : ` (${error.code})`;
@@ -130,7 +138,9 @@ function summarizeReasons(
   overview: Overview,
   machine?: MachineLoad,
 ): string {
-  if (valid === true) return validReasons(results).join(' ');
+  if (valid === true) {
+    return validReasons(results).join(' ');
+  }
   const reasons = Object.entries(results).flatMap(([name, result]) =>
     result.valid === valid ? [`${name}: ${result.reason}`] : [],
   );
@@ -194,7 +204,9 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   }
   const ineffectiveNote = ineffective.length === 0 ? '' : `; without effect: ${formatList(ineffective)}`;
   const count = `${succeeded} of ${attempted}${overview.describeAttempted()}${ineffectiveNote}`;
-  if (progress !== undefined && progress.valid !== true) return result(true, `some operations succeeded: ${count}`);
+  if (progress !== undefined && progress.valid !== true) {
+    return result(true, `some operations succeeded: ${count}`);
+  }
   return result(true, `enough operations succeeded for a meaningful verdict: ${count}`);
 }
 

@@ -37,7 +37,9 @@ export class BudgetExceeded extends Error {
 
 /** Describes the limit that was reached, such as `the time limit was reached (limit: 1 s)`. */
 export function describeLimit(reason: BudgetLimit, { timeMs, memoryBytes }: Budget): string {
-  if (reason === 'memory') return `the memory limit was reached (limit: ${Math.round(memoryBytes / 1e6)} MB)`;
+  if (reason === 'memory') {
+    return `the memory limit was reached (limit: ${Math.round(memoryBytes / 1e6)} MB)`;
+  }
   return timeMs === undefined ? 'the time limit was reached' : `the time limit was reached (limit: ${timeMs / 1000} s)`;
 }
 
@@ -46,7 +48,9 @@ export function withinBudget<T>(run: () => T, onExceeded: (reason: BudgetLimit) 
   try {
     return run();
   } catch (thrown) {
-    if (thrown instanceof BudgetExceeded) return onExceeded(thrown.reason);
+    if (thrown instanceof BudgetExceeded) {
+      return onExceeded(thrown.reason);
+    }
     throw thrown;
   }
 }
@@ -57,7 +61,9 @@ export function withDeadline<Args extends readonly unknown[], Result>(
   call: (...args: Args) => Result,
 ): (...args: Args) => Result {
   return (...args) => {
-    if (budget.deadlineReached()) throw new BudgetExceeded('time');
+    if (budget.deadlineReached()) {
+      throw new BudgetExceeded('time');
+    }
     return call(...args);
   };
 }

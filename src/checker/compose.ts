@@ -28,7 +28,9 @@ function mergeResults(parts: readonly (readonly [name: string, CheckerResult])[]
   const valid = mergeValidity(parts.map(([, part]) => part.valid));
   const decidingParts = parts.filter(([, part]) => part.valid === valid);
   const findings = new AnomalyCollector();
-  for (const [, part] of parts) findings.addAll(part);
+  for (const [, part] of parts) {
+    findings.addAll(part);
+  }
   return {
     valid,
     reason: decidingParts.map(([name, part]) => `${name}: ${part.reason}`).join('; ') || 'there was nothing to check',
@@ -50,10 +52,14 @@ export function checkSafely(check: () => CheckerResult): CheckerResult {
     const result = check();
     // A user's checker may be written in untyped JavaScript and accidentally return something other than a result, such as a promise.
     const problem = validateResult(result);
-    if (problem !== null) throw new ChaosError('no-verdict', `the checker returned no verdict: ${problem}`);
+    if (problem !== null) {
+      throw new ChaosError('no-verdict', `the checker returned no verdict: ${problem}`);
+    }
     return result;
   } catch (thrown) {
-    if (thrown instanceof UsageError) throw thrown;
+    if (thrown instanceof UsageError) {
+      throw thrown;
+    }
     const { code, message } = asChaosError(thrown, `the checker failed${errorLocation(thrown)}`);
     return { valid: 'unknown', reason: message, anomalies: [], stats: { error: code } };
   }
@@ -80,7 +86,9 @@ const maxListedKeys = 10;
 export function independently(checker: Checker): Checker {
   return (history) => {
     const parts = splitByKey(history);
-    if (parts.size === 0) return checkSafely(() => checker(history));
+    if (parts.size === 0) {
+      return checkSafely(() => checker(history));
+    }
     const results = [...parts].map(([key, part]): KeyResult => [key, checkSafely(() => checker(part))]);
     const idleKeys = new Set([...parts].filter(([, part]) => !part.some(isAcknowledgement)).map(([key]) => key));
     return mergeKeyResults(results, idleKeys);
@@ -107,11 +115,15 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
       continue;
     }
     const part = getOrCreate(parts, key, () => []);
-    for (let index = keylessCounts.get(key) ?? 0; index < keyless.length; index++) part.push(keyless[index]!);
+    for (let index = keylessCounts.get(key) ?? 0; index < keyless.length; index++) {
+      part.push(keyless[index]!);
+    }
     keylessCounts.set(key, keyless.length);
     part.push(operation);
   }
-  for (const [key, part] of parts) part.push(...keyless.slice(keylessCounts.get(key)));
+  for (const [key, part] of parts) {
+    part.push(...keyless.slice(keylessCounts.get(key)));
+  }
   return parts;
 }
 

@@ -57,19 +57,30 @@ export function defineInvariant(
     }
     const calls = [...operations.keys()];
     const violations: unknown = findViolations(calls);
-    if (!Array.isArray(violations)) throw badResultError('the result', 'a list of violations', violations);
+    if (!Array.isArray(violations)) {
+      throw badResultError('the result', 'a list of violations', violations);
+    }
     const anomalies = violations.map((violation: unknown, index) => {
-      if (!isRecord(violation)) throw badResultError(`item ${index}`, '{ kind, sentence, calls }', violation);
+      if (!isRecord(violation)) {
+        throw badResultError(`item ${index}`, '{ kind, sentence, calls }', violation);
+      }
       const { kind, sentence, calls: evidence } = violation;
-      if (!isText(kind) || !isText(sentence)) throw badResultError(`item ${index}`, '{ kind, sentence }', violation);
+      if (!isText(kind) || !isText(sentence)) {
+        throw badResultError(`item ${index}`, '{ kind, sentence }', violation);
+      }
       const isValidEvidence = Array.isArray(evidence) && evidence.every((call) => operations.has(call as ClientCall));
-      if (!isValidEvidence) throw badResultError(`calls of item ${index}`, 'a subset of the input calls', evidence);
+      if (!isValidEvidence) {
+        throw badResultError(`calls of item ${index}`, 'a subset of the input calls', evidence);
+      }
       return { kind, sentence, operations: evidence.flatMap((call) => operations.get(call as ClientCall) ?? []) };
     });
     const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
-    if (anomalies.length > 0)
+    if (anomalies.length > 0) {
       return { valid: false, reason: pluralize(anomalies.length, 'invariant violation'), anomalies };
-    if (succeeded === 0) return { valid: 'unknown', reason: 'no call succeeded', anomalies };
+    }
+    if (succeeded === 0) {
+      return { valid: 'unknown', reason: 'no call succeeded', anomalies };
+    }
     return {
       valid: true,
       reason: `${pluralize(succeeded, 'call')} succeeded, and none violated the invariant`,

@@ -18,7 +18,9 @@ export function describeThroughput({ throughput }: HistoryStats): string | null 
 
 /** Such as `p50 3.1 ms, p95 8 ms, p99 120 ms, max 1.2 s`. Null if the history shows no latency. */
 export function describeLatency({ latencyNs }: HistoryStats): string | null {
-  if (latencyNs === null) return null;
+  if (latencyNs === null) {
+    return null;
+  }
   return Object.entries(latencyNs)
     .map(([name, ns]) => `${name} ${formatDuration(ns)}`)
     .join(', ');

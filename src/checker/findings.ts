@@ -109,7 +109,9 @@ export function groupFindings(
     const total = counted.length === 1 ? '' : `, among ${formatCount(count)} transaction anomalies`;
     // A later fault can lose or repeat an earlier write, so the whole proof must precede the faults. That of a stale read ends with its mark.
     const proofs = indicesOf(counted).map((index) => proofOf(listed[index]!));
-    if (kind === 'stale-read') proofs.push(...all.marks(kind).map((mark) => [mark]));
+    if (kind === 'stale-read') {
+      proofs.push(...all.marks(kind).map((mark) => [mark]));
+    }
     const active = faultsAt(faults, counted.flatMap(timesOf));
     const exampleNs = (proofs[0] ?? []).flatMap((index) => overview.times[index] ?? []);
     const nearby = active.length === 0 ? faultsNear(faults, exampleNs) : undefined;
@@ -145,12 +147,20 @@ function groupKinds(kinds: readonly string[], timesOf: (kind: string) => readonl
     groups.delete(family);
   };
   for (const [cause, effects] of Object.entries(consequences)) {
-    if (!groups.has(cause)) continue;
-    for (const effect of effects) if (beginNs(effect) + concurrencyNs >= beginNs(cause)) merge(cause, effect);
+    if (!groups.has(cause)) {
+      continue;
+    }
+    for (const effect of effects) {
+      if (beginNs(effect) + concurrencyNs >= beginNs(cause)) {
+        merge(cause, effect);
+      }
+    }
   }
   // A violated safety invariant is the cause of the wrong results that clients saw.
   const seenByClients = [...groups.keys()].find((family) => !['protocol', 'crash', 'liveness'].includes(family));
-  if (seenByClients !== undefined) merge(seenByClients, 'protocol');
+  if (seenByClients !== undefined) {
+    merge(seenByClients, 'protocol');
+  }
   return [...groups].sort(([a], [b]) => Number(a === 'liveness') - Number(b === 'liveness')).map(([, group]) => group);
 }
 
@@ -177,16 +187,24 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
   if (kind === 'lost' && count <= acknowledged) {
     return `${formatCount(count)} of ${plural(acknowledged, 'acknowledged write')} ${count === 1 ? 'was' : 'were'} lost`;
   }
-  if (kind === 'no-recovery') return 'The system did not recover after the faults were healed';
-  if (isProtocolRule(kind)) return `The Raft invariant ${kind} was violated`;
-  if (/^G(0|1c|2|-)/.test(kind)) return `${plural(count, 'cycle')} of transactions (${kind})`;
+  if (kind === 'no-recovery') {
+    return 'The system did not recover after the faults were healed';
+  }
+  if (isProtocolRule(kind)) {
+    return `The Raft invariant ${kind} was violated`;
+  }
+  if (/^G(0|1c|2|-)/.test(kind)) {
+    return `${plural(count, 'cycle')} of transactions (${kind})`;
+  }
   const title = Object.hasOwn(titles, kind) ? titles[kind] : undefined;
   return plural(count, ...(title ?? ([`${kind} anomaly`, `${kind} anomalies`] as const)));
 }
 
 /** Names the other kinds of anomalies in a finding, such as `6 split-brain, 390 realtime`. Returns null if there are none. */
 export function describeRelated({ related }: Finding): string | null {
-  if (related === undefined) return null;
+  if (related === undefined) {
+    return null;
+  }
   return Object.entries(related)
     .map(([kind, count]) => `${formatCount(count)} ${kind}`)
     .join(', ');

@@ -40,8 +40,12 @@ function isNormalResult({ f, error }: Operation): boolean {
 }
 
 function countWrites({ f, value }: Operation): number {
-  if (additiveOperations.includes(f)) return 1;
-  if (f !== 'txn' || !Array.isArray(value)) return 0;
+  if (additiveOperations.includes(f)) {
+    return 1;
+  }
+  if (f !== 'txn' || !Array.isArray(value)) {
+    return 0;
+  }
   return value.filter((step) => Array.isArray(step) && ['w', 'append'].includes(step[0])).length;
 }
 
@@ -107,19 +111,32 @@ export class Overview {
   add(operation: Operation): void {
     const { process, time, type, f } = operation;
     this.startTime ??= time;
-    if (time !== undefined) this.#recordTime(operation, time);
+    if (time !== undefined) {
+      this.#recordTime(operation, time);
+    }
     if (process === 'nemesis') {
-      if (f === 'recovery') this.#healedIndex = Math.min(this.#healedIndex, operation.index);
-      if (f === finalRestartOpName) this.#hasRestarted = true;
+      if (f === 'recovery') {
+        this.#healedIndex = Math.min(this.#healedIndex, operation.index);
+      }
+      if (f === finalRestartOpName) {
+        this.#hasRestarted = true;
+      }
       this.#trackFaults(operation);
       this.nemesis.set(operation.index, operation);
-    } else if (type === 'invoke') this.#begin(operation);
-    else {
-      if (type === 'fail') this.#recordFailure(operation);
+    } else if (type === 'invoke') {
+      this.#begin(operation);
+    } else {
+      if (type === 'fail') {
+        this.#recordFailure(operation);
+      }
       // In a history without invocations, a completion also counts as an invocation.
-      if (!this.#pending.has(process) && type !== 'info') this.#begin(operation);
+      if (!this.#pending.has(process) && type !== 'info') {
+        this.#begin(operation);
+      }
       const invocation = this.#pending.get(process);
-      if (invocation === undefined) return;
+      if (invocation === undefined) {
+        return;
+      }
       this.#pending.delete(process);
       this.#complete(invocation, type, !isUnsent(operation));
       this.#measure(invocation, operation);
@@ -129,52 +146,84 @@ export class Overview {
   #recordTime({ index, process, type }: Operation, time: number): void {
     this.endTime = time;
     this.times[index] = time;
-    if (process === 'nemesis' || index > this.#healedIndex) return;
-    if (type === 'ok') this.#okUnderLoad++;
+    if (process === 'nemesis' || index > this.#healedIndex) {
+      return;
+    }
+    if (type === 'ok') {
+      this.#okUnderLoad++;
+    }
     this.#clientsFromNs ??= time;
     this.#clientsToNs = time;
   }
 
   #measure(invocation: Operation, completion: Operation): void {
     const { type, time } = completion;
-    if (type === 'ok') this.acknowledged += countWrites(completion);
-    if (time === undefined || invocation.time === undefined) return;
-    if (type === 'ok' && invocation !== completion) this.#latenciesNs.push(Math.max(0, time - invocation.time));
-    if (this.#hasRestarted || isLocal(invocation) || isUnsent(completion)) return;
+    if (type === 'ok') {
+      this.acknowledged += countWrites(completion);
+    }
+    if (time === undefined || invocation.time === undefined) {
+      return;
+    }
+    if (type === 'ok' && invocation !== completion) {
+      this.#latenciesNs.push(Math.max(0, time - invocation.time));
+    }
+    if (this.#hasRestarted || isLocal(invocation) || isUnsent(completion)) {
+      return;
+    }
     this.requests.began.push(invocation.time);
     this.requests.ended.push(time);
     const isServed = type === 'ok' || (type === 'fail' && isNormalResult(completion));
-    if (isServed) this.requests.served.push(time);
-    if (!isServed || time - invocation.time >= longWaitNs) this.requests.unserved.push(invocation.time);
+    if (isServed) {
+      this.requests.served.push(time);
+    }
+    if (!isServed || time - invocation.time >= longWaitNs) {
+      this.requests.unserved.push(invocation.time);
+    }
   }
 
   #recordFailure(completion: Operation): void {
     const { index, f, node, error } = completion;
-    if (isNormalResult(completion) || f === 'cas') this.declined.set(f, (this.declined.get(f) ?? 0) + 1);
-    if (error === undefined || normalResultCodes.includes(error.code)) return;
+    if (isNormalResult(completion) || f === 'cas') {
+      this.declined.set(f, (this.declined.get(f) ?? 0) + 1);
+    }
+    if (error === undefined || normalResultCodes.includes(error.code)) {
+      return;
+    }
     this.refusals.set(index, { name: f === 'txn' ? `T${index}` : `Operation #${index}`, node, error });
   }
 
   #begin(operation: Operation): void {
     this.#pending.set(operation.process, operation);
     this.#outcomesOf(operation.f).info++;
-    if (this.#isUnderLoad(operation)) this.attempted++;
-    if (this.#activeFaults.length > 0 && !isLocal(operation)) this.#beginDuringFaults(operation);
+    if (this.#isUnderLoad(operation)) {
+      this.attempted++;
+    }
+    if (this.#activeFaults.length > 0 && !isLocal(operation)) {
+      this.#beginDuringFaults(operation);
+    }
   }
 
   /** A fault is active from the moment its injection completes until healing begins. */
   #trackFaults({ f, type }: Operation): void {
-    if (f.startsWith('start-') && type !== 'invoke') this.#activeFaults.push(f.slice('start-'.length));
-    if (!f.startsWith('stop-') || type !== 'invoke') return;
+    if (f.startsWith('start-') && type !== 'invoke') {
+      this.#activeFaults.push(f.slice('start-'.length));
+    }
+    if (!f.startsWith('stop-') || type !== 'invoke') {
+      return;
+    }
     const index = this.#activeFaults.indexOf(f.slice('stop-'.length));
-    if (index >= 0) this.#activeFaults.splice(index, 1);
+    if (index >= 0) {
+      this.#activeFaults.splice(index, 1);
+    }
   }
 
   #beginDuringFaults({ process }: Operation): void {
     const tallies = [...new Set(this.#activeFaults)].map((kind) =>
       getOrCreate(this.#duringFaults, kind, () => ({ ok: 0, all: 0 })),
     );
-    for (const tally of tallies) tally.all++;
+    for (const tally of tallies) {
+      tally.all++;
+    }
     this.#pendingTallies.set(process, tallies);
   }
 
@@ -215,8 +264,12 @@ export class Overview {
 
   /** Explains why the history cannot be checked. Returns null if at least one client operation completed. */
   emptyReason(): string | null {
-    if (this.#completed > 0) return null;
-    if (this.byFunction.size > 0) return 'the history contains only invocations and no completions';
+    if (this.#completed > 0) {
+      return null;
+    }
+    if (this.byFunction.size > 0) {
+      return 'the history contains only invocations and no completions';
+    }
     return this.nemesis.size > 0 ? 'the history contains only nemesis operations' : 'the history is empty';
   }
 
@@ -230,16 +283,28 @@ export class Overview {
     outcomes.info--;
     outcomes[type]++;
     if (this.#isUnderLoad(invocation)) {
-      if (type === 'ok') this.succeeded++;
-      if (type === 'ok' && this.#healedIndex === Number.POSITIVE_INFINITY) this.hasSucceededBeforeHeal = true;
-      if (!wasSent) this.attempted--;
+      if (type === 'ok') {
+        this.succeeded++;
+      }
+      if (type === 'ok' && this.#healedIndex === Number.POSITIVE_INFINITY) {
+        this.hasSucceededBeforeHeal = true;
+      }
+      if (!wasSent) {
+        this.attempted--;
+      }
     }
     const tallies = this.#pendingTallies.get(invocation.process);
-    if (tallies === undefined) return;
+    if (tallies === undefined) {
+      return;
+    }
     this.#pendingTallies.delete(invocation.process);
     for (const tally of tallies) {
-      if (type === 'ok') tally.ok++;
-      if (!wasSent) tally.all--;
+      if (type === 'ok') {
+        tally.ok++;
+      }
+      if (!wasSent) {
+        tally.all--;
+      }
     }
   }
 
@@ -250,6 +315,8 @@ export class Overview {
 
 export function buildOverview(history: Iterable<Operation>): Overview {
   const overview = new Overview();
-  for (const operation of history) overview.add(operation);
+  for (const operation of history) {
+    overview.add(operation);
+  }
   return overview;
 }

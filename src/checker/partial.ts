@@ -21,8 +21,12 @@ export function dropPreexistingValues(history: readonly Operation[]): {
   let changedCount = 0;
   for (const pair of pairs) {
     const changed = rewriteCall(pair, write, (key, value) => !isMissing(value) && !written.has(idOf(key, value)));
-    if (changed.length > 0) changedCount++;
-    for (const operation of changed) operations[operation.index] = operation;
+    if (changed.length > 0) {
+      changedCount++;
+    }
+    for (const operation of changed) {
+      operations[operation.index] = operation;
+    }
   }
   return { operations, changedCount };
 }
@@ -38,13 +42,19 @@ export function describeValueOrigin(history: readonly Operation[], indices: read
   const written = writtenValueIds(clientPairs(history));
   for (const index of indices) {
     const { type, f, key, value } = history[index]!;
-    if (type !== 'ok' || !readFunctions.includes(f)) continue;
+    if (type !== 'ok' || !readFunctions.includes(f)) {
+      continue;
+    }
     const found = (Array.isArray(value) ? value : [value]).filter((element) => !written.has(idOf(key, element)));
     const other = found
       .map(swapNumericType)
       .find((element) => element !== undefined && written.has(idOf(key, element)));
-    if (other !== undefined) return `But ${other} was written as a ${typeof other === 'number' ? 'number' : 'string'}.`;
-    if (found.length > 0) return preexistingHint;
+    if (other !== undefined) {
+      return `But ${other} was written as a ${typeof other === 'number' ? 'number' : 'string'}.`;
+    }
+    if (found.length > 0) {
+      return preexistingHint;
+    }
   }
   return '';
 }
@@ -65,11 +75,14 @@ const readFunctions: readonly string[] = ['r', 'read', 'get', 'dequeue', 'drain'
 
 /** The values that an operation writes, each with its key. */
 function valuesWrittenBy({ f, key, value }: Operation): (readonly [key: unknown, value: unknown])[] {
-  if (f === 'txn')
+  if (f === 'txn') {
     return microOps(value).flatMap(([name, microKey, microValue]) =>
       readFunctions.includes(name) ? [] : [[microKey, microValue]],
     );
-  if (f === 'cas') return [[key, (value as readonly unknown[] | null)?.[1]]];
+  }
+  if (f === 'cas') {
+    return [[key, (value as readonly unknown[] | null)?.[1]]];
+  }
   return readFunctions.includes(f) ? [] : [[key, value]];
 }
 
@@ -88,7 +101,9 @@ function rewriteCall(
   isPreexisting: (key: unknown, value: unknown) => boolean,
 ): readonly Operation[] {
   const { invocation, completion } = pair;
-  if (completion === null) return [];
+  if (completion === null) {
+    return [];
+  }
   const { f, key } = invocation;
   const ignored = {
     ...completion,
@@ -99,26 +114,40 @@ function rewriteCall(
     const [from, to] = invocation.value as readonly unknown[];
     // The excerpt does not show the initial value. A failed cas that expected nil, or a value from before the excerpt, therefore proves nothing and
     // is ignored.
-    if (completion.type === 'fail' || wasRejected(pair))
+    if (completion.type === 'fail' || wasRejected(pair)) {
       return isMissing(from) || isPreexisting(key, from) ? [ignored] : [];
-    if (!isPreexisting(key, from)) return [];
+    }
+    if (!isPreexisting(key, from)) {
+      return [];
+    }
     return [invocation, completion].map((operation) => ({ ...operation, f: write, value: to }));
   }
-  if (completion.type !== 'ok') return [];
+  if (completion.type !== 'ok') {
+    return [];
+  }
   const { value } = completion;
   if (f === 'txn') {
     const known = microOps(value).flatMap((microOp): readonly MicroOp[] => {
       const [name, microKey, found] = microOp;
-      if (!readFunctions.includes(name)) return [microOp];
-      if (Array.isArray(found)) return [[name, microKey, found.filter((element) => !isPreexisting(microKey, element))]];
+      if (!readFunctions.includes(name)) {
+        return [microOp];
+      }
+      if (Array.isArray(found)) {
+        return [[name, microKey, found.filter((element) => !isPreexisting(microKey, element))]];
+      }
       return isPreexisting(microKey, found) ? [] : [microOp];
     });
     return stringify(known) === stringify(value) ? [] : [{ ...completion, value: known }];
   }
-  if (f === 'contains' || f === 'remove')
+  if (f === 'contains' || f === 'remove') {
     return value !== false && isPreexisting(key, invocation.value) ? [ignored] : [];
-  if (!readFunctions.includes(f) || !isPreexisting(key, value)) return [];
-  if (!Array.isArray(value)) return [ignored];
+  }
+  if (!readFunctions.includes(f) || !isPreexisting(key, value)) {
+    return [];
+  }
+  if (!Array.isArray(value)) {
+    return [ignored];
+  }
   const known = value.filter((element) => !isPreexisting(key, element));
   return known.length === value.length ? [] : [{ ...completion, value: known }];
 }

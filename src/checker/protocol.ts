@@ -88,7 +88,9 @@ export function isProtocolRule(kind: string): kind is ProtocolRule {
  */
 export function sortRootCausesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
   const rank = ({ kind }: Anomaly): number => {
-    if ((nodeRules as readonly string[]).includes(kind)) return 0;
+    if ((nodeRules as readonly string[]).includes(kind)) {
+      return 0;
+    }
     return isProtocolRule(kind) ? 2 : 1;
   };
   return anomalies.toSorted((a, b) => rank(a) - rank(b));
@@ -125,11 +127,15 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
     return { kind: rule, sentence: `${sentence}.`, operations: [index], nodes };
   });
   const rules = [...new Set(anomalies.map(({ kind }) => kind))].join(', ');
-  if (anomalies.length > 0) return { valid: false, reason: `Raft invariants violated: ${rules}`, anomalies };
+  if (anomalies.length > 0) {
+    return { valid: false, reason: `Raft invariants violated: ${rules}`, anomalies };
+  }
   const traces = checkedTraces(history);
   const hasNoRule = Object.values(traces?.missingEvents ?? [[]]).every((events) => events.length > 0);
   const [problem = hasNoRule ? 'the traces have the events of no rule' : undefined] = traces?.problems ?? [];
-  if (problem !== undefined) return { valid: 'unknown', reason: problem, anomalies };
+  if (problem !== undefined) {
+    return { valid: 'unknown', reason: problem, anomalies };
+  }
   const reasons = [describeStatusRules(history), traces && describeTraces(traces)].filter(Boolean);
   return { valid: true, reason: reasons.join('; ') || 'no node violated a Raft safety invariant', anomalies };
 }
@@ -144,7 +150,9 @@ function describeTraces({ nodes, incomplete, missingEvents }: CheckedTraces): st
 /** Says which invariants held in the nodes' responses to status requests. Returns null if none were checked. */
 export function describeStatusRules(history: readonly Operation[]): string | null {
   const checked = reportedRoles(history).filter(({ term, commitIndex }) => term !== null && commitIndex !== undefined);
-  if (checked.length === 0) return null;
+  if (checked.length === 0) {
+    return null;
+  }
   const hasCommits = checked.some(({ commitIndex }) => commitIndex !== null);
   const falls = hasCommits ? 'no term or commit index fell' : 'no term fell (it has no `commitIndex` to check)';
   return `according to \`status\`, no term had two leaders, and ${falls}`;
@@ -154,8 +162,9 @@ export function describeStatusRules(history: readonly Operation[]): string | nul
 export function uncheckedRules(history: readonly Operation[]): string[] {
   const traces = checkedTraces(history);
   const roles = reportedRoles(history);
-  if (traces === undefined && roles.length > 0 && roles.every(({ term }) => term === null))
+  if (traces === undefined && roles.length > 0 && roles.every(({ term }) => term === null)) {
     return ["Raft's invariants were not checked, because `status` reports no `term`"];
+  }
   const unchecked = Object.entries(traces?.missingEvents ?? {}).filter(([, events]) => events.length > 0);
   const rules = unchecked.map(([rule]) => rule);
   const events = new Set(unchecked.flatMap(([, missing]) => missing));
@@ -178,7 +187,9 @@ export function checkedTraces(history: readonly Operation[]): CheckedTraces | un
  * any.
  */
 export function checkElectionSafety(node: string, term: number, earlier: string | undefined): RuleViolation | null {
-  if (earlier === undefined) return null;
+  if (earlier === undefined) {
+    return null;
+  }
   const sentence =
     earlier === node
       ? `${node} is elected leader twice in term ${term}`
@@ -195,7 +206,9 @@ export function checkDurableVote(
   const { term, votedFor } = stored;
   const isRetained =
     recovered.term > term || (recovered.term === term && (votedFor === null || recovered.votedFor === votedFor));
-  if (isRetained) return null;
+  if (isRetained) {
+    return null;
+  }
   const persisted = votedFor === null ? `term ${term}` : `its vote for ${votedFor} in term ${term}`;
   const started = votedFor === null ? `in term ${recovered.term}` : 'without it';
   return {

@@ -32,11 +32,15 @@ const anomalyShape: Shape = {
 /** Describes the first structural error in a checker's result, or returns null if there is none. */
 export function validateResult(result: unknown): string | null {
   const problem = validateShape(result, resultShape, 'the result');
-  if (problem !== null) return problem;
+  if (problem !== null) {
+    return problem;
+  }
   const { anomalies } = result as { readonly anomalies: readonly unknown[] };
   for (const [index, anomaly] of anomalies.entries()) {
     const anomalyProblem = validateAnomaly(anomaly, `anomalies[${index}]`);
-    if (anomalyProblem !== null) return anomalyProblem;
+    if (anomalyProblem !== null) {
+      return anomalyProblem;
+    }
   }
   return null;
 }
@@ -51,7 +55,9 @@ function validateShape(value: unknown, shape: Shape, path: string): string | nul
     return `${path}: expected { ${Object.keys(shape).slice(0, 3).join(', ')} }, found ${foundText(value)}`;
   }
   const problem = Object.entries(shape).find(([name, [, isValid]]) => !isValid(value[name]));
-  if (problem === undefined) return null;
+  if (problem === undefined) {
+    return null;
+  }
   const [name, [expected]] = problem;
   return `${path}.${name}: expected ${expected}, found ${foundText(value[name])}`;
 }

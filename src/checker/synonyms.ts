@@ -47,7 +47,9 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 /** Returns the name in `known` that the user probably meant by `f`, or null if there is no likely match. */
 function suggestName(f: string, known: readonly string[]): string | null {
   const name = f.replace(/(?<=[a-z])(?=[A-Z])|_/g, '-').toLowerCase();
-  if (known.includes(name)) return name;
+  if (known.includes(name)) {
+    return name;
+  }
   return ownValue(synonyms, name)?.find((other) => known.includes(other)) ?? closestMatch(name, known);
 }
 
@@ -55,8 +57,12 @@ function suggestName(f: string, known: readonly string[]): string | null {
 export function suggestRenaming(functions: readonly string[], known: readonly string[]): string {
   const unknownNames = functions.filter((f) => !known.includes(f));
   const renamed = unknownNames.map((f) => ({ f, suggestion: suggestName(f, known) }));
-  if (renamed.length === 0 || renamed.some(({ suggestion }) => suggestion === null)) return '';
+  if (renamed.length === 0 || renamed.some(({ suggestion }) => suggestion === null)) {
+    return '';
+  }
   const option = `Use --rename ${renamed.map(({ f, suggestion }) => `${f}=${suggestion}`).join(',')}. `;
-  if (functions.length === 1) return `Did you mean ${renamed[0]?.suggestion}? ${option}`;
+  if (functions.length === 1) {
+    return `Did you mean ${renamed[0]?.suggestion}? ${option}`;
+  }
   return `Did you mean ${renamed.map(({ f, suggestion }) => `${suggestion} by ${f}`).join(', ')}? ${option}`;
 }

@@ -65,9 +65,15 @@ function unknownReason(
   { acks, reads }: Observations,
   { unchecked, uncheckedNodes, example }: DurabilityResult,
 ): string | null {
-  if (acks.length === 0) return 'no broadcast was acknowledged, so there is nothing to check';
-  if (reads.length === 0) return 'no read of deliveries succeeded, so the delivered messages are unknown';
-  if (example === null) return null;
+  if (acks.length === 0) {
+    return 'no broadcast was acknowledged, so there is nothing to check';
+  }
+  if (reads.length === 0) {
+    return 'no read of deliveries succeeded, so the delivered messages are unknown';
+  }
+  if (example === null) {
+    return null;
+  }
   const nodeList = formatList(uncheckedNodes);
   const first = `"${example.message}" at position ${example.position}`;
   return `${unchecked} of ${pluralize(acks.length, 'acknowledged message')} could not be checked: no read shows what ${nodeList} delivered at their positions (the first is ${first})`;
@@ -106,7 +112,9 @@ function computeStats({ broadcasts, acks, reads, nodes }: Observations, acknowle
 function checkWithRetries(history: readonly Operation[]): CheckerResult {
   const attempts = new Map<string, Pair[]>();
   for (const pair of validatedCalls(history, totalOrderVocabulary)) {
-    if (pair.invocation.f === 'send') addToList(attempts, messageOf(pair.invocation), pair);
+    if (pair.invocation.f === 'send') {
+      addToList(attempts, messageOf(pair.invocation), pair);
+    }
   }
   const result = checkBroadcasts(attempts.size === 0 ? history : mergeAttempts(history, attempts));
   return { ...result, anomalies: result.anomalies.map((anomaly) => withAttempts(anomaly, attempts)) };
@@ -114,7 +122,9 @@ function checkWithRetries(history: readonly Operation[]): CheckerResult {
 
 function messageOf(invocation: Operation): string {
   const { message } = recordOf(invocation.value);
-  if (typeof message === 'string') return message;
+  if (typeof message === 'string') {
+    return message;
+  }
   throw new RejectedOperationError(
     invocation,
     'the message is missing',
@@ -131,11 +141,17 @@ function mergeAttempts(
     const merged = { f: 'broadcast', process: `the sender of ${message}` };
     const [first] = pairs;
     const end = outcomeOf(pairs);
-    if (first !== undefined) replacements.set(first.invocation, { ...first.invocation, ...merged, value: message });
-    if (end !== null) replacements.set(end, { ...end, ...merged });
+    if (first !== undefined) {
+      replacements.set(first.invocation, { ...first.invocation, ...merged, value: message });
+    }
+    if (end !== null) {
+      replacements.set(end, { ...end, ...merged });
+    }
   }
   return history.flatMap((operation) => {
-    if (operation.f !== 'send') return [operation];
+    if (operation.f !== 'send') {
+      return [operation];
+    }
     return replacements.get(operation) ?? [];
   });
 }
@@ -147,13 +163,17 @@ function mergeAttempts(
 function outcomeOf(attempts: readonly Pair[]): Operation | null {
   const ends = attempts.map(({ completion }) => completion);
   const success = ends.find((end) => end?.type === 'ok');
-  if (success !== undefined) return success;
+  if (success !== undefined) {
+    return success;
+  }
   return ends.every((end) => end?.type === 'fail') ? (ends.at(-1) ?? null) : null;
 }
 
 function withAttempts(anomaly: Anomaly, attempts: ReadonlyMap<string, readonly Pair[]>): Anomaly {
   const sent = attempts.get(String(anomaly.details?.['message'])) ?? [];
-  if (sent.length === 0) return anomaly;
+  if (sent.length === 0) {
+    return anomaly;
+  }
   const listed = abbreviate(sent, 5, ({ invocation }) => `operation #${invocation.index}`);
   return {
     ...anomaly,

@@ -171,14 +171,20 @@ export interface Results {
 /** Combines verdicts: false if any is false, otherwise unknown if any is unknown, otherwise true. */
 export function mergeValidity(parts: Iterable<Validity>): Validity {
   const all = new Set(parts);
-  if (all.has(false)) return false;
+  if (all.has(false)) {
+    return false;
+  }
   return all.has('unknown') ? 'unknown' : true;
 }
 
 /** One example of each kind of anomaly. */
 export function firstOfEachKind(anomalies: readonly Anomaly[]): readonly Pick<Anomaly, 'kind' | 'sentence'>[] {
   const first = new Map<string, string>();
-  for (const { kind, sentence } of anomalies) if (!first.has(kind)) first.set(kind, sentence);
+  for (const { kind, sentence } of anomalies) {
+    if (!first.has(kind)) {
+      first.set(kind, sentence);
+    }
+  }
   return [...first].map(([kind, sentence]) => ({ kind, sentence }));
 }
 
@@ -225,17 +231,27 @@ export class AnomalyCollector {
   add(kind: string, mark: number | undefined, describe?: () => Omit<Anomaly, 'kind'>): void {
     const count = this.count(kind) + 1;
     this.#counts.set(kind, count);
-    if (mark !== undefined && mark >= 0) addToList(this.#marks, kind, mark);
-    if (describe !== undefined && count <= maxListedPerKind) this.anomalies.push({ kind, ...describe() });
+    if (mark !== undefined && mark >= 0) {
+      addToList(this.#marks, kind, mark);
+    }
+    if (describe !== undefined && count <= maxListedPerKind) {
+      this.anomalies.push({ kind, ...describe() });
+    }
   }
 
   /** Adds all anomalies from another checker's result, including those that it only counted and did not describe. */
   addAll({ anomalies, unlisted = {}, marks }: Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks'>): void {
-    for (const anomaly of anomalies)
+    for (const anomaly of anomalies) {
       this.add(anomaly.kind, marks ? undefined : anomaly.operations.at(-1), () => anomaly);
-    for (const [kind, omitted] of Object.entries(unlisted)) this.#counts.set(kind, this.count(kind) + omitted);
-    for (const [kind, indices] of Object.entries(marks ?? {}))
-      for (const mark of indices) addToList(this.#marks, kind, mark);
+    }
+    for (const [kind, omitted] of Object.entries(unlisted)) {
+      this.#counts.set(kind, this.count(kind) + omitted);
+    }
+    for (const [kind, indices] of Object.entries(marks ?? {})) {
+      for (const mark of indices) {
+        addToList(this.#marks, kind, mark);
+      }
+    }
   }
 
   marks(kind: string): readonly number[] {
@@ -254,7 +270,9 @@ export class AnomalyCollector {
 
   get total(): number {
     let total = 0;
-    for (const count of this.#counts.values()) total += count;
+    for (const count of this.#counts.values()) {
+      total += count;
+    }
     return total;
   }
 
@@ -267,7 +285,9 @@ export class AnomalyCollector {
     const unlisted = new Map<string, number>();
     for (const [kind, count] of this.#counts) {
       const listed = this.anomalies.filter((anomaly) => anomaly.kind === kind).length;
-      if (count > listed) unlisted.set(kind, count - listed);
+      if (count > listed) {
+        unlisted.set(kind, count - listed);
+      }
     }
     return {
       anomalies: this.anomalies,
@@ -281,7 +301,9 @@ export class AnomalyCollector {
     stats: NonNullable<CheckerResult['stats']>,
     defaultVerdict: () => readonly [valid: true | 'unknown', reason: string],
   ): CheckerResult {
-    if (this.total > 0) return { valid: false, reason: `anomalies: ${this.formatCounts()}`, ...this.result(), stats };
+    if (this.total > 0) {
+      return { valid: false, reason: `anomalies: ${this.formatCounts()}`, ...this.result(), stats };
+    }
     const [valid, reason] = defaultVerdict();
     return { valid, reason, anomalies: [], stats };
   }

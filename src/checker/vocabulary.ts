@@ -41,14 +41,20 @@ export class UnknownOperationError extends RejectedOperationError {
  */
 export function validatedCalls(history: readonly Operation[], vocabulary: Vocabulary): Pair[] {
   const calls = clientPairs(history);
-  for (const call of calls) checkCall(call, vocabulary);
+  for (const call of calls) {
+    checkCall(call, vocabulary);
+  }
   return calls;
 }
 
 /** Throws an UnknownOperationError if the call is not in the vocabulary, and a RejectedOperationError if a required invocation is missing. */
 export function checkCall({ invocation }: Pair, vocabulary: Vocabulary): void {
-  if (!vocabulary.functions.includes(invocation.f)) throw new UnknownOperationError(invocation, vocabulary);
-  if (!vocabulary.needsInvocations || invocation.type === 'invoke') return;
+  if (!vocabulary.functions.includes(invocation.f)) {
+    throw new UnknownOperationError(invocation, vocabulary);
+  }
+  if (!vocabulary.needsInvocations || invocation.type === 'invoke') {
+    return;
+  }
   throw new RejectedOperationError(
     invocation,
     `it has no invocation, and ${vocabulary.name} needs the real-time order of calls`,

@@ -13,7 +13,10 @@ export async function callAndPrint<Result extends { readonly status: number }>(
   const emit = progressPrinter(terminal, json === true);
   const result = await withInterrupt(terminal, (interrupt) => call({ interrupt, emit }));
   terminal.setStatus('');
-  if (json) terminal.printJson(toJson(result));
-  else print(terminal, result);
+  if (json) {
+    terminal.printJson(toJson(result));
+  } else {
+    print(terminal, result);
+  }
   return result.status;
 }

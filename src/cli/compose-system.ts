@@ -50,7 +50,9 @@ ${health === null ? '' : `  ready: { node: (node) => node.get(${quote(health)}) 
 
 /** The source of the `dependencies` field, or an empty string if there are none. */
 function dependenciesField(services: readonly ComposeService[]): string {
-  if (services.length === 0) return '';
+  if (services.length === 0) {
+    return '';
+  }
   const entries = services.flatMap(({ nodes, isDurable }) =>
     nodes.map((node) => `    ${quote(node)}: ${isDurable ? "{ survives: ['kill'] }" : '{}'},\n`),
   );
@@ -84,7 +86,9 @@ function parseCompose(path: string, source: string, environment: NodeJS.ProcessE
   } catch (error) {
     throw invalid((error as Error).message);
   }
-  if (!isRecord(file) || !isRecord(file['services'])) throw invalid('no services are defined');
+  if (!isRecord(file) || !isRecord(file['services'])) {
+    throw invalid('no services are defined');
+  }
   const services = Object.entries(file['services']).flatMap(([name, service]): [string, Fields][] =>
     isRecord(service) ? [[name, service]] : [],
   );
@@ -96,7 +100,9 @@ function parseCompose(path: string, source: string, environment: NodeJS.ProcessE
       : [],
   );
   const running = services.filter(([name, { profiles }]) => !isTexts(profiles) && !oneShotServices.includes(name));
-  if (running.length === 0) throw invalid('no long-running service is defined outside a profile');
+  if (running.length === 0) {
+    throw invalid('no long-running service is defined outside a profile');
+  }
   const folder = basename(resolve(path, '..'))
     .toLowerCase()
     .replace(/[^a-z\d_-]/g, '');

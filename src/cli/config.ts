@@ -14,28 +14,38 @@ export function addConfigHook(program: Command): void {
     const path = program.opts<{ config?: string }>().config ?? readEnv('config');
     const config = await loadConfig(path);
     const { parent } = command;
-    if (parent !== null && parent !== program) inheritOptions(command, parent);
+    if (parent !== null && parent !== program) {
+      inheritOptions(command, parent);
+    }
     const commandName = (parent === program ? command : (parent ?? command)).name();
     const shared = sharedConfig(config, commandName, command.args[0]);
     const section = recordOf(config[commandName]);
-    if (path === undefined) folderOptions.set(command, { ...shared, ...section });
+    if (path === undefined) {
+      folderOptions.set(command, { ...shared, ...section });
+    }
     for (const option of command.options) {
       const name = option.attributeName();
       const envValue = readEnv(option.name());
       // `shrink` is both a section and an option of `run`.
       const value = section[name] ?? (name === 'shrink' && isRecord(shared[name]) ? undefined : shared[name]);
       if (command.getOptionValueSource(name) === 'cli') {
-        if (name === 'option' && isRecord(value))
+        if (name === 'option' && isRecord(value)) {
           command.setOptionValue(name, addPairs(command.getOptionValue(name), value));
-      } else if (envValue !== undefined) command.setOptionValueWithSource(name, parseEnvValue(option, envValue), 'env');
-      else if (value !== undefined) command.setOptionValueWithSource(name, value, 'config');
+        }
+      } else if (envValue !== undefined) {
+        command.setOptionValueWithSource(name, parseEnvValue(option, envValue), 'env');
+      } else if (value !== undefined) {
+        command.setOptionValueWithSource(name, value, 'config');
+      }
     }
   });
 }
 
 /** The top-level options that apply to a command. One that reads a stored run takes only the modules among them, and one that reads a history none. */
 function sharedConfig(config: Fields, command: string, input = ''): Fields {
-  if (!['check', 'replay', 'shrink'].includes(command)) return config;
+  if (!['check', 'replay', 'shrink'].includes(command)) {
+    return config;
+  }
   const isRun =
     command === 'replay' ||
     /\.html?$/i.test(input) ||
@@ -60,9 +70,12 @@ function addPairs(pairs: readonly string[], configured: Fields): readonly string
 function inheritOptions(command: Command, parent: Command): void {
   for (const option of parent.options) {
     const name = option.attributeName();
-    if (parent.getOptionValueSource(name) !== 'cli') continue;
-    if (!command.options.some(({ long }) => long === option.long))
+    if (parent.getOptionValueSource(name) !== 'cli') {
+      continue;
+    }
+    if (!command.options.some(({ long }) => long === option.long)) {
       throw new UsageError('bad-option', `${option.long} does not apply to ${command.name()}`, { remedy: 'Omit it.' });
+    }
     command.setOptionValueWithSource(name, parent.getOptionValue(name), 'cli');
   }
 }
@@ -74,7 +87,9 @@ export function rejectRepeatedOptions(command: Command): void {
     const values: unknown[] = [];
     command.on(`option:${option.name()}`, (value: unknown) => {
       values.push(value);
-      if (value !== values[0]) throw givenTwice(`--${option.name()}`, values[0], value);
+      if (value !== values[0]) {
+        throw givenTwice(`--${option.name()}`, values[0], value);
+      }
     });
   }
   command.commands.forEach(rejectRepeatedOptions);
@@ -86,13 +101,17 @@ function readEnv(name: string): string | undefined {
 }
 
 function parseEnvValue({ required, parseArg }: Option, value: string): unknown {
-  if (!required) return !/^(0|false|no)$/i.test(value);
+  if (!required) {
+    return !/^(0|false|no)$/i.test(value);
+  }
   return parseArg === undefined ? value : parseArg(value, undefined);
 }
 
 /** Loads the given configuration file, or the default one in the current directory. Throws a UsageError for unknown names. */
 async function loadConfig(path = configFiles.find((name) => existsSync(name))): Promise<Fields> {
-  if (path === undefined || path === 'none') return {};
+  if (path === undefined || path === 'none') {
+    return {};
+  }
   const { loadModule } = await import('../controller/spec/load-module.ts');
   const { configNames, configSections } = await import('../api/options.ts');
   const config = await loadModule('--config', path);
@@ -101,21 +120,25 @@ async function loadConfig(path = configFiles.find((name) => existsSync(name))): 
     throw new UsageError('bad-config', `${path} does not export an object`, { remedy });
   }
   for (const [name, value] of Object.entries(config)) {
-    if (configNames.includes(name) && !(name in configSections && isRecord(value))) continue;
+    if (configNames.includes(name) && !(name in configSections && isRecord(value))) {
+      continue;
+    }
     const knownNames = Object.hasOwn(configSections, name) ? configSections[name] : undefined;
-    if (knownNames === undefined)
+    if (knownNames === undefined) {
       throw unknownNameError('bad-config', `option in ${path} named`, name, [
         ...configNames,
         ...Object.keys(configSections),
       ]);
+    }
     if (!isRecord(value)) {
       throw new UsageError('bad-config', `${path}: ${name} must be an object of options`, {
         remedy: `Write ${name}: { ${knownNames[0]}: ... }.`,
       });
     }
     const unknownName = Object.keys(value).find((option) => !knownNames.includes(option));
-    if (unknownName !== undefined)
+    if (unknownName !== undefined) {
       throw unknownNameError('bad-config', `option of ${name} in ${path} named`, unknownName, knownNames);
+    }
   }
   return config;
 }

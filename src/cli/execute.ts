@@ -7,14 +7,18 @@ export default async function execute(args: readonly string[]): Promise<number> 
   // A broken pipe is not an error: `head`, for example, stops reading early.
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EPIPE') throw error;
+      if (error.code !== 'EPIPE') {
+        throw error;
+      }
     });
   }
   const status = await new Promise<number>((resolve, reject) => {
     // Without this handler, an uncaught error would make Node exit with status 1, which is reserved for "anomaly found". Exiting without cleanup is
     // safe, because a separate watchdog removes any leftover containers.
     process.on('uncaughtException', (error) => {
-      if (!isDriverError()) reject(error);
+      if (!isDriverError()) {
+        reject(error);
+      }
     });
     runCommandLine(args).then(resolve, reject);
   }).catch((error: unknown) => reportError(args, error));

@@ -1,7 +1,7 @@
 import { stringify } from 'yaml';
+import type { Context } from '../api/progress.ts';
 import { runJob } from '../nightly/kubernetes/job.ts';
 import { type PreparedJob, reusableManifestOf } from '../nightly/kubernetes/prepare-job.ts';
-import type { Context } from '../api/progress.ts';
 import { callAndPrint } from './call-api.ts';
 import { printNightly } from './print-results.ts';
 
@@ -11,7 +11,9 @@ export function executeJob(
   prepare: (context: Context) => Promise<PreparedJob>,
 ): Promise<number> {
   const run = async (context: Context) => runJob(await prepare(context), context);
-  if (!dryRun) return callAndPrint(json, run, printNightly, ({ record }) => record);
+  if (!dryRun) {
+    return callAndPrint(json, run, printNightly, ({ record }) => record);
+  }
   return callAndPrint(
     json,
     async (context) => ({ status: 0, manifest: reusableManifestOf(await prepare(context)) }),

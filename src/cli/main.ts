@@ -26,8 +26,12 @@ async function executeInSubprocess(): Promise<number> {
   }
   // Ctrl-Z suspends both. When the shell resumes this process, it continues here and resumes the subprocess.
   process.on('SIGTSTP', () => {
-    if (child.pid === undefined) return;
-    for (const pid of [-child.pid, process.pid]) process.kill(pid, 'SIGSTOP');
+    if (child.pid === undefined) {
+      return;
+    }
+    for (const pid of [-child.pid, process.pid]) {
+      process.kill(pid, 'SIGSTOP');
+    }
     process.kill(-child.pid, 'SIGCONT');
   });
   try {

@@ -23,7 +23,9 @@ export async function checkModel(args: CheckArguments): Promise<number> {
   if (args.diagram !== undefined && model.lifelines === undefined) {
     throw new UsageError('bad-option', `--diagram: the model ${args.model} has no actors to draw`);
   }
-  if (args.diagram !== undefined) checkWritable(args.diagram);
+  if (args.diagram !== undefined) {
+    checkWritable(args.diagram);
+  }
   const hasDefaultDepth = args.model === undefined && args.search !== 'simulation';
   const settings = resolveSearch(args, hasDefaultDepth ? 10 : null);
   const startedMs = Date.now();
@@ -43,9 +45,16 @@ export async function checkModel(args: CheckArguments): Promise<number> {
   });
   const seconds = elapsedSeconds();
   const report = { model, result, settings, seconds };
-  if (args.json) terminal.printJson(reportJson(report));
-  else for (const line of reportLines(report)) terminal.print(line);
-  for (const line of vacuityWarnings(report)) terminal.logText(line);
+  if (args.json) {
+    terminal.printJson(reportJson(report));
+  } else {
+    for (const line of reportLines(report)) {
+      terminal.print(line);
+    }
+  }
+  for (const line of vacuityWarnings(report)) {
+    terminal.logText(line);
+  }
   const diagramStatuses = args.diagram === undefined ? [] : [drawDiagram(terminal, report, args.diagram)];
   return mergeStatuses([statusOfSearch(result, settings), ...diagramStatuses]);
 }
@@ -57,7 +66,9 @@ export async function checkModel(args: CheckArguments): Promise<number> {
  */
 function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: SearchSettings): number {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
-  if (outcomes.includes('violated') || outcomes.includes('never')) return exitStatus.invalid;
+  if (outcomes.includes('violated') || outcomes.includes('never')) {
+    return exitStatus.invalid;
+  }
   const isComplete =
     result.stopReason === null ||
     result.stopReason === 'walks' ||
@@ -68,7 +79,9 @@ function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: Se
 function progressLogger(terminal: Terminal, elapsedSeconds: () => number): (progress: SearchProgress) => void {
   let lastLogSeconds = 0;
   return ({ states, unique, depth }) => {
-    if (elapsedSeconds() - lastLogSeconds < 1) return;
+    if (elapsedSeconds() - lastLogSeconds < 1) {
+      return;
+    }
     lastLogSeconds = elapsedSeconds();
     terminal.log(`Checking. states=${states}, unique=${unique}, depth=${depth}, sec=${Math.round(lastLogSeconds)}`);
   };
@@ -76,8 +89,12 @@ function progressLogger(terminal: Terminal, elapsedSeconds: () => number): (prog
 
 function createStopCheck({ timeMs, memoryBytes }: SearchSettings, elapsedSeconds: () => number, interrupt: Interrupt) {
   return () => {
-    if (interrupt.requested) return 'interrupt';
-    if (timeMs !== null && elapsedSeconds() * 1000 > timeMs) return 'time';
+    if (interrupt.requested) {
+      return 'interrupt';
+    }
+    if (timeMs !== null && elapsedSeconds() * 1000 > timeMs) {
+      return 'time';
+    }
     // `rss` covers the whole process, including all threads and the models themselves.
     return process.memoryUsage.rss() > memoryBytes ? 'memory' : null;
   };

@@ -17,7 +17,9 @@ export function reportLines(report: CheckReport): string[] {
     `Done. states=${result.states}, unique=${result.unique}, depth=${result.depth}, sec=${seconds.toFixed(1)}`,
     describeCoverage(report),
   ];
-  for (const finding of result.findings) lines.push(...findingLines(model, result, finding));
+  for (const finding of result.findings) {
+    lines.push(...findingLines(model, result, finding));
+  }
   return lines;
 }
 
@@ -79,7 +81,9 @@ function pathJson(model: Model<unknown, unknown>, path: Path<unknown, unknown>):
  */
 function unreachedProperties(result: SearchResult<unknown, unknown>): string[] {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
-  if (outcomes.includes('violated')) return [];
+  if (outcomes.includes('violated')) {
+    return [];
+  }
   return result.findings
     .filter(({ property }, index) => property.expectation === 'sometimes' && outcomes[index] === 'open')
     .map(({ property }) => property.name);
@@ -118,7 +122,9 @@ function findingLines(
   finding: PropertyResult<unknown, unknown>,
 ): string[] {
   const { property, path } = finding;
-  if (path === null) return [`${property.name}: ${describeOutcome(result, finding)}`];
+  if (path === null) {
+    return [`${property.name}: ${describeOutcome(result, finding)}`];
+  }
   const kind = property.expectation === 'sometimes' ? 'example' : 'counterexample';
   return [
     `Discovered "${property.name}" ${kind} Path[${path.steps.length}]:`,

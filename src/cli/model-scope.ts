@@ -138,7 +138,9 @@ function parseMembers(text: string, nodes: number): Configuration {
   const areValid = members.every(
     ({ id }, index) => names.includes(id) && members.findIndex((m) => m.id === id) === index,
   );
-  if (areValid && members.some(({ role }) => role === 'voter')) return sortById(members);
+  if (areValid && members.some(({ role }) => role === 'voter')) {
+    return sortById(members);
+  }
   throw new UsageError('bad-option', `--change ${JSON.stringify(text)}: invalid member list`, {
     remedy: `List distinct nodes from ${names.join(', ')}, including at least one voter, such as n2,n3~.`,
   });
@@ -153,6 +155,7 @@ export function rejectOptionsExcept(allowed: readonly string[], args: ScopeArgum
     const name = option.attributeName() as keyof ScopeArguments;
     return !allowed.includes(name) && args[name] !== (option.negate || undefined);
   });
-  if (unsupported.length > 0)
+  if (unsupported.length > 0) {
     throw new UsageError('bad-option', `${unsupported.map(({ long }) => long).join(', ')}: ${reason}`);
+  }
 }

@@ -18,7 +18,9 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
   let isSwarm = false;
   let ended: RunResult | null = null;
   const printEnded = (): void => {
-    if (ended !== null && !json && !isSwarm) printRun(terminal, ended);
+    if (ended !== null && !json && !isSwarm) {
+      printRun(terminal, ended);
+    }
     ended = null;
   };
   return (event) => {
@@ -54,12 +56,16 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
 function printRunError(terminal: Terminal, run: RunResult): void {
   terminal.setStatus('');
   const isInVerdict = 'folder' in run && run.status === exitStatusOf(run.valid) && run.error?.code === 'interrupted';
-  if (run.error !== undefined && !isInVerdict) terminal.printError(run.error);
+  if (run.error !== undefined && !isInVerdict) {
+    terminal.printError(run.error);
+  }
 }
 
 function printPhase(terminal: Terminal, event: Extract<ProgressEvent, { type: 'phase' }>, isNewPhase: boolean): void {
   const { phase, detail, counts, fault, lastError, runsDirectory } = event;
-  if (isNewPhase) terminal.log(`${phase}${detail === '' ? '' : `: ${detail}`}`);
+  if (isNewPhase) {
+    terminal.log(`${phase}${detail === '' ? '' : `: ${detail}`}`);
+  }
   if (isNewPhase && phase === 'running' && event.backend === 'docker') {
     const flag = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellQuote(runsDirectory)}`;
     terminal.log(`  to watch live at http://127.0.0.1:${defaultServePort}/, run: raft-chaos serve${flag}`);
@@ -89,6 +95,8 @@ export function describeCounts({
 function describeBatch({ test, valid, invalid, runs, inconclusive: [reason] }: BatchRecord): string {
   const failure = runs.find((run) => run.valid === false);
   const counts = `${test}: ${valid} valid, ${invalid} invalid`;
-  if (failure !== undefined) return `${counts}: ${failure.summary}`;
+  if (failure !== undefined) {
+    return `${counts}: ${failure.summary}`;
+  }
   return reason === undefined ? counts : `${counts}; no verdict: ${reason.sentence}`;
 }

@@ -1,20 +1,23 @@
-import type { NightlyResult } from '../nightly/result.ts';
 import type { RunsResult, SeriesResult } from '../api/run.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
 import { abbreviate, pluralize } from '../checker/verdict.ts';
-import { describeSize } from '../search/shrink/trial.ts';
 import { formatFailedRuns, formatRate } from '../nightly/report/format.ts';
+import type { NightlyResult } from '../nightly/result.ts';
+import { describeSize } from '../search/shrink/trial.ts';
 import { describeCounts } from './print-progress.ts';
 import { printRun } from './print-run.ts';
 import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';
 import type { Terminal } from './terminal.ts';
 
 export function printRuns(terminal: Terminal, result: RunsResult): void {
-  if ('notValid' in result) printSwarm(terminal, result);
-  else printSeries(terminal, 'runs' in result ? result : { status: result.status, runs: [result] });
+  if ('notValid' in result) {
+    printSwarm(terminal, result);
+  } else {
+    printSeries(terminal, 'runs' in result ? result : { status: result.status, runs: [result] });
+  }
 }
 
 /** Prints the last run, and a summary if there were several. The earlier ones have been printed already. */
@@ -25,8 +28,12 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   const lists = result.status === exitStatus.valid ? runs.map((run) => ('folder' in run && run.notTried) || []) : [];
   const missed = lists[0]?.filter((line) => lists.every((list) => list.includes(line))) ?? [];
   const notes: readonly Note[] = missed.length === 0 ? others : [['not tried', missed.join('\n')], ...others];
-  if (last !== undefined) printRun(terminal, last, runs.length === 1 ? notes : []);
-  if (runs.length < 2) return;
+  if (last !== undefined) {
+    printRun(terminal, last, runs.length === 1 ? notes : []);
+  }
+  if (runs.length < 2) {
+    return;
+  }
   const count = (status: number): number => runs.filter((run) => run.status === status).length;
   const valid = count(exitStatus.valid);
   const invalid = count(exitStatus.invalid);
@@ -36,7 +43,9 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   );
   printNotes(terminal, notes);
   const worst = runs.find(({ status }) => status === result.status);
-  if (worst !== undefined && 'report' in worst) printReportPath(terminal, worst.report);
+  if (worst !== undefined && 'report' in worst) {
+    printReportPath(terminal, worst.report);
+  }
 }
 
 const maxPrintedSeeds = 10;
@@ -47,9 +56,13 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
   const seeds = abbreviate(unknown, maxPrintedSeeds, String).join(', ');
   const counts = `${describeCounts(swarm)}${swarm.interrupted ? '; interrupted' : ''}`;
-  if (status === exitStatus.valid) terminal.printVerdict(true, counts);
-  else if (status === exitStatus.unknown) terminal.printVerdict('unknown', counts);
-  else terminal.printText('', counts);
+  if (status === exitStatus.valid) {
+    terminal.printVerdict(true, counts);
+  } else if (status === exitStatus.unknown) {
+    terminal.printVerdict('unknown', counts);
+  } else {
+    terminal.printText('', counts);
+  }
   const notes: Note[] = [
     [
       'seeds',
@@ -57,20 +70,27 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
     ],
     ...swarm.servers.map((server): Note => ['server', server]),
   ];
-  if (unknown.length > 0)
+  if (unknown.length > 0) {
     notes.push(['unknown', `seeds ${seeds}; ${swarm.unknownReason ?? 'too few to affect the exit status'}`]);
-  for (const { sentence, runs: count, seed } of swarm.warnings)
+  }
+  for (const { sentence, runs: count, seed } of swarm.warnings) {
     notes.push(['warning', `${sentence} (${pluralize(count, 'run')}, such as seed ${seed})`]);
+  }
   // Coverage matters only if nothing was found.
   const coverage = status === exitStatus.invalid ? [] : describeCoverage(swarm);
   printNotes(terminal, coverage.length === 0 ? notes : [...notes, ['coverage', coverage.join('\n')]]);
-  if (status === exitStatus.valid) return;
+  if (status === exitStatus.valid) {
+    return;
+  }
   const failures = notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
   const stored = runs.find((run) => run.status === status && 'folder' in run && run.error === undefined);
   const shown = stored ?? failures.find(({ valid }) => valid === false) ?? failures[0];
-  for (const { valid, abortCode, seed, summary } of failures.filter(({ seed }) => seed !== shown?.seed))
+  for (const { valid, abortCode, seed, summary } of failures.filter(({ seed }) => seed !== shown?.seed)) {
     terminal.printRow(abortCode === undefined ? valid : 'unknown', `seed ${seed}`, summary);
-  if (shown === undefined) return;
+  }
+  if (shown === undefined) {
+    return;
+  }
   terminal.print('');
   if (!('status' in shown)) {
     terminal.printVerdict(
@@ -78,11 +98,12 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
       `seed ${shown.seed}: ${shown.summary}`,
     );
     printVerbatim(terminal, 'reproduce', shown.command);
-  } else
+  } else {
     printRun(terminal, shrunk?.run ?? shown, [
       ['failed', `run ${((shown.seed - firstSeed) >>> 0) + 1}, with seed ${shown.seed}`],
       ...(shrunk === null ? [] : describeShrinking(shrunk, '--shrink')),
     ]);
+  }
 }
 
 /** Lists the rare states that no run reached, because bugs that depend on them were not tested, then those that at most 20 % reached. */
@@ -91,7 +112,9 @@ function describeCoverage({
   coverage,
   completed,
 }: Pick<SwarmResult, 'rareStates' | 'coverage' | 'completed'>): readonly string[] {
-  if (rareStates.length === 0) return [];
+  if (rareStates.length === 0) {
+    return [];
+  }
   const states = rareStates.map((state) => ({ state, runs: coverage[state] ?? 0 }));
   const unreached = states.filter(({ runs }) => runs === 0).map(({ state }) => state);
   const count = `${states.length - unreached.length} of ${states.length} rare states were reached`;
@@ -107,22 +130,27 @@ type ShrinkResult = RunShrinkResult | HistoryShrinkResult;
 /** `budgetFlag` is the flag to suggest for giving the search more time. */
 function describeShrinking(result: ShrinkResult, budgetFlag: string): Note[] {
   const notes: Note[] = [];
-  if (result.to === null) notes.push(['not shrunk', result.reason]);
-  else if ('history' in result) notes.push(['shrunk', `from ${pluralize(result.from, 'operation')} to ${result.to}`]);
-  else {
+  if (result.to === null) {
+    notes.push(['not shrunk', result.reason]);
+  } else if ('history' in result) {
+    notes.push(['shrunk', `from ${pluralize(result.from, 'operation')} to ${result.to}`]);
+  } else {
     const sizes = `from ${describeSize(result.from)}\nto ${describeSize(result.to)}, after ${result.attempts} runs`;
     notes.push(['shrunk', `${sizes}\n${result.noReturnSentence}`]);
   }
-  if (!result.isMinimal)
+  if (!result.isMinimal) {
     notes.push(['warning', `shrinking stopped early; a larger ${budgetFlag} may give a smaller result`]);
+  }
   return notes;
 }
 
 export function printShrinkResult(terminal: Terminal, result: ShrinkResult): void {
   const notes = describeShrinking(result, '--budget');
-  if (result.to === null) printNotes(terminal, notes);
-  else if ('run' in result) printRun(terminal, result.run, notes);
-  else {
+  if (result.to === null) {
+    printNotes(terminal, notes);
+  } else if ('run' in result) {
+    printRun(terminal, result.run, notes);
+  } else {
     terminal.printVerdict(false, headlineOf(result));
     printResults(terminal, result);
     printNotes(terminal, notes);
@@ -142,10 +170,13 @@ export function printNightly(terminal: Terminal, { report, record }: NightlyResu
       cause === null ? ['example', sentence] : ['cause', cause],
       ['failed', `${formatFailedRuns(group)}; most often ${formatRate(rate)}`],
     ]);
-    if (runs[0] !== undefined) printVerbatim(terminal, 'reproduce', runs[0].command);
+    if (runs[0] !== undefined) {
+      printVerbatim(terminal, 'reproduce', runs[0].command);
+    }
   }
   terminal.print('');
-  for (const { code, runs, sentence } of record.inconclusive)
+  for (const { code, runs, sentence } of record.inconclusive) {
     terminal.printCheck('unknown', '', `no verdict: ${pluralize(runs, 'run')} (${code}): ${sentence}`);
+  }
   printReportPath(terminal, report);
 }

@@ -7,7 +7,9 @@ import type { Terminal } from './terminal.ts';
 
 /** Prints a run, up to the path of the report that explains it. Its error has been printed as it ended. */
 export function printRun(terminal: Terminal, run: RunResult, notes: readonly Note[] = []): void {
-  if (!('folder' in run)) return;
+  if (!('folder' in run)) {
+    return;
+  }
   // A harness failure overrides the verdict unless the run found an anomaly. An overridden verdict is not printed.
   if (run.status !== exitStatusOf(run.valid)) {
     printDetached(terminal, run.detached);
@@ -15,8 +17,12 @@ export function printRun(terminal: Terminal, run: RunResult, notes: readonly Not
   }
   terminal.printVerdict(run.valid, headlineOf(run));
   printResults(terminal, run);
-  if (run.profile !== undefined) printNotes(terminal, [['profile', describeProfile(run.profile)]]);
-  if (run.backend === 'sim') printVerbatim(terminal, 'history', `sha256 ${run.historySha256}`);
+  if (run.profile !== undefined) {
+    printNotes(terminal, [['profile', describeProfile(run.profile)]]);
+  }
+  if (run.backend === 'sim') {
+    printVerbatim(terminal, 'history', `sha256 ${run.historySha256}`);
+  }
   printNotes(terminal, notes);
   printDetached(terminal, run.detached);
   printVerbatim(terminal, 'reproduce', run.command);
@@ -26,9 +32,13 @@ export function printRun(terminal: Terminal, run: RunResult, notes: readonly Not
 /** Prints how to reach the nodes that are still running, and how to remove them. */
 function printDetached(terminal: Terminal, detached: readonly DetachedNode[] = []): void {
   const [first] = detached;
-  if (first === undefined) return;
+  if (first === undefined) {
+    return;
+  }
   terminal.print('  the cluster is healed and still running. Addresses on its Docker network:');
-  for (const { node, container, address } of detached) terminal.print(`    ${node}  ${address}  ${container}`);
+  for (const { node, container, address } of detached) {
+    terminal.print(`    ${node}  ${address}  ${container}`);
+  }
   terminal.print(`  open a shell on a node: docker exec -it ${first.container} sh`);
   terminal.print(
     `  if its image has no shell: docker exec -it ${first.agent} sh (same process and network namespaces)`,

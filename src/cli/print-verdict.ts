@@ -24,7 +24,9 @@ const maxLines = 8;
 const labelOf = (label: string): string => `  ${`${label}:`.padEnd(11)} `;
 
 export function printNotes(terminal: Terminal, notes: readonly Note[]): void {
-  for (const [label, text] of notes) terminal.printText(labelOf(label), text);
+  for (const [label, text] of notes) {
+    terminal.printText(labelOf(label), text);
+  }
 }
 
 /** Prints a command or a path, which is never wrapped. */
@@ -40,7 +42,9 @@ export function printReportPath(terminal: Terminal, report: string): void {
 
 /** The text after the verdict's word. */
 export function headlineOf({ valid, findings, checkers, summary }: Results): string {
-  if (valid !== true) return findings[0]?.title ?? summary;
+  if (valid !== true) {
+    return findings[0]?.title ?? summary;
+  }
   const all = Object.values(checkers).map(checkOutcome);
   const passed = all.filter((outcome) => outcome === true).length;
   const text = `${plural(passed, 'check')} passed`;
@@ -91,16 +95,22 @@ function describeFinding({ anomalies, faults }: Results, finding: Finding, cause
   }
   const related = finding.anomalies.flatMap((index) => anomalies[index] ?? []);
   const violation = related.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
-  if (cause !== undefined) notes.push(['cause', cause]);
-  else if (violation !== undefined) notes.push(['violation', violation.sentence]);
+  if (cause !== undefined) {
+    notes.push(['cause', cause]);
+  } else if (violation !== undefined) {
+    notes.push(['violation', violation.sentence]);
+  }
   const active = abbreviate(
     finding.faults.flatMap((index) => faults[index] ?? []),
     maxListed,
     describeFault,
   );
-  if (active.length > 0 && finding.precedesFaults) active.push('also seen without a fault');
-  if (faults.length > 0 && finding.operations.length > 0)
+  if (active.length > 0 && finding.precedesFaults) {
+    active.push('also seen without a fault');
+  }
+  if (faults.length > 0 && finding.operations.length > 0) {
     notes.push(['faults', active.join('\n') || describeNoFault(faults, finding)]);
+  }
   return notes;
 }
 

@@ -65,7 +65,9 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   const load = async (names: readonly string[]): Promise<void> => {
     for (const name of names) {
       const command = stubs.get(name);
-      if (command === undefined || !stubs.delete(name)) continue;
+      if (command === undefined || !stubs.delete(name)) {
+        continue;
+      }
       const module = (await import(`./commands/${name}.ts`)) as CommandModule;
       module.configure(command, exit);
     }
@@ -85,8 +87,12 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
     await program.parseAsync([...args], { from: 'user' });
   } catch (error) {
     // Commander also throws after printing help on request, which is not a failure.
-    if (error instanceof CommanderError && error.exitCode === 0) return exitStatus.valid;
-    if (!(error instanceof CommanderError)) return reportError(args, error);
+    if (error instanceof CommanderError && error.exitCode === 0) {
+      return exitStatus.valid;
+    }
+    if (!(error instanceof CommanderError)) {
+      return reportError(args, error);
+    }
     await load(Object.keys(summaries));
     return reportError(args, suggestSubcommand(program, error));
   }
@@ -102,7 +108,9 @@ function suggestSubcommand(program: Command, error: CommanderError): CommanderEr
     return new CommanderError(error.exitCode, error.code, `${problem}\n(Did you mean \`${command}\`?)`);
   };
   const translated = name?.startsWith('-') ? translateRaftLite(program.args) : null;
-  if (translated !== null) return suggest(...translated);
+  if (translated !== null) {
+    return suggest(...translated);
+  }
   const meant = program.commands.flatMap(({ commands }) => commands).find((command) => command.name() === name);
   const isAccepted =
     error.code === 'commander.unknownOption'
@@ -118,7 +126,9 @@ function translateRaftLite(args: readonly string[]): string[] | null {
   const renamed = args.map((arg) => renames.get(arg) ?? arg);
   const index = renamed.indexOf('-m');
   const mode = index < 0 ? undefined : renamed[index + 1];
-  if (mode !== 'check' && mode !== 'explore') return null;
+  if (mode !== 'check' && mode !== 'explore') {
+    return null;
+  }
   return ['model', mode, '--compat', 'raft-lite', ...renamed.toSpliced(index, 2)];
 }
 
@@ -128,9 +138,15 @@ export function reportError(args: readonly string[], thrown: unknown): number {
   const isFromParser = thrown instanceof CommanderError;
   const error = isFromParser ? new UsageError(thrown.code, thrown.message) : asChaosError(thrown, 'internal error');
   const status = statusOfError(error);
-  if (!isFromParser) terminal.printError(error);
+  if (!isFromParser) {
+    terminal.printError(error);
+  }
   // Without a command, the help has been printed instead of an error.
-  else if (thrown.code !== 'commander.help') terminal.log(thrown.message);
-  if (args.includes('--json')) terminal.printJson({ status, error: errorToJson(error) });
+  else if (thrown.code !== 'commander.help') {
+    terminal.log(thrown.message);
+  }
+  if (args.includes('--json')) {
+    terminal.printJson({ status, error: errorToJson(error) });
+  }
   return status;
 }

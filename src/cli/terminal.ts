@@ -60,7 +60,9 @@ export class Terminal {
    * afterwards appears only on standard error.
    */
   printJson(document: unknown): void {
-    if (Terminal.#hasPrintedJson) return;
+    if (Terminal.#hasPrintedJson) {
+      return;
+    }
     Terminal.#hasPrintedJson = true;
     this.#erase();
     process.stdout.write(`${escapeControlLines(JSON.stringify(document, bigintReplacer, 2))}\n`);
@@ -81,7 +83,9 @@ export class Terminal {
   setStatus(line: string): void {
     if (!this.#isTty) {
       const nowMs = performance.now();
-      if (line === '' || nowMs - this.#lastLogMs < logIntervalMs) return;
+      if (line === '' || nowMs - this.#lastLogMs < logIntervalMs) {
+        return;
+      }
       this.#lastLogMs = nowMs;
       this.log(line);
       return;
@@ -95,7 +99,9 @@ export class Terminal {
   printError(error: { readonly message: string; readonly remedy?: string | undefined }): void {
     this.setStatus('');
     this.log(`raft-chaos: ${error.message}`);
-    if (error.remedy !== undefined) this.log(`  ${error.remedy}`);
+    if (error.remedy !== undefined) {
+      this.log(`  ${error.remedy}`);
+    }
   }
 
   #writeLine(stream: NodeJS.WriteStream, line: string): void {
@@ -105,11 +111,15 @@ export class Terminal {
   }
 
   #erase(): void {
-    if (this.#status !== '') process.stderr.write('\r\u001b[2K');
+    if (this.#status !== '') {
+      process.stderr.write('\r\u001b[2K');
+    }
   }
 
   #redraw(): void {
-    if (this.#status !== '') process.stderr.write(this.#status);
+    if (this.#status !== '') {
+      process.stderr.write(this.#status);
+    }
   }
 }
 
@@ -135,7 +145,9 @@ export function wrap(text: string, width: number): string[] {
     let line = '';
     for (const [word] of paragraph.trimEnd().matchAll(/\s*(?:`[^`]*`|\d (?:m?s|%)(?!\w)|\S)+/g)) {
       const isFull = line !== '' && line.length + word.length > Math.max(width, minTextWidth);
-      if (isFull) lines.push(line);
+      if (isFull) {
+        lines.push(line);
+      }
       line = isFull ? word.trimStart() : line + word;
     }
     return [...lines, line];
@@ -170,8 +182,12 @@ function styled(outcome: CheckOutcome, form: 'word' | 'mark'): string {
 /** Whether to use colour. Node 20's `styleText` gets this wrong: it ignores NO_COLOR and does not check for a TTY. */
 function shouldColor(): boolean {
   const { NO_COLOR, FORCE_COLOR } = process.env;
-  if (NO_COLOR !== undefined && NO_COLOR !== '') return false;
-  if (FORCE_COLOR !== undefined) return FORCE_COLOR !== '0';
+  if (NO_COLOR !== undefined && NO_COLOR !== '') {
+    return false;
+  }
+  if (FORCE_COLOR !== undefined) {
+    return FORCE_COLOR !== '0';
+  }
   return process.stdout.isTTY === true;
 }
 
@@ -187,11 +203,15 @@ export async function withInterrupt<T>(terminal: Terminal, work: (interrupt: Int
     terminal.log('stopping gracefully; interrupt again to stop immediately');
     interrupt.request();
   };
-  for (const signal of terminationSignals) process.on(signal, onSignal);
+  for (const signal of terminationSignals) {
+    process.on(signal, onSignal);
+  }
   try {
     return await work(interrupt);
   } finally {
-    for (const signal of terminationSignals) process.off(signal, onSignal);
+    for (const signal of terminationSignals) {
+      process.off(signal, onSignal);
+    }
   }
 }
 
@@ -204,7 +224,9 @@ export async function serveUntilInterrupted(server: LoopbackServer): Promise<voi
   terminal.print(server.url);
   terminal.log('open this URL in a browser; press Ctrl-C to stop');
   await new Promise<void>((resolve) => {
-    for (const signal of terminationSignals) process.once(signal, () => resolve());
+    for (const signal of terminationSignals) {
+      process.once(signal, () => resolve());
+    }
   });
   await server.close();
 }

@@ -9,7 +9,9 @@ export interface UserModelParameters {
 /** Loads a model from a user's module. Called by each search thread. */
 export async function loadUserModel({ file }: UserModelParameters): Promise<Model<unknown, unknown>> {
   const model = (await loadModule('--model', file)) as Partial<Model<unknown, unknown>> | null;
-  if (typeof model?.initialStates === 'function') return model as Model<unknown, unknown>;
+  if (typeof model?.initialStates === 'function') {
+    return model as Model<unknown, unknown>;
+  }
   throw new UsageError('bad-module', `--model ${file}: the default export is not a model`, {
     remedy: 'Use `export default plainModel({ ... })`, or export an ActorModel.',
   });

@@ -58,7 +58,9 @@ export function servingNodes({ nodes, system }: Pick<Cluster, 'nodes' | 'system'
  * included only if its `survives` list names this nemesis. Partitions and network faults may target any node.
  */
 export function targetNodes({ nodes, system }: Cluster, nemesis: string): readonly string[] {
-  if (nemesis === 'partition' || nemesis === 'network') return nodes;
+  if (nemesis === 'partition' || nemesis === 'network') {
+    return nodes;
+  }
   const dependencies = dependenciesOf(system);
   return nodes.filter((node) => {
     const dependency = dependencies.get(node);

@@ -9,8 +9,11 @@ export class CutLinkTable {
   add(fault: string, links: readonly Link[]): readonly Link[] {
     const cutLinks = getOrCreate(this.#byFault, fault, () => new Map<string, Link>());
     const previousSize = cutLinks.size;
-    for (const link of links)
-      if (!cutLinks.has(linkKey(link))) cutLinks.set(linkKey(link), { from: link.from, to: link.to });
+    for (const link of links) {
+      if (!cutLinks.has(linkKey(link))) {
+        cutLinks.set(linkKey(link), { from: link.from, to: link.to });
+      }
+    }
     return [...cutLinks.values()].slice(previousSize);
   }
 

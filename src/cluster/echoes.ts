@@ -43,7 +43,9 @@ export function measureEchoes(
         return;
       }
       roundTripsNs.set(sequenceNumber, clock.nowNs() - startNs);
-      if (sequenceNumber < highestReceived) counts.reordered++;
+      if (sequenceNumber < highestReceived) {
+        counts.reordered++;
+      }
       highestReceived = Math.max(highestReceived, sequenceNumber);
     };
     const stats = (): EchoStats => {
@@ -62,7 +64,9 @@ export function measureEchoes(
     };
     let finishTimer = clock.setTimer(count * sendIntervalMs + echoTimeoutMs, finish);
     const sendNext = (): void => {
-      if (sentNs.length === count) return;
+      if (sentNs.length === count) {
+        return;
+      }
       channel.send(sentNs.length);
       sentNs.push(clock.nowNs());
       clock.setTimer(sendIntervalMs, sendNext);
@@ -70,9 +74,13 @@ export function measureEchoes(
     const channel = open({
       onOpen: sendNext,
       onEcho: (sequenceNumbers) => {
-        for (const sequenceNumber of sequenceNumbers) recordEcho(sequenceNumber);
+        for (const sequenceNumber of sequenceNumbers) {
+          recordEcho(sequenceNumber);
+        }
         const shouldKeepWaiting = roundTripsNs.size < count && (counts.reordered === 0 || sentNs.length < count);
-        if (shouldKeepWaiting) return;
+        if (shouldKeepWaiting) {
+          return;
+        }
         finishTimer.cancel();
         finishTimer = clock.setTimer(roundTripsNs.size < count ? reorderWaitMs : duplicateWaitMs, finish);
       },

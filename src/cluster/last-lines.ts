@@ -28,7 +28,9 @@ function crashCause(allLines: readonly string[]): string | null {
     (index) => crashStarts.some((start) => start.test(lineAt(index))) && !traceback.test(lineAt(index - 1)),
   );
   const last = starts.at(-1);
-  if (last === undefined || lines.length - last > maxLinesSinceError) return null;
+  if (last === undefined || lines.length - last > maxLinesSinceError) {
+    return null;
+  }
   const first = starts.findLast((at) => !nestedError.test(lineAt(at)) && !pythonLink.test(lineAt(at - 1))) ?? last;
   // A panic in Rust ends only its thread. Others panic later, when they miss that thread, so the first panic is the cause.
   const panic = rustPanic.test(lineAt(last)) ? lines.findIndex((line) => rustPanic.test(line)) : last;

@@ -51,7 +51,9 @@ export async function runAdmin(
   action: (administration: Administration, node: TestedNode) => Promise<unknown> | undefined,
 ): Promise<Outcome<void>> {
   const pending = action(cluster.system.administration ?? {}, new TestedNode(viaNode, cluster, callTimeoutMs));
-  if (pending === undefined) return adminFailure("the system's `administration` does not define this operation");
+  if (pending === undefined) {
+    return adminFailure("the system's `administration` does not define this operation");
+  }
   try {
     await awaitResponse(cluster, callTimeoutMs, pending);
     return success(undefined);
@@ -109,7 +111,9 @@ export async function restoreMembership(cluster: Cluster, timeoutMs: number): Pr
   const endNs = clock.nowNs() + timeoutMs * 1e6;
   const membership = { voters: servingNodes(cluster), learners: [] };
   const outcome = await changeMembership(cluster, membership, timeoutMs);
-  if (!outcome.ok || cluster.system.status === undefined) return outcome;
+  if (!outcome.ok || cluster.system.status === undefined) {
+    return outcome;
+  }
   const reporters = await awaitMembership(cluster, membership, (endNs - clock.nowNs()) / 1e6, true);
   return isMajority(reporters, membership) ? outcome : adminFailure('no majority reports the new membership');
 }

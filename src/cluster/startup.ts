@@ -20,9 +20,13 @@ export const crashedAtStart = 'crashed-at-start';
 export async function awaitStarts(starts: readonly Promise<unknown>[]): Promise<void> {
   const results = await Promise.allSettled(starts);
   const errors = results.flatMap((result): unknown[] => (result.status === 'rejected' ? [result.reason] : []));
-  if (errors.length === 0) return;
+  if (errors.length === 0) {
+    return;
+  }
   const exits = errors.filter((error) => error instanceof StartupExitError);
   const [exit] = exits;
-  if (exit === undefined || exits.length < errors.length || errors.length === starts.length) throw exit ?? errors[0];
+  if (exit === undefined || exits.length < errors.length || errors.length === starts.length) {
+    throw exit ?? errors[0];
+  }
   throw new ChaosError(crashedAtStart, exit.message);
 }

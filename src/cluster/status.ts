@@ -18,14 +18,18 @@ export function nodeStatus(cluster: Cluster, node: string, timeoutMs: number): P
 /** Like `nodeStatus`, but rejects with the reason if the node does not respond. */
 export async function requestStatus(cluster: Cluster, node: string, timeoutMs: number): Promise<ReportedStatus | null> {
   const { status } = cluster.system;
-  if (status === undefined) return null;
+  if (status === undefined) {
+    return null;
+  }
   // Cache a real node's response even if it arrives after this caller's timeout.
   const isReal = cluster.backend !== 'sim';
   const response = status(
     new TestedNode(node, cluster, isReal ? Math.max(timeoutMs, maxStatusAgeMs) : timeoutMs),
     cluster.plan,
   );
-  if (isReal) cacheStatus(cluster, node, response);
+  if (isReal) {
+    cacheStatus(cluster, node, response);
+  }
   return { term: 0, ...(await awaitResponse(cluster, timeoutMs, response)), node };
 }
 
@@ -57,7 +61,9 @@ function cacheStatus(cluster: Cluster, node: string, response: Promise<NodeStatu
  */
 function cachedSlowStatus(cluster: Cluster, node: string, timeoutMs: number): ReportedStatus | null {
   const cached = statusCache.get(cluster)?.get(node);
-  if (cached === undefined || cached.latencyMs < timeoutMs) return null;
+  if (cached === undefined || cached.latencyMs < timeoutMs) {
+    return null;
+  }
   return cluster.clock.nowNs() - cached.requestedNs < maxStatusAgeMs * 1e6 ? cached.status : null;
 }
 
@@ -83,10 +89,14 @@ export async function leaderStatus(cluster: Cluster, timeoutMs: number): Promise
   const sinceNs = trackLeaderClaims(cluster, statuses);
   let leader: ReportedStatus | null = null;
   for (const status of statuses) {
-    if (status?.isLeader !== true) continue;
+    if (status?.isLeader !== true) {
+      continue;
+    }
     const hasHigherTerm = leader === null || status.term > leader.term;
     const claimedLater = leader?.term === 0 && status.term === 0 && sinceNs(status.node) > sinceNs(leader.node);
-    if (hasHigherTerm || claimedLater) leader = status;
+    if (hasHigherTerm || claimedLater) {
+      leader = status;
+    }
   }
   return leader;
 }
@@ -96,7 +106,9 @@ const pollIntervalMs = 20;
 
 /** Waits for a leader. Resolves to null on timeout. */
 export async function awaitLeader(cluster: Cluster, timeoutMs: number): Promise<string | null> {
-  if (cluster.system.status === undefined) return null;
+  if (cluster.system.status === undefined) {
+    return null;
+  }
   return pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), () =>
     findLeader(cluster, statusTimeoutMs),
   );
@@ -112,8 +124,12 @@ const leaderSinceNs = new WeakMap<Cluster, Map<string, number>>();
 function trackLeaderClaims(cluster: Cluster, statuses: readonly (ReportedStatus | null)[]): (node: string) => number {
   const since = getOrCreate(leaderSinceNs, cluster, () => new Map<string, number>());
   for (const status of statuses) {
-    if (status?.isLeader === false) since.delete(status.node);
-    if (status?.isLeader === true && !since.has(status.node)) since.set(status.node, cluster.clock.nowNs());
+    if (status?.isLeader === false) {
+      since.delete(status.node);
+    }
+    if (status?.isLeader === true && !since.has(status.node)) {
+      since.set(status.node, cluster.clock.nowNs());
+    }
   }
   return (node) => since.get(node) ?? 0;
 }

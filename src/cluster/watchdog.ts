@@ -21,11 +21,15 @@ const retryDelayMs = 200;
 const cleanupTimeoutMs = 120_000;
 
 // Ignore signals sent to the controller's process group, because the watchdog must outlive the controller.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => undefined);
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) {
+  process.on(signal, () => undefined);
+}
 
 const remove = await prepareRemoval(JSON.parse(process.argv[2] ?? '') as GuardedCluster);
 // Ignore errors on the output streams, which have no reader once the controller has died.
-for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
+for (const output of [process.stdout, process.stderr]) {
+  output.on('error', () => undefined);
+}
 process.stdout.write('armed\n');
 
 // The controller sends nothing but `done`. A broken connection counts as the end of input.
@@ -39,7 +43,9 @@ async function prepareRemoval({
   clusterId,
   platform,
 }: GuardedCluster): Promise<() => Promise<readonly unknown[] | null>> {
-  if (platform.kind === 'kubernetes') return () => removeStatefulSet(new Kubectl(platform.target), clusterId);
+  if (platform.kind === 'kubernetes') {
+    return () => removeStatefulSet(new Kubectl(platform.target), clusterId);
+  }
   // Connecting loads the Docker client library. By the time a cleanup is needed, the harness's files may have been replaced or removed.
   const engine = await connectEngine();
   const { services } = platform;
@@ -54,8 +60,12 @@ async function removeLeftovers(): Promise<void> {
   setTimeout(() => process.exit(1), cleanupTimeoutMs);
   for (let firstSuccessMs: number | null = null; ; await sleep(retryDelayMs)) {
     const removed = await remove().catch(() => null);
-    if (removed === null) continue;
+    if (removed === null) {
+      continue;
+    }
     firstSuccessMs ??= Date.now();
-    if (removed.length === 0 && Date.now() - firstSuccessMs > lateContainerWaitMs) return;
+    if (removed.length === 0 && Date.now() - firstSuccessMs > lateContainerWaitMs) {
+      return;
+    }
   }
 }

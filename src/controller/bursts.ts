@@ -29,7 +29,9 @@ export class Bursts {
   constructor(source: SeekableRandom) {
     const streamFor = (alternatives: number): Random => {
       const current = this.#current;
-      if (current === null || alternatives < 2 || alternatives > maxAlternatives) return source;
+      if (current === null || alternatives < 2 || alternatives > maxAlternatives) {
+        return source;
+      }
       return current.choiceCount++ === current.shared.position ? seededRandom(current.shared.seed) : source;
     };
     this.random = {
@@ -42,8 +44,9 @@ export class Bursts {
 
   /** Begins a burst, and returns what its operations share. */
   begin(seed: number): SharedChoice {
-    if (this.#keys.size > 1 || this.#keys.has(undefined))
+    if (this.#keys.size > 1 || this.#keys.has(undefined)) {
       this.#position = this.#position + 1 < this.#maxChoiceCount ? this.#position + 1 : 0;
+    }
     this.#keys.clear();
     this.#maxChoiceCount = 0;
     return { position: this.#position, seed };
@@ -51,12 +54,16 @@ export class Bursts {
 
   /** Calls `next`, which asks the workload for an operation. `shared` is undefined outside a burst. */
   generate<Next extends Invocation | string | undefined>(shared: SharedChoice | undefined, next: () => Next): Next {
-    if (shared === undefined) return next();
+    if (shared === undefined) {
+      return next();
+    }
     const current = { shared, choiceCount: 0 };
     this.#current = current;
     const result = next();
     this.#current = null;
-    if (typeof result === 'object') this.#keys.add(result.key);
+    if (typeof result === 'object') {
+      this.#keys.add(result.key);
+    }
     this.#maxChoiceCount = Math.max(this.#maxChoiceCount, current.choiceCount);
     return result;
   }

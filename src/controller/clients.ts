@@ -134,9 +134,13 @@ export class Clients {
     this.#startNs = clock.nowNs();
     for (const { atNs, client, node, isReadOnly, random, shared } of script) {
       const worker = this.#workers[client];
-      if (worker === undefined) continue;
+      if (worker === undefined) {
+        continue;
+      }
       const start = (): void => {
-        if (!this.#isRunning) return;
+        if (!this.#isRunning) {
+          return;
+        }
         if (worker.isBusy) {
           worker.queued ??= start;
           return;
@@ -157,7 +161,11 @@ export class Clients {
   stop(): Promise<void> {
     this.#isRunning = false;
     this.#timer?.cancel();
-    for (const worker of this.#workers) if (!worker.isBusy) this.#invokeCleanup(worker);
+    for (const worker of this.#workers) {
+      if (!worker.isBusy) {
+        this.#invokeCleanup(worker);
+      }
+    }
     return this.#ports.clock.promise((resolve) => {
       this.#onIdle = resolve;
       this.#notifyIfIdle();
@@ -174,14 +182,19 @@ export class Clients {
     return this.#ports.clock.promise((resolve) => {
       const start = (worker: Worker): void => this.#invoke(worker, node, invocation, resolve);
       const idle = this.#workers.filter(({ isBusy }) => !isBusy);
-      if (idle.length === 0) this.#waiting.push(start);
-      else start(this.#randomAfterLoad.pick(idle));
+      if (idle.length === 0) {
+        this.#waiting.push(start);
+      } else {
+        start(this.#randomAfterLoad.pick(idle));
+      }
     });
   }
 
   /** Closes all clients. No operations may be performed afterwards. */
   close(): void {
-    for (const worker of this.#workers) this.#closeClients(worker);
+    for (const worker of this.#workers) {
+      this.#closeClients(worker);
+    }
   }
 
   #scheduleNext(): void {
@@ -193,8 +206,12 @@ export class Clients {
     // Schedule relative to the previous operation's planned time rather than the current time. Otherwise, late timers would lower the rate.
     const delayMs = Math.max(0, this.#nextNs - this.#ports.clock.nowNs()) / 1e6;
     this.#timer = this.#ports.clock.setTimer(delayMs, () => {
-      if (!this.#isRunning) return;
-      if (burst !== undefined) this.#shared = bursts.begin(random.integer(0, 0xffffffff));
+      if (!this.#isRunning) {
+        return;
+      }
+      if (burst !== undefined) {
+        this.#shared = bursts.begin(random.integer(0, 0xffffffff));
+      }
       this.#dueCount = Math.min(this.#dueCount + count, this.#workers.length);
       this.#startDueOperations();
       this.#scheduleNext();
@@ -204,10 +221,14 @@ export class Clients {
   #startDueOperations(): void {
     while (this.#isRunning && this.#dueCount > 0) {
       const idle = this.#workers.filter((worker) => !worker.isBusy && this.#pickNode(worker) !== null);
-      if (idle.length === 0) return;
+      if (idle.length === 0) {
+        return;
+      }
       const worker = this.#ports.random.pick(idle);
       this.#dueCount--;
-      if (this.#startNextOperation(worker)) continue;
+      if (this.#startNextOperation(worker)) {
+        continue;
+      }
       // The workload has no operation for this worker, but may have one for another.
       this.#workers.some((other) => !other.isBusy && other !== worker && this.#startNextOperation(other));
     }
@@ -216,7 +237,9 @@ export class Clients {
   /** Starts the worker's next operation. Returns false if none is available right now. */
   #startNextOperation(worker: Worker): boolean {
     const node = this.#pickNode(worker);
-    if (node === null) return false;
+    if (node === null) {
+      return false;
+    }
     worker.operationCount++;
     return this.#startOperation(worker, node, worker.isReadOnly, this.#shared);
   }
@@ -235,16 +258,27 @@ export class Clients {
       { atNs, client: worker.index, node, isReadOnly, random, ...(shared && { shared }) },
       isEmpty,
     );
-    if (isEmpty) return false;
+    if (isEmpty) {
+      return false;
+    }
     const limit = this.#limit;
-    if (limit !== null) limit.count--;
+    if (limit !== null) {
+      limit.count--;
+    }
     this.#invoke(worker, node, invocation, ({ type }) => {
-      if (limit !== null && type === 'info' && isWriteOperation(invocation)) limit.count = Number.NEGATIVE_INFINITY;
-      if (limit !== null && (type === 'fail' || !isWriteOperation(invocation))) limit.count++;
+      if (limit !== null && type === 'info' && isWriteOperation(invocation)) {
+        limit.count = Number.NEGATIVE_INFINITY;
+      }
+      if (limit !== null && (type === 'fail' || !isWriteOperation(invocation))) {
+        limit.count++;
+      }
       const { queued } = worker;
       worker.queued = null;
-      if (queued === null) this.#startDueOperations();
-      else queued();
+      if (queued === null) {
+        this.#startDueOperations();
+      } else {
+        queued();
+      }
     });
     return true;
   }
@@ -265,16 +299,22 @@ export class Clients {
    */
   #pickNode({ index, operationCount, isReadOnly }: Worker): string | null {
     const { nodes, concurrency } = this.#settings;
-    if (isReadOnly || concurrency >= nodes.length) return this.#availableNode(nodes[index % nodes.length]);
+    if (isReadOnly || concurrency >= nodes.length) {
+      return this.#availableNode(nodes[index % nodes.length]);
+    }
     for (let round = operationCount; round < operationCount + nodes.length; round++) {
       const node = this.#availableNode(nodes[(index + round * concurrency) % nodes.length]);
-      if (node !== null) return node;
+      if (node !== null) {
+        return node;
+      }
     }
     return null;
   }
 
   #availableNode(node: string | undefined): string | null {
-    if (this.#limit !== null && (this.#limit.node !== node || this.#limit.count <= 0)) return null;
+    if (this.#limit !== null && (this.#limit.node !== node || this.#limit.count <= 0)) {
+      return null;
+    }
     return node === undefined || this.#backoff.isBackingOff(node) ? null : node;
   }
 
@@ -296,10 +336,16 @@ export class Clients {
       const needsCleanup = this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
       // Switch to a new process number and new clients if the outcome is unknown. Do the same if the operation failed and the worker still has
       // cleanup to do, such as releasing a lock.
-      if (completion.type === 'info' || (needsCleanup && completion.type === 'fail')) this.#replaceProcess(worker);
+      if (completion.type === 'info' || (needsCleanup && completion.type === 'fail')) {
+        this.#replaceProcess(worker);
+      }
       worker.isBusy = false;
-      if (!this.#isRunning) this.#invokeCleanup(worker);
-      if (!worker.isBusy) this.#waiting.shift()?.(worker);
+      if (!this.#isRunning) {
+        this.#invokeCleanup(worker);
+      }
+      if (!worker.isBusy) {
+        this.#waiting.shift()?.(worker);
+      }
       onComplete(responder === node ? completion : { ...completion, node: responder });
       this.#notifyIfIdle();
     });
@@ -307,12 +353,16 @@ export class Clients {
 
   #invokeCleanup(worker: Worker): void {
     const cleanup = this.#ports.workload.pendingCleanup?.(worker.index);
-    if (cleanup !== undefined) this.#invoke(worker, worker.lastNode, cleanup, () => undefined);
+    if (cleanup !== undefined) {
+      this.#invoke(worker, worker.lastNode, cleanup, () => undefined);
+    }
   }
 
   #clientOf(worker: Worker, node: string): Client {
     const existing = worker.clients.get(node);
-    if (existing !== undefined) return existing;
+    if (existing !== undefined) {
+      return existing;
+    }
     const client = this.#ports.openClient(node, Math.floor(worker.index / this.#settings.nodes.length) % 2 === 0);
     worker.clients.set(node, client);
     return client;
@@ -330,9 +380,13 @@ export class Clients {
     worker.process += this.#workers.length;
     const { process } = worker;
     const cleanup = workload.pendingCleanup?.(index);
-    if (cleanup !== undefined) record({ type: 'invoke', process, ...cleanup, node });
+    if (cleanup !== undefined) {
+      record({ type: 'invoke', process, ...cleanup, node });
+    }
     this.#closeClients(worker);
-    if (cleanup === undefined) return;
+    if (cleanup === undefined) {
+      return;
+    }
     const error = {
       code: 'client-closed',
       message: 'not sent, but closing the client may have had the same effect',
@@ -343,7 +397,9 @@ export class Clients {
   }
 
   #closeClients({ clients }: Worker): void {
-    for (const client of clients.values()) client.close();
+    for (const client of clients.values()) {
+      client.close();
+    }
     clients.clear();
   }
 

@@ -58,18 +58,29 @@ export async function awaitConvergence(
     await run.settle?.(perform, deadline, nodes);
     const byNode = nodes.map((node) => reads.filter((finalRead) => finalRead.node === node));
     const succeeded = await Promise.all(byNode.map((nodeReads) => readAll(nodeReads, clock, read, deadline)));
-    if (succeeded.includes(false)) return 'unresponsive';
+    if (succeeded.includes(false)) {
+      return 'unresponsive';
+    }
     const historyByKey = splitByKey(history);
     const keys = reads.length === 0 ? [undefined] : [...new Set(reads.map(({ invocation }) => invocation.key))];
     const missingByKey = new Map(
       keys.map((key) => [key, countMissing(key === undefined ? history : (historyByKey.get(key) ?? []))]),
     );
     const missing = [...missingByKey.values()].reduce((sum, count) => sum + count);
-    if (missing === 0) return 'converged';
-    if (interrupt.requested) return 'interrupted';
-    if (missing < minMissing) [minMissing, stallDeadline] = [missing, deadlineAfter(timeoutMs)];
-    else if (isStalled) return 'timeout';
-    if (hardDeadline.isExpired()) return 'progressing';
+    if (missing === 0) {
+      return 'converged';
+    }
+    if (interrupt.requested) {
+      return 'interrupted';
+    }
+    if (missing < minMissing) {
+      [minMissing, stallDeadline] = [missing, deadlineAfter(timeoutMs)];
+    } else if (isStalled) {
+      return 'timeout';
+    }
+    if (hardDeadline.isExpired()) {
+      return 'progressing';
+    }
     reads = reads.filter(({ invocation }) => missingByKey.get(invocation.key) !== 0);
     // Sleep for a quarter of the time waited so far, at most 5 s. This keeps the history small and the measured convergence time accurate.
     await sleep(clock, Math.min(5000, Math.ceil((clock.nowNs() - startNs) / 4e6)));

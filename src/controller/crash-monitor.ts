@@ -30,17 +30,27 @@ export class CrashMonitor {
     let seenStartMs = 0;
     return async () => {
       const last = this.#lastCrashes.get(node);
-      if (last === undefined) return 'stable';
+      if (last === undefined) {
+        return 'stable';
+      }
       const { restart } = last.crash;
       // Healing restarts dead nodes, so the node may be running again.
-      if (restart === undefined) return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
-      if (!deadline.isExpired()) beforeDeadline = last;
-      if (last !== beforeDeadline && restart > maxConsecutiveRestarts) return 'crash-loop';
+      if (restart === undefined) {
+        return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
+      }
+      if (!deadline.isExpired()) {
+        beforeDeadline = last;
+      }
+      if (last !== beforeDeadline && restart > maxConsecutiveRestarts) {
+        return 'crash-loop';
+      }
       const cluster = this.#cluster;
       if (cluster.restartsNodes) {
         // The kubelet's back-off is neither uptime, nor time in which the node could have recovered.
         await cluster.restart(node);
-        if (cluster.startCount(node) > seenStartCount) seenStartMs = cluster.clock.nowNs() / 1e6;
+        if (cluster.startCount(node) > seenStartCount) {
+          seenStartMs = cluster.clock.nowNs() / 1e6;
+        }
         seenStartCount = cluster.startCount(node);
       }
       const uptimeMs = cluster.clock.nowNs() / 1e6 - Math.max(seenStartMs, last.timeMs + restartDelayMs(restart));

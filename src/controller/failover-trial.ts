@@ -33,15 +33,18 @@ export function createFailoverTest(
     isDone: false,
     observe: (operation) => {
       const { process, type, f, node = '' } = operation;
-      if (process === 'nemesis' || isLocal(operation)) return;
+      if (process === 'nemesis' || isLocal(operation)) {
+        return;
+      }
       if (type === 'invoke') {
         const attempts = getOrCreate(latest, `${f} ${node}`, () => ({ f, node, startNs: 0, answeredStartNs: 0 }));
         attempts.startNs = clock.nowNs();
         inFlight.set(process, { attempts, startNs: attempts.startNs });
       } else {
         const pending = inFlight.get(process);
-        if (pending !== undefined && isResponse(attemptOutcome(operation)))
+        if (pending !== undefined && isResponse(attemptOutcome(operation))) {
           pending.attempts.answeredStartNs = Math.max(pending.attempts.answeredStartNs, pending.startNs);
+        }
         inFlight.delete(process);
       }
     },

@@ -27,7 +27,9 @@ export async function runFinalChecks(
       // Only an attempt that begins after the deadline proves that the system missed it.
       const isLast = deadline.isExpired();
       const outcome = await attempt(check, cluster, options.recoveryTimeoutMs);
-      if (isLast || outcome.violations === 0) return { name, ...outcome };
+      if (isLast || outcome.violations === 0) {
+        return { name, ...outcome };
+      }
       await sleep(cluster.clock, delayMs);
     }
     return { name, violations: null, detail: 'the run was stopped' };
@@ -42,12 +44,16 @@ async function attempt(
   timeoutMs: number,
 ): Promise<Omit<FinalCheckOutcome, 'name'>> {
   const node = (name: string): TestedNode => {
-    if (cluster.nodes.includes(name)) return new TestedNode(name, cluster, timeoutMs, []);
+    if (cluster.nodes.includes(name)) {
+      return new TestedNode(name, cluster, timeoutMs, []);
+    }
     throw new Error(`there is no node ${name}; choose among ${cluster.nodes.join(', ')}`);
   };
   try {
     const found: unknown = await withTimeout(cluster.clock, timeoutMs, Promise.resolve(check(node, cluster.plan)));
-    if (!Array.isArray(found)) throw new Error(`it returned ${foundText(found)}, expected an array of violations`);
+    if (!Array.isArray(found)) {
+      throw new Error(`it returned ${foundText(found)}, expected an array of violations`);
+    }
     return { violations: found.length, detail: found.slice(0, maxQuotedViolations).map(quote).join(', ') };
   } catch (thrown) {
     return { violations: null, detail: String(thrown) };

@@ -46,8 +46,12 @@ export class LeaderSearch {
       this.#silences.set(node, { firstNs: this.#silences.get(node)?.firstNs ?? nowNs, lastNs: nowNs });
       const onCompletion = (completion: Completion, hint?: string): void => {
         const hasResponded = client.failedToConnect !== true && isNodeResponse(completion);
-        if (hasResponded) this.#silences.delete(node);
-        if (node !== first) this.#reorder(node, hasResponded && hint === undefined);
+        if (hasResponded) {
+          this.#silences.delete(node);
+        }
+        if (node !== first) {
+          this.#reorder(node, hasResponded && hint === undefined);
+        }
         const isUnreachable = node !== first && completion.type === 'fail' && !hasResponded;
         if ((hint === undefined && !isUnreachable) || isPinned || isLocal(invocation)) {
           done(completion, node, hasResponded || node !== first);
@@ -57,8 +61,11 @@ export class LeaderSearch {
         const next = [...this.#nodesNamedBy(hint), ...this.#order].find(
           (other) => this.#order.includes(other) && !responses.has(other) && !this.#isSilent(other),
         );
-        if (next === undefined) done(this.#noLeader(responses), first, true);
-        else ask(next);
+        if (next === undefined) {
+          done(this.#noLeader(responses), first, true);
+        } else {
+          ask(next);
+        }
       };
       client.invoke(invocation, onCompletion, (nowNs - startNs) / 1e6);
     };

@@ -32,7 +32,9 @@ export function requireInjectable({ options, scriptedFaults, cluster, definition
   const specs = faults?.map(({ nemesis }) => nemesisSpec(nemesis)) ?? options.nemeses;
   const unsupported = specs.filter((spec) => !isInjectable(spec, cluster, definitions.userNemeses));
   const names = [...new Set(unsupported.map(formatNemesis))];
-  if (names.length === 0) return;
+  if (names.length === 0) {
+    return;
+  }
   throw new ChaosError('cannot-inject', `the ${cluster.backend} backend cannot inject: ${names.join(', ')}`, {
     remedy: `Remove these nemeses.${suggestBackend('sim', cluster.system)}`,
   });
@@ -55,7 +57,9 @@ export function startNemeses(
     writes,
     load: { restrict: (limit) => clients.restrict(limit), acknowledgedWrites: writes.acknowledgedWrites },
   };
-  if (scriptedFaults !== undefined) return [replayFaults(scriptedFaults, ports, originNs)];
+  if (scriptedFaults !== undefined) {
+    return [replayFaults(scriptedFaults, ports, originNs)];
+  }
   const nemeses = options.nemeses.map((spec, index) => {
     const nemesisRandom = random.fork(`nemesis ${index}`);
     const environment = { random: nemesisRandom, nodes: cluster.nodes, hosts: cluster.hosts, userNemeses };

@@ -44,7 +44,9 @@ export class NodeBackoff {
  * response. Some drivers say so only in their message.
  */
 export function isNodeResponse({ type, error }: Completion): boolean {
-  if (type !== 'fail') return type === 'ok';
+  if (type !== 'fail') {
+    return type === 'ok';
+  }
   const { code = '', message = '' } = error ?? {};
   return !/^(connection-refused|E[A-Z]+)$/.test(code) && !/ECONNREFUSED|connection refused/i.test(message);
 }

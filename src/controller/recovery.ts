@@ -53,7 +53,9 @@ export async function awaitRecovery(
   const awaitResponse = async (node: string): Promise<number | null> => {
     const probe = requireCatchUp(cluster, perform, unchecked);
     const completion = await probeUntilOk(cluster, workload, probe, node, deadline, () => crashState(node));
-    if (completion.type === 'ok') return elapsedMs();
+    if (completion.type === 'ok') {
+      return elapsedMs();
+    }
     if (completion.type === 'fail' && completion.error?.code === 'declined') {
       declining.push(node);
       return elapsedMs();
@@ -74,16 +76,26 @@ export async function awaitRecovery(
   const awaitStable = async (node: string): Promise<CrashState> => {
     for (;;) {
       const state = await crashState(node);
-      if (state !== 'restarting') return state;
-      if (nodes.includes(node)) await perform(node, workload.probe(node));
+      if (state !== 'restarting') {
+        return state;
+      }
+      if (nodes.includes(node)) {
+        await perform(node, workload.probe(node));
+      }
       await sleep(clock, probeIntervalMs);
     }
   };
   const awaitMembership = async (): Promise<number | null | undefined> => {
-    if (!restoresMembership) return undefined;
+    if (!restoresMembership) {
+      return undefined;
+    }
     for (;;) {
-      if ((await restoreMembership(cluster, timeoutMs)).ok) return elapsedMs();
-      if (deadline.isExpired()) return null;
+      if ((await restoreMembership(cluster, timeoutMs)).ok) {
+        return elapsedMs();
+      }
+      if (deadline.isExpired()) {
+        return null;
+      }
     }
   };
   const [membersAfterMs, ...responseTimesMs] = await Promise.all([awaitMembership(), ...nodes.map(awaitResponse)]);
@@ -92,7 +104,9 @@ export async function awaitRecovery(
   const crashLooping = cluster.nodes.filter((_, index) => endStates[index] === 'crash-loop');
   const recovered =
     crashLooping.length === 0 && membersAfterMs !== null && responseTimesMs.every((afterMs) => afterMs !== null);
-  if (!recovered) requireNetwork([...(await initialDownLinks), ...(await findDownLinks(cluster))]);
+  if (!recovered) {
+    requireNetwork([...(await initialDownLinks), ...(await findDownLinks(cluster))]);
+  }
   const value: RecoveryValue = {
     timeoutMs,
     recovered,
@@ -116,13 +130,19 @@ function requireCatchUp(cluster: Cluster, perform: Perform, unchecked: string[])
   let goal: number | undefined;
   return async (node, invocation) => {
     const completion = await perform(node, invocation);
-    if (completion.type !== 'ok' || completion.node === undefined) return completion;
+    if (completion.type !== 'ok' || completion.node === undefined) {
+      return completion;
+    }
     const statusOf = (name: string) => (cluster.system.status ? nodeStatus(cluster, name, statusTimeoutMs) : {});
     const [leader, own]: (Partial<NodeStatus> | null)[] = await Promise.all([completion.node, node].map(statusOf));
     goal ??= leader?.commitIndex;
     const isUnchecked = leader && own && (goal === undefined || own.commitIndex === undefined);
-    if (isUnchecked) unchecked.push(node);
-    if (isUnchecked || (own?.commitIndex ?? -1) >= (goal ?? Number.POSITIVE_INFINITY)) return completion;
+    if (isUnchecked) {
+      unchecked.push(node);
+    }
+    if (isUnchecked || (own?.commitIndex ?? -1) >= (goal ?? Number.POSITIVE_INFINITY)) {
+      return completion;
+    }
     const message = `${node} redirects to ${completion.node}, but its commit index is ${own?.commitIndex ?? 'unknown'} instead of ${goal ?? "the leader's"}`;
     return { type: 'fail', error: { code: 'not-caught-up', message } };
   };
@@ -132,7 +152,9 @@ async function fetchNodeStates(cluster: Cluster): Promise<NonNullable<RecoveryVa
   const states = await Promise.all(
     servingNodes(cluster).map(async (node) => {
       const status = await nodeStatus(cluster, node, statusTimeoutMs);
-      if (status === null) return [node, null] as const;
+      if (status === null) {
+        return [node, null] as const;
+      }
       const { isLeader, leader, term, lastIndex, commitIndex, matchIndexes, members = [] } = status;
       const roles = members.map(({ id, role }) => ({ id, role }));
       return [node, { isLeader, leader, term, lastIndex, commitIndex, matchIndexes, members: roles }] as const;
@@ -151,7 +173,9 @@ async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {
   const clientLinks = cluster.unreachableNodes
     ? (await cluster.unreachableNodes()).map((node) => `clients→${node}`)
     : [];
-  if (cluster.hosts.length < 2) return clientLinks;
+  if (cluster.hosts.length < 2) {
+    return clientLinks;
+  }
   const upLinks = new Set((await cluster.partitions.probe()).map(({ from, to }) => `${from}→${to}`));
   const links = cluster.nodes.flatMap((from) => cluster.nodes.filter((to) => to !== from).map((to) => `${from}→${to}`));
   return [...clientLinks, ...links.filter((link) => !upLinks.has(link))];
@@ -162,7 +186,9 @@ async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {
  * problem.
  */
 function requireNetwork(downLinks: readonly string[]): void {
-  if (downLinks.length === 0) return;
+  if (downLinks.length === 0) {
+    return;
+  }
   const links = [...new Set(downLinks)].join(', ');
   throw new ChaosError('network-lost', `links are still down after all faults were healed: ${links}`, {
     remedy: 'Check the network between the machines, and that it lets UDP port 7999 through, then run the test again.',
@@ -183,9 +209,13 @@ async function probeUntilOk(
 ): Promise<Completion> {
   for (;;) {
     const completion = await perform(node, workload.probe(node));
-    if (completion.type === 'ok') return completion;
+    if (completion.type === 'ok') {
+      return completion;
+    }
     const state = await crashState();
-    if (state === 'stable' ? deadline.isExpired() : state !== 'restarting') return completion;
+    if (state === 'stable' ? deadline.isExpired() : state !== 'restarting') {
+      return completion;
+    }
     await sleep(clock, probeIntervalMs);
   }
 }
@@ -210,7 +240,9 @@ export async function requireWorkingClients(
     nodes.map((node) => probeUntilOk(cluster, workload, perform, node, deadline, crashes.track(node, deadline))),
   );
   const index = completions.findIndex(({ type }) => type !== 'ok');
-  if (index < 0) return;
+  if (index < 0) {
+    return;
+  }
   const reason = formatError(present(completions[index], 'a node has no operation result'));
   const message = `no operation succeeded on ${nodes[index]} before the first fault. Last error: ${reason}`;
   throw new UsageError('no-operation-succeeds', message, {

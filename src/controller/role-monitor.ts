@@ -24,11 +24,15 @@ export function watchRoles(cluster: Cluster, record: RecordOperation, rules: Sta
     while (!sleeper.isCancelled) {
       const starts = cluster.startCount(node);
       const status = await nodeStatus(cluster, node, roleTimeoutMs);
-      if (sleeper.isCancelled) return;
+      if (sleeper.isCancelled) {
+        return;
+      }
       // Only `boot` can tell a silent node from one that something inside its container has restarted.
-      if (status === null) silences++;
-      else if (starts === cluster.startCount(node))
+      if (status === null) {
+        silences++;
+      } else if (starts === cluster.startCount(node)) {
         rules?.add(status, `${starts} ${status.boot ?? silences}`, cluster.clock.nowNs());
+      }
       const commitIndex = status?.commitIndex ?? null;
       stalls = commitIndex === lastCommit ? stalls + 1 : 0;
       lastCommit = commitIndex;
@@ -63,18 +67,26 @@ export function watchSnapshots(record: RecordOperation): (node: string, status: 
   const logEnds = new Map<string, number>();
   let latest = 0;
   const reach = (what: string): void => {
-    if (!reached.has(what)) recordNemesisOp(record, reachedOpName, null, what);
+    if (!reached.has(what)) {
+      recordNemesisOp(record, reachedOpName, null, what);
+    }
     reached.add(what);
   };
   return (node, status) => {
     const { snapshotIndex, commitIndex, lastIndex = commitIndex } = status ?? {};
     if (snapshotIndex !== undefined && lastIndex !== undefined) {
       reach('snapshotIndex');
-      if (snapshotIndex > 0) reach('snapshot');
-      if (behind.delete(node) && snapshotIndex > (logEnds.get(node) ?? 0)) reach('catch-up');
+      if (snapshotIndex > 0) {
+        reach('snapshot');
+      }
+      if (behind.delete(node) && snapshotIndex > (logEnds.get(node) ?? 0)) {
+        reach('catch-up');
+      }
       latest = Math.max(latest, snapshotIndex);
       logEnds.set(node, Math.max(lastIndex, snapshotIndex));
     }
-    if ((logEnds.get(node) ?? latest) < latest) behind.add(node);
+    if ((logEnds.get(node) ?? latest) < latest) {
+      behind.add(node);
+    }
   };
 }

@@ -32,22 +32,34 @@ export class RunCounters {
   count(operation: NewOperation): void {
     const { process, type, f, value, error } = operation;
     if (process !== 'nemesis') {
-      if (type !== 'invoke') this.#counts[type]++;
+      if (type !== 'invoke') {
+        this.#counts[type]++;
+      }
       this.#lastError = error?.message ?? this.#lastError;
       return;
     }
     const { fault, description } = recordOf(value);
-    if (typeof fault !== 'string') return;
-    for (const node of nodesDamagedBy(operation)) this.damagedNodes.add(node);
+    if (typeof fault !== 'string') {
+      return;
+    }
+    for (const node of nodesDamagedBy(operation)) {
+      this.damagedNodes.add(node);
+    }
     const suffix = typeof description === 'string' ? ` ${description}` : '';
-    if (f.startsWith('start-') && type === 'invoke') this.#activeFaults.set(fault, f.slice('start-'.length) + suffix);
-    if (f.startsWith('stop-') && type === 'info') this.#activeFaults.delete(fault);
+    if (f.startsWith('start-') && type === 'invoke') {
+      this.#activeFaults.set(fault, f.slice('start-'.length) + suffix);
+    }
+    if (f.startsWith('stop-') && type === 'info') {
+      this.#activeFaults.delete(fault);
+    }
   }
 }
 
 /** Returns the nodes whose disks this operation fills up, makes fail or corrupts. */
 export function nodesDamagedBy({ process, f, value }: NewOperation): readonly string[] {
-  if (process !== 'nemesis' || f !== 'start-disk') return [];
+  if (process !== 'nemesis' || f !== 'start-disk') {
+    return [];
+  }
   const { hit, target } = recordOf(value);
   return isTexts(hit) && recordOf(target)['fault'] !== 'slow' ? hit : [];
 }

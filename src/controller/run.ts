@@ -96,8 +96,12 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   const workload = workloadOf(options, baseContext.definitions);
   const history: Operation[] = [];
   const record: RecordOperation = (operation) => {
-    for (const node of nodesDamagedBy(operation)) damagedNodes.add(node);
-    if (workload.converges === true) history.push({ ...operation, index: history.length });
+    for (const node of nodesDamagedBy(operation)) {
+      damagedNodes.add(node);
+    }
+    if (workload.converges === true) {
+      history.push({ ...operation, index: history.length });
+    }
     failoverTest?.observe(operation);
     writes.observe(operation);
     baseContext.record(operation);
@@ -143,8 +147,11 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
    */
   let buffered: NewOperation[] | null = [];
   const recordEvent = (f: string, invokeValue: unknown, value: unknown): void => {
-    if (buffered === null) recordNemesisOp(record, f, invokeValue, value);
-    else recordNemesisOp((operation) => buffered?.push(operation), f, invokeValue, value);
+    if (buffered === null) {
+      recordNemesisOp(record, f, invokeValue, value);
+    } else {
+      recordNemesisOp((operation) => buffered?.push(operation), f, invokeValue, value);
+    }
   };
   const crashes = new CrashMonitor(cluster);
   cluster.onCrash((crash) => recordEvent('node-crash', { node: crash.node }, crash));
@@ -153,14 +160,18 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
 
   onPhase('starting the cluster');
   const metadata = await startCluster(context).catch((error: unknown) => {
-    if (error instanceof ChaosError && error.code === crashedAtStart) return null;
+    if (error instanceof ChaosError && error.code === crashedAtStart) {
+      return null;
+    }
     throw error;
   });
   if (metadata === null) {
     // The crash determines the verdict, so nothing else is recorded.
     await sleep(clock, 0);
     context.onStart({ metadata: {}, originNs: clock.nowNs(), traceOffsetsNs: {} });
-    for (const operation of buffered) record(operation);
+    for (const operation of buffered) {
+      record(operation);
+    }
     return;
   }
   const machine = new LoadMonitor(cluster, delayToleranceOf(options));
@@ -170,12 +181,18 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
       const isLeaderless = await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt);
       // Having no leader normally aborts the run with a harness error. If a node has already crashed or violated a rule, continue instead, so that
       // the verdict reports that problem.
-      if (isLeaderless && buffered.length === 0) throw await noLeaderError(cluster);
+      if (isLeaderless && buffered.length === 0) {
+        throw await noLeaderError(cluster);
+      }
     }
-    if (interrupt.requested) return;
+    if (interrupt.requested) {
+      return;
+    }
     const offsets = await measureClockOffsets(cluster);
     context.onStart({ metadata, ...offsets });
-    for (const operation of buffered) record(operation);
+    for (const operation of buffered) {
+      record(operation);
+    }
     buffered = null;
     machine.recordTo(record);
     const { observer, survives = ['kill'] } = cluster.system;
@@ -184,7 +201,9 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
     const mayWipe = options.nemeses.some(({ name }) => name === 'membership' || isModule(name));
     const keepsTerms = () => survives.includes('kill') && !mayWipe && damagedNodes.size === 0;
     const rules = observer?.createMonitor === undefined ? new StatusRules(onViolation, keepsTerms) : null;
-    if (cluster.system.status !== undefined && !isTraced) stopWatching = watchRoles(cluster, record, rules);
+    if (cluster.system.status !== undefined && !isTraced) {
+      stopWatching = watchRoles(cluster, record, rules);
+    }
     // Check that the clients work before injecting faults. Skip this for a scripted run, because the run it was recorded from has already passed.
     if (cluster.system.tuning?.skipSetupChecks !== true && options.script === null) {
       const timeout = machine.deadline(options.recoveryTimeoutMs);
@@ -192,7 +211,9 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
       record({ type: 'invoke', process: 'nemesis', f: firstOperations });
       await requireWorkingClients(cluster, workloadRun, clients.perform.bind(clients), deadline, crashes).catch(
         (error: unknown) => {
-          if (!interrupt.requested) throw error;
+          if (!interrupt.requested) {
+            throw error;
+          }
         },
       );
       record({ type: 'info', process: 'nemesis', f: firstOperations });
@@ -202,14 +223,19 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
       await recoverAndRead(context, clients, workloadRun, machine, crashes);
       const unknownHosts = (await cluster.unknownHosts?.()) ?? [];
       const skipped = [...cluster.skippedFaults, ...unknownHosts.map(unknownHostWarning)];
-      if (skipped.length > 0) recordNemesisOp(record, notTriedOpName, undefined, skipped);
+      if (skipped.length > 0) {
+        recordNemesisOp(record, notTriedOpName, undefined, skipped);
+      }
     }
     await Promise.race([failed, null]);
     const logMatches = searchSimulatedLogs(cluster, damagedNodes);
-    if (logMatches !== null) recordEvent('node-logs', null, logMatches);
+    if (logMatches !== null) {
+      recordEvent('node-logs', null, logMatches);
+    }
     // A swarm stores no files, so simulated traces are checked in memory.
-    if (cluster.trace !== undefined && observer?.traceFile !== undefined)
+    if (cluster.trace !== undefined && observer?.traceFile !== undefined) {
       await recordRuleViolations(record, cluster.trace.bind(cluster), { options, ...offsets }, observer);
+    }
   } finally {
     clients.close();
     await Promise.all([machine.stop(), stopWatching()]);
@@ -267,21 +293,30 @@ async function runWorkloadWithFaults(
   const { script } = options;
   const isCutOff = script?.ending.kind === 'cut-off';
   onPhase('running');
-  if (script === null) clients.start();
-  else clients.runScript(script.operations);
+  if (script === null) {
+    clients.start();
+  } else {
+    clients.runScript(script.operations);
+  }
   const nemeses = startNemeses(context, clients, random, originNs);
   const faultsDone = nemeses.map((nemesis) => nemesis.run());
   try {
     // Nemeses enforce the time limit themselves. If they have a fixed number of faults, the run ends after the last one.
     const minDurationMs = script === null && requestedFaultCount(options.nemeses) !== null ? 0 : options.timeLimitMs;
     await awaitMainPhase(cluster.clock, minDurationMs, interrupt, isCutOff, Promise.all(faultsDone), failed);
-    if (isCutOff) return;
+    if (isCutOff) {
+      return;
+    }
     onPhase('healing');
-    for (const nemesis of nemeses) nemesis.stop();
+    for (const nemesis of nemeses) {
+      nemesis.stop();
+    }
     await Promise.all(faultsDone);
     await cluster.healAll();
   } catch (error) {
-    for (const nemesis of nemeses) nemesis.stop();
+    for (const nemesis of nemeses) {
+      nemesis.stop();
+    }
     await clients.stop();
     throw error;
   }
@@ -317,7 +352,9 @@ async function recoverAndRead(
     record({ type: 'info', process: 'nemesis', f: connectionsOpName, value });
   }
   await clientsStopped;
-  if (ending.kind === 'recovery') return;
+  if (ending.kind === 'recovery') {
+    return;
+  }
   const { quietTimeMs = 0 } = options;
   if (quietTimeMs > 0 && nodes.length > 0 && !interrupt.requested) {
     onPhase('quiet time');
@@ -332,8 +369,9 @@ async function recoverAndRead(
   const { clock } = cluster;
   const definition = workloadOf(options, definitions);
   const read = async (from: readonly string[]): Promise<boolean> => {
-    if (definition.converges !== true || from.length === 0)
+    if (definition.converges !== true || from.length === 0) {
       return finishWorkload(run, { nodes: from, clock }, perform, machine.deadline(timeoutMs));
+    }
     record({ type: 'invoke', process: 'nemesis', f: convergenceOpName });
     const ports = { clock, perform, history, interrupt, deadlineAfter: machine.deadline.bind(machine) };
     const value = await awaitConvergence(options, definition, run, from, ports);
@@ -343,14 +381,17 @@ async function recoverAndRead(
   const readAndCheck = async (from: readonly string[]): Promise<boolean> => {
     const isRead = await read(from);
     // An invariant may depend on work that a node which has not recovered still has to do.
-    if (options.system.hasFinalChecks && from.length === servingNodes(cluster).length)
+    if (options.system.hasFinalChecks && from.length === servingNodes(cluster).length) {
       await runFinalChecks(options, cluster, record, machine, interrupt);
+    }
     return isRead;
   };
   const isHealthy =
     (await readAndCheck(nodes)) && nodes.length === servingNodes(cluster).length && !interrupt.requested;
   // A node whose files a fault has damaged may rightly refuse to start.
-  if (!isHealthy || ending.kind !== 'whole' || options.finalRestart !== 'all' || damagedNodes.size > 0) return;
+  if (!isHealthy || ending.kind !== 'whole' || options.finalRestart !== 'all' || damagedNodes.size > 0) {
+    return;
+  }
   // A node that serves from memory hides what is wrong with its files. Dependencies keep running: a service need not start without its database.
   onPhase('final restart');
   record({ type: 'invoke', process: 'nemesis', f: finalRestartOpName, value: nodes });
@@ -358,13 +399,16 @@ async function recoverAndRead(
   await Promise.all(nodes.map((node) => cluster.restart(node)));
   record({ type: 'info', process: 'nemesis', f: finalRestartOpName, value: nodes });
   // The check of convergence reports missing reads itself.
-  if (!(await readAndCheck(await recover())) && definition.converges !== true)
+  if (!(await readAndCheck(await recover())) && definition.converges !== true) {
     recordNemesisOp(record, unreadOpName, null, null);
+  }
 }
 
 /** Restricts the workload's final reads to the indexes listed in `readIndexes`. If `readIndexes` is null, all final reads are kept. */
 function withFinalReads(workload: WorkloadRun, readIndexes: readonly number[] | null): WorkloadRun {
-  if (readIndexes === null) return workload;
+  if (readIndexes === null) {
+    return workload;
+  }
   return {
     ...workload,
     finalReads: (nodes) => (workload.finalReads?.(nodes) ?? []).filter((_, index) => readIndexes.includes(index)),
@@ -398,7 +442,9 @@ function awaitMainPhase(
     let isTimeUp = false;
     let areFaultsDone = isCutOff;
     const endIfDone = (): void => {
-      if (isTimeUp && areFaultsDone) end(resolve);
+      if (isTimeUp && areFaultsDone) {
+        end(resolve);
+      }
     };
     const timer = clock.setTimer(limitMs, () => {
       isTimeUp = true;

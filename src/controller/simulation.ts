@@ -117,7 +117,9 @@ export async function simulateUnchecked(
           onPhase: () => {},
           onStart: ({ originNs }) => {
             writer = new HistoryWriter(sink, clock, originNs);
-            if (reseed !== undefined) clock.setTimer(reseed.atMs, () => random.reseed(`future ${reseed.branch}`));
+            if (reseed !== undefined) {
+              clock.setTimer(reseed.atMs, () => random.reseed(`future ${reseed.branch}`));
+            }
           },
         }).then(resolve, reject);
       }),

@@ -70,11 +70,20 @@ export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffset
   const originNs = clock.nowNs();
   const traceOffsetsNs: { [node: string]: number } = {};
   for (const { node, roundTripNs, offsetNs } of offsets) {
-    if (Number.isFinite(roundTripNs)) traceOffsetsNs[node] = offsetNs - originNs;
+    if (Number.isFinite(roundTripNs)) {
+      traceOffsetsNs[node] = offsetNs - originNs;
+    }
   }
   // Simulated nodes already timestamp their traces with the simulation clock, so there is no skew to measure.
-  if (cluster.backend === 'sim') for (const node of cluster.nodes) traceOffsetsNs[node] = -originNs;
-  if (cluster.system.observer?.traceFile?.clock === 'wall')
-    for (const node of cluster.nodes) traceOffsetsNs[node] = -clock.wallMs() * 1e6;
+  if (cluster.backend === 'sim') {
+    for (const node of cluster.nodes) {
+      traceOffsetsNs[node] = -originNs;
+    }
+  }
+  if (cluster.system.observer?.traceFile?.clock === 'wall') {
+    for (const node of cluster.nodes) {
+      traceOffsetsNs[node] = -clock.wallMs() * 1e6;
+    }
+  }
   return { originNs, traceOffsetsNs };
 }

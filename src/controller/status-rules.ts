@@ -44,34 +44,55 @@ export class StatusRules {
     const { node, term, isLeader, commitIndex = 0 } = status;
     let series = this.#series.get(node);
     if (series?.incarnation !== incarnation) {
-      if (series !== undefined && !this.#keepsTerms())
-        for (const facts of [this.#leaders, this.#storedTerms]) facts.clear();
+      if (series !== undefined && !this.#keepsTerms()) {
+        for (const facts of [this.#leaders, this.#storedTerms]) {
+          facts.clear();
+        }
+      }
       const lows = { term: 0, commitIndex: 0 };
       series = { incarnation, previous: status, highest: { ...lows }, lows, repeats: 0, sinceNs: timeNs };
       this.#series.set(node, series);
     }
     const { previous } = series;
-    if (previous.term !== term || previous.isLeader !== isLeader)
+    if (previous.term !== term || previous.isLeader !== isLeader) {
       Object.assign(series, { repeats: 0, sinceNs: timeNs });
+    }
     series.repeats++;
     series.previous = status;
-    if (!(term > 0)) return;
-    if (!this.#termSeenNs.has(term)) this.#termSeenNs.set(term, timeNs);
-    for (const field of ['term', 'commitIndex'] as const) this.#checkFall(field, status, series);
+    if (!(term > 0)) {
+      return;
+    }
+    if (!this.#termSeenNs.has(term)) {
+      this.#termSeenNs.set(term, timeNs);
+    }
+    for (const field of ['term', 'commitIndex'] as const) {
+      this.#checkFall(field, status, series);
+    }
     const stored = this.#storedTerms.get(node) ?? 0;
-    if (series.repeats >= latePolls && series.highest.term < stored)
+    if (series.repeats >= latePolls && series.highest.term < stored) {
       this.#report(checkDurableVote(node, { term: stored, votedFor: null }, { term, votedFor: null }));
-    if (series.repeats < timelyPolls) return;
-    if (isLeader || commitIndex > (previous.commitIndex ?? 0)) this.#storedTerms.set(node, Math.max(stored, term));
+    }
+    if (series.repeats < timelyPolls) {
+      return;
+    }
+    if (isLeader || commitIndex > (previous.commitIndex ?? 0)) {
+      this.#storedTerms.set(node, Math.max(stored, term));
+    }
     const isLate = series.sinceNs - (this.#termSeenNs.get(term) ?? 0) > lateAfterNs;
-    if (isLeader && (!isLate || series.repeats >= latePolls)) this.#checkLeader(status);
+    if (isLeader && (!isLate || series.repeats >= latePolls)) {
+      this.#checkLeader(status);
+    }
   }
 
   #checkFall(field: 'term' | 'commitIndex', status: ReportedStatus, { highest, lows }: Series): void {
     const { node, term, [field]: value = 0 } = status;
-    if (value > highest[field]) highest[field] = value;
+    if (value > highest[field]) {
+      highest[field] = value;
+    }
     lows[field] = value > 0 && value < highest[field] ? lows[field] + 1 : 0;
-    if (lows[field] < timelyPolls) return;
+    if (lows[field] < timelyPolls) {
+      return;
+    }
     const subject = field === 'term' ? `the term of ${node}` : `in term ${term}, the commit index of ${node}`;
     const sentence = `${subject} falls from ${highest[field]} to ${value} without a restart`;
     this.#report({ rule: field === 'term' ? 'current-term' : 'state-machine-safety', nodes: [node], sentence, term });
@@ -87,7 +108,9 @@ export class StatusRules {
   }
 
   #report(violation: RuleViolation | null): void {
-    if (violation === null || this.#violated.has(violation.rule)) return;
+    if (violation === null || this.#violated.has(violation.rule)) {
+      return;
+    }
     this.#violated.add(violation.rule);
     this.#onViolation(violation);
   }

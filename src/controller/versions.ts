@@ -32,7 +32,9 @@ function hashSourceFiles(): string {
   const isProgram = (name: string): boolean => /\.[jt]s$/.test(name) && !name.startsWith('examples');
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(isProgram);
   const hash = createHash('sha256');
-  for (const name of files.sort()) hash.update(`${name}\0`).update(readFileSync(join(root, name)));
+  for (const name of files.sort()) {
+    hash.update(`${name}\0`).update(readFileSync(join(root, name)));
+  }
   return hash.digest('hex').slice(0, 16);
 }
 

@@ -16,19 +16,31 @@ export function createWriteMonitor(
     haveAllWritten: () => pendingNodes.size === 0,
     observe: (operation) => {
       const { process, type, f, node } = operation;
-      if (type === 'ok' && isWriteOperation(operation)) writeCount++;
+      if (type === 'ok' && isWriteOperation(operation)) {
+        writeCount++;
+      }
       if (process === 'nemesis') {
-        if (!f.startsWith('stop-')) return;
+        if (!f.startsWith('stop-')) {
+          return;
+        }
         inFlight.clear();
-        for (const name of nodes) pendingNodes.add(name);
-      } else if (pendingNodes.size === 0) return;
-      else if (type === 'invoke') inFlight.set(process, node);
-      else if (type === 'ok' && isWriteOperation(operation)) pendingNodes.delete(inFlight.get(process));
+        for (const name of nodes) {
+          pendingNodes.add(name);
+        }
+      } else if (pendingNodes.size === 0) {
+        return;
+      } else if (type === 'invoke') {
+        inFlight.set(process, node);
+      } else if (type === 'ok' && isWriteOperation(operation)) {
+        pendingNodes.delete(inFlight.get(process));
+      }
     },
   };
 }
 
 export function isWriteOperation({ f, value }: { readonly f: string; readonly value?: unknown }): boolean {
-  if (f === 'txn') return Array.isArray(value) && value.some((microOp) => Array.isArray(microOp) && microOp[0] !== 'r');
+  if (f === 'txn') {
+    return Array.isArray(value) && value.some((microOp) => Array.isArray(microOp) && microOp[0] !== 'r');
+  }
   return f !== 'read' && f !== 'deliveries';
 }

@@ -12,24 +12,41 @@ const completionTypes: readonly unknown[] = ['ok', 'fail', 'info'] satisfies Ope
 export function validateFields(fields: Fields): string | null {
   const { type, process, f, value, time, start, end, node, version } = fields;
   if (isMissing(start)) {
-    if (!operationTypes.includes(type))
+    if (!operationTypes.includes(type)) {
       return `${formatMismatch('type', 'invoke, ok, fail or info', type)}${isMissing(type) ? '; a call record needs start and end' : ''}`;
-    if (!isMissing(time) && parseTimestamp(time) === null) return formatMismatch('time', timeDescription, time);
+    }
+    if (!isMissing(time) && parseTimestamp(time) === null) {
+      return formatMismatch('time', timeDescription, time);
+    }
   } else {
-    if (!isMissing(type) && !completionTypes.includes(type))
+    if (!isMissing(type) && !completionTypes.includes(type)) {
       return formatMismatch('type', 'ok, fail or info for a call record', type);
-    if (parseTimestamp(start) === null) return formatMismatch('start', timeDescription, start);
-    if (!isMissing(end) && parseTimestamp(end) === null) return formatMismatch('end', timeDescription, end);
-    if (isMissing(end) && type === 'ok') return formatMismatch('end', 'a time, because the call is ok', end);
+    }
+    if (parseTimestamp(start) === null) {
+      return formatMismatch('start', timeDescription, start);
+    }
+    if (!isMissing(end) && parseTimestamp(end) === null) {
+      return formatMismatch('end', timeDescription, end);
+    }
+    if (isMissing(end) && type === 'ok') {
+      return formatMismatch('end', 'a time, because the call is ok', end);
+    }
   }
-  if (!isMissing(process) && !isName(process)) return formatMismatch('process', 'an integer or a name', process);
-  if (!isMissing(f) && (typeof f !== 'string' || f === ''))
+  if (!isMissing(process) && !isName(process)) {
+    return formatMismatch('process', 'an integer or a name', process);
+  }
+  if (!isMissing(f) && (typeof f !== 'string' || f === '')) {
     return `${formatMismatch('f', 'a name', f)}${typeof f === 'number' ? `; --rename ${f}=get assigns a name` : ''}`;
+  }
   // An operation without `f` is treated as a transaction, so its value must be a list.
   const isUnnamed = isMissing(f) && !Array.isArray(value);
   const isTransaction = isMissing(start) && (type !== 'invoke' || isMissing(value));
-  if (isUnnamed && !isTransaction) return missingNameMessage;
-  if (!isMissing(node) && !isName(node)) return formatMismatch('node', 'a name', node);
+  if (isUnnamed && !isTransaction) {
+    return missingNameMessage;
+  }
+  if (!isMissing(node) && !isName(node)) {
+    return formatMismatch('node', 'a name', node);
+  }
   if (!isMissing(version) && !isName(version) && typeof version !== 'number') {
     return formatMismatch('version', 'a number or a string', version);
   }
@@ -46,7 +63,9 @@ const timeDescription = 'a number, or a string such as "2026-01-31T12:00:00.1234
  * If `fields` already has exactly the shape of an `Operation`, it is returned as is, because copying it would cost as much as parsing it.
  */
 export function toOperation(fields: Fields, index: number): DraftOperation {
-  if (fields['index'] === index && isNativeOperation(fields)) return fields as unknown as DraftOperation;
+  if (fields['index'] === index && isNativeOperation(fields)) {
+    return fields as unknown as DraftOperation;
+  }
   const { type, process, f, key, value, error, node, version } = fields;
   const operation: DraftOperation = {
     index,
@@ -54,12 +73,24 @@ export function toOperation(fields: Fields, index: number): DraftOperation {
     process: isMissing(process) ? 0 : typeof process === 'bigint' ? `${process}` : (process as Operation['process']),
     f: isMissing(f) ? (type === 'invoke' ? 'txn' : '') : (f as string),
   };
-  if (!isMissing(key)) operation.key = normalizeKey(key);
-  if (value !== undefined) operation.value = value;
-  if (!isMissing(error)) operation.error = normalizeError(error);
-  if (!isMissing(node)) operation.node = `${node}`;
-  if (!isMissing(version)) operation.version = version as NonNullable<Operation['version']>;
-  if (fields['final'] === true || fields['final?'] === true) operation.final = true;
+  if (!isMissing(key)) {
+    operation.key = normalizeKey(key);
+  }
+  if (value !== undefined) {
+    operation.value = value;
+  }
+  if (!isMissing(error)) {
+    operation.error = normalizeError(error);
+  }
+  if (!isMissing(node)) {
+    operation.node = `${node}`;
+  }
+  if (!isMissing(version)) {
+    operation.version = version as NonNullable<Operation['version']>;
+  }
+  if (fields['final'] === true || fields['final?'] === true) {
+    operation.final = true;
+  }
   return operation;
 }
 
@@ -89,14 +120,22 @@ export function isNativeOperation(fields: Fields): boolean {
     (node === undefined || typeof node === 'string') &&
     version !== null &&
     (final === undefined || final === true);
-  if (!isExact) return false;
-  for (const name in fields) if (!nativeFields.has(name)) return false;
+  if (!isExact) {
+    return false;
+  }
+  for (const name in fields) {
+    if (!nativeFields.has(name)) {
+      return false;
+    }
+  }
   return true;
 }
 
 /** Converts a key to a string or number. Other types, such as lists or integers beyond 2^53, become strings. */
 function normalizeKey(key: unknown): string | number {
-  if (typeof key === 'string' || typeof key === 'number') return key;
+  if (typeof key === 'string' || typeof key === 'number') {
+    return key;
+  }
   return typeof key === 'bigint' ? `${key}` : JSON.stringify(key, bigintReplacer);
 }
 

@@ -27,12 +27,16 @@ export class FileSink implements HistorySink {
   }
 
   append(text: string): void {
-    if (this.#failure !== null) throw this.#failure;
+    if (this.#failure !== null) {
+      throw this.#failure;
+    }
     this.#batch.push(text);
     this.#batchLength += text.length;
     if (this.#batchLength >= maxBatchLength) {
       this.#flush();
-      if (this.#failure !== null) throw this.#failure;
+      if (this.#failure !== null) {
+        throw this.#failure;
+      }
     } else {
       this.#scheduled ??= setImmediate(() => this.#flush());
     }
@@ -40,11 +44,15 @@ export class FileSink implements HistorySink {
 
   /** Flushes the remaining text and closes the file. Further calls do nothing. */
   close(): void {
-    if (this.#closed) return;
+    if (this.#closed) {
+      return;
+    }
     this.#closed = true;
     this.#flush();
     closeSync(this.#fd);
-    if (this.#failure !== null) throw this.#failure;
+    if (this.#failure !== null) {
+      throw this.#failure;
+    }
   }
 
   /**
@@ -52,14 +60,20 @@ export class FileSink implements HistorySink {
    * turn.
    */
   #flush(): void {
-    if (this.#scheduled !== null) clearImmediate(this.#scheduled);
+    if (this.#scheduled !== null) {
+      clearImmediate(this.#scheduled);
+    }
     this.#scheduled = null;
-    if (this.#failure !== null) return;
+    if (this.#failure !== null) {
+      return;
+    }
     const bytes = new TextEncoder().encode(this.#batch.join(''));
     this.#batch = [];
     this.#batchLength = 0;
     try {
-      for (let written = 0; written < bytes.length; ) written += writeSync(this.#fd, bytes, written);
+      for (let written = 0; written < bytes.length; ) {
+        written += writeSync(this.#fd, bytes, written);
+      }
     } catch (thrown) {
       this.#failure = writeError(thrown, this.#path);
     }

@@ -99,14 +99,23 @@ export class HistoryBuilder {
 
   /** Adds the next operation from the file. */
   add(fields: unknown, location: FileLocation): void {
-    if (!isRecord(fields)) throw this.parseError(`expected an operation, found ${quoteValue(fields)}`, location);
+    if (!isRecord(fields)) {
+      throw this.parseError(`expected an operation, found ${quoteValue(fields)}`, location);
+    }
     const isNative = this.#isNative(fields);
     const normalized = isNative ? fields : this.#resolveAliases(fields, location);
-    if (normalized === null) return;
+    if (normalized === null) {
+      return;
+    }
     const problem = validateFields(normalized);
-    if (problem !== null) throw this.parseError(problem, location);
-    if (isMissing(normalized['start'])) this.#addEvent(normalized, isNative, location);
-    else this.#addCall(normalized, location);
+    if (problem !== null) {
+      throw this.parseError(problem, location);
+    }
+    if (isMissing(normalized['start'])) {
+      this.#addEvent(normalized, isNative, location);
+    } else {
+      this.#addCall(normalized, location);
+    }
   }
 
   /**
@@ -114,7 +123,9 @@ export class HistoryBuilder {
    * because their values may be `[key, value]` pairs that need splitting.
    */
   drain(): readonly Operation[] {
-    if (!this.#isInOrder || this.#mayHaveKeys !== false) return [];
+    if (!this.#isInOrder || this.#mayHaveKeys !== false) {
+      return [];
+    }
     const operations = this.#operations;
     this.#operations = [];
     return operations;
@@ -126,16 +137,24 @@ export class HistoryBuilder {
    */
   end(truncatedAt: FileLocation | null): ParsedHistory {
     const aliases = this.aliasDetector.guessResultAlias();
-    if (aliases.size > 0) this.#addAliases(aliases, { line: this.lines.get(0) });
-    if (this.#detected !== null) throw this.#aliasError(this.#detected);
+    if (aliases.size > 0) {
+      this.#addAliases(aliases, { line: this.lines.get(0) });
+    }
+    if (this.#detected !== null) {
+      throw this.#aliasError(this.#detected);
+    }
     const warnings: string[] = [];
     if (truncatedAt !== null) {
       const where = `the file ends inside the value that starts at line ${truncatedAt.line}, column ${truncatedAt.column}`;
-      if (this.#count === 0) throw this.parseError(where, truncatedAt);
+      if (this.#count === 0) {
+        throw this.parseError(where, truncatedAt);
+      }
       warnings.push(`${this.#file}: ${where}, which is ignored`);
     }
     if (!this.#hasInvocations && this.#orphanTypes.size > 0) {
-      for (const [operation, type] of this.#orphanTypes) operation.type = type;
+      for (const [operation, type] of this.#orphanTypes) {
+        operation.type = type;
+      }
       this.#isInOrder = false;
     }
     warnings.push(...this.aliasDetector.notes().map((note) => `${this.#file}: ${note}`));
@@ -157,7 +176,9 @@ export class HistoryBuilder {
   /** Whether the operation is already in the native format, in which case its field names need no analysis. */
   #isNative(fields: Fields): boolean {
     const { index, type, value } = fields;
-    if (index !== this.#count || this.#detected !== null || this.aliasDetector.renaming.size > 0) return false;
+    if (index !== this.#count || this.#detected !== null || this.aliasDetector.renaming.size > 0) {
+      return false;
+    }
     return operationTypes.includes(type) && !isRecord(value) && isNativeOperation(fields);
   }
 
@@ -171,15 +192,23 @@ export class HistoryBuilder {
     // other fields the operation needs.
     for (;;) {
       const aliases = this.aliasDetector.detectAliases(normalized);
-      if (aliases.size === 0) break;
+      if (aliases.size === 0) {
+        break;
+      }
       this.#addAliases(aliases, location);
       const previousSize = this.aliasDetector.renaming.size;
       this.aliasDetector.renaming = new Map([...this.aliasDetector.renaming, ...aliases]);
-      if (this.aliasDetector.renaming.size === previousSize) break;
+      if (this.aliasDetector.renaming.size === previousSize) {
+        break;
+      }
       normalized = this.aliasDetector.applyRenaming(fields);
     }
-    if (this.#detected === null) return normalized;
-    if (location.line > this.#detected.location.line + maxAliasScanLines) throw this.#aliasError(this.#detected);
+    if (this.#detected === null) {
+      return normalized;
+    }
+    if (location.line > this.#detected.location.line + maxAliasScanLines) {
+      throw this.#aliasError(this.#detected);
+    }
     return null;
   }
 
@@ -211,7 +240,9 @@ export class HistoryBuilder {
         `${this.#file}: no two calls overlap, but some share a timestamp. If your program writes both lines of a call when it returns, a correct system may look invalid: use a finer clock, or write one object with start and end for each call`,
       ];
     }
-    if (this.#renumbered === null) return [];
+    if (this.#renumbered === null) {
+      return [];
+    }
     const { fileIndex, index } = this.#renumbered;
     return [
       `${this.#file}: operations were renumbered from 0, ignoring their index field (first difference: ${quoteValue(fileIndex)} is operation ${index})`,
@@ -220,15 +251,20 @@ export class HistoryBuilder {
 
   #addEvent(fields: Fields, isNative: boolean, location: FileLocation): void {
     const { process, index } = fields;
-    if (!isMissing(process) && process !== 'nemesis') this.#hasProcessField = true;
+    if (!isMissing(process) && process !== 'nemesis') {
+      this.#hasProcessField = true;
+    }
     const operation = isNative ? (fields as unknown as DraftOperation) : toOperation(fields, this.#count);
-    if (this.isPartial && operation.type === 'invoke') this.#invokedProcesses.add(operation.process);
-    else if (this.isPartial && !this.#invokedProcesses.has(operation.process)) {
+    if (this.isPartial && operation.type === 'invoke') {
+      this.#invokedProcesses.add(operation.process);
+    } else if (this.isPartial && !this.#invokedProcesses.has(operation.process)) {
       this.#orphanTypes.set(operation, operation.type);
       operation.type = 'info';
     }
     // Some programs put a completion's result in `result` instead of `value`.
-    if (fields['result'] !== undefined && operation.type !== 'invoke') operation.value = fields['result'];
+    if (fields['result'] !== undefined && operation.type !== 'invoke') {
+      operation.value = fields['result'];
+    }
     this.#setTime(operation, fields['time']);
     this.#add(operation, location, index);
   }
@@ -271,39 +307,58 @@ export class HistoryBuilder {
     this.#add(completion, location, index);
     // Records of whole calls always need sorting at the end, even if their times are in order. A call that starts exactly when another ends counts as
     // overlapping it, so its invocation must move before the other's completion.
-    if (this.#isInOrder) this.#markUnordered();
+    if (this.#isInOrder) {
+      this.#markUnordered();
+    }
   }
 
   #add(operation: DraftOperation, { line }: FileLocation, fileIndex: unknown): void {
     const index = this.#count++;
     if (operation.type !== 'info' && operation.process !== 'nemesis') {
-      if (operation.type === 'invoke') this.#hasInvocations = true;
+      if (operation.type === 'invoke') {
+        this.#hasInvocations = true;
+      }
       this.#mayHaveKeys ??= mayHaveKeys(operation);
     }
-    if (!isMissing(fileIndex) && fileIndex !== index) this.#renumbered ??= { fileIndex, index };
-    if (typeof fileIndex === 'number') this.#fileIndices?.add(index, fileIndex);
-    else this.#fileIndices = null;
+    if (!isMissing(fileIndex) && fileIndex !== index) {
+      this.#renumbered ??= { fileIndex, index };
+    }
+    if (typeof fileIndex === 'number') {
+      this.#fileIndices?.add(index, fileIndex);
+    } else {
+      this.#fileIndices = null;
+    }
     this.lines.add(index, line);
     this.#operations.push(operation);
-    if (this.#isInOrder && (this.clockErrorNs > 0 || !this.#orderCheck.accept(operation))) this.#markUnordered();
+    if (this.#isInOrder && (this.clockErrorNs > 0 || !this.#orderCheck.accept(operation))) {
+      this.#markUnordered();
+    }
   }
 
   #setTime(operation: DraftOperation, time: unknown): void {
-    if (isMissing(time)) return;
+    if (isMissing(time)) {
+      return;
+    }
     const timestamp = parseTimestamp(time)!;
     this.#timescale ??= new Timescale(timestamp);
-    if (!this.#timescale.fits(timestamp)) this.#changeTimescale(timestamp);
+    if (!this.#timescale.fits(timestamp)) {
+      this.#changeTimescale(timestamp);
+    }
     operation.time = this.#timescale.toNs(timestamp);
   }
 
   /** Reinterprets all timestamps as seconds. This happens at the first fractional timestamp, which shows that the unit is not nanoseconds. */
   #changeTimescale(timestamp: Timestamp): void {
     const before = this.#timescale!;
-    if (this.#operations.length < this.#count) throw new OutOfOrderError();
+    if (this.#operations.length < this.#count) {
+      throw new OutOfOrderError();
+    }
     const earliest = this.#operations.find(({ time }) => time !== undefined)?.time;
     this.#timescale = new Timescale(earliest === undefined ? timestamp : before.fromNs(earliest), true);
     for (const operation of this.#operations) {
-      if (operation.time === undefined) continue;
+      if (operation.time === undefined) {
+        continue;
+      }
       operation.time = this.#timescale.toNs(before.fromNs(operation.time));
       this.#orderCheck.changeTime(operation.time);
     }
@@ -312,7 +367,9 @@ export class HistoryBuilder {
   /** Marks the file as not being in time order. From now on, operations are buffered and then sorted at the end. */
   #markUnordered(): void {
     this.#isInOrder = false;
-    if (this.#operations.length < this.#count) throw new OutOfOrderError();
+    if (this.#operations.length < this.#count) {
+      throw new OutOfOrderError();
+    }
   }
 
   /** Sorts the buffered operations and returns any warnings. */
@@ -342,7 +399,9 @@ export class HistoryBuilder {
     try {
       return sortByTime(entries, this.clockErrorNs);
     } catch (thrown) {
-      if (thrown instanceof OrderError) throw this.parseError(thrown.message, thrown, thrown.remedy);
+      if (thrown instanceof OrderError) {
+        throw this.parseError(thrown.message, thrown, thrown.remedy);
+      }
       throw thrown;
     }
   }
@@ -353,7 +412,9 @@ export class HistoryBuilder {
    */
   #orderCompletions(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
     for (const { operation, line } of entries) {
-      if (operation.process !== 'nemesis' && !this.#hasProcessField) operation.process = `line ${line}`;
+      if (operation.process !== 'nemesis' && !this.#hasProcessField) {
+        operation.process = `line ${line}`;
+      }
     }
     const isTimed = entries.every(({ operation }) => operation.time !== undefined);
     return isTimed ? entries.toSorted((a, b) => (a.operation.time ?? 0) - (b.operation.time ?? 0)) : entries;
@@ -366,11 +427,14 @@ export class HistoryBuilder {
       this.lines.add(index, line);
       operation.index = index;
       if (operation.f === '') {
-        if (operation.type === 'ok' && !Array.isArray(operation.value))
+        if (operation.type === 'ok' && !Array.isArray(operation.value)) {
           throw this.parseError(missingNameMessage, { line });
+        }
         operation.f = 'txn';
       }
-      if (operation.time !== undefined) operation.time -= origin;
+      if (operation.time !== undefined) {
+        operation.time -= origin;
+      }
       return operation;
     });
   }

@@ -40,30 +40,44 @@ export class OrderCheck {
   accept(operation: DraftOperation): boolean {
     const { time, process, type } = operation;
     if (time !== undefined) {
-      if (time < this.#time) return false;
+      if (time < this.#time) {
+        return false;
+      }
       this.#time = time;
     }
-    if (process === 'nemesis') return true;
+    if (process === 'nemesis') {
+      return true;
+    }
     const invocation = this.#pending.get(process);
     if (type === 'invoke') {
       this.#pending.set(process, operation);
       this.#calls++;
-      if (++this.#pendingCount > 1) this.#overlaps = true;
+      if (++this.#pendingCount > 1) {
+        this.#overlaps = true;
+      }
       const last = this.#lastCompletion;
-      if (last !== null && time !== undefined && last.time === time && last.process !== process)
+      if (last !== null && time !== undefined && last.time === time && last.process !== process) {
         this.#hasTiedCalls = true;
+      }
       return invocation === undefined || invocation === null;
     }
     if (invocation === undefined || invocation === null) {
-      if (type !== 'info') return false;
-      if (operation.f === '') operation.f = 'txn';
+      if (type !== 'info') {
+        return false;
+      }
+      if (operation.f === '') {
+        operation.f = 'txn';
+      }
       return true;
     }
     this.#pendingCount--;
     this.#lastCompletion = operation;
     // A process usually makes no further calls after `info`, so stop tracking it.
-    if (type === 'info') this.#pending.delete(process);
-    else this.#pending.set(process, null);
+    if (type === 'info') {
+      this.#pending.delete(process);
+    } else {
+      this.#pending.set(process, null);
+    }
     return matchCompletion(invocation, operation) === null;
   }
 }

@@ -14,12 +14,16 @@ export function splitIndependentKeys(operations: readonly Operation[], hasCallRe
   const isRead = ({ invocation: { f, value } }: Pair): boolean =>
     /^(read|get)$/.test(f) && isTuple(value) && value[1] === null;
   const hasKeyedReads = hasCallRecords && pairs.some(isRead);
-  if (!pairs.every((pair) => isPairIndependent(pair, hasKeyedReads))) return operations;
+  if (!pairs.every((pair) => isPairIndependent(pair, hasKeyedReads))) {
+    return operations;
+  }
   const split = [...operations];
   for (const { invocation, completion } of pairs) {
     const [key, value] = invocation.value as Tuple;
     split[invocation.index] = { ...invocation, key, value };
-    if (completion !== null) split[completion.index] = withKey(completion, key);
+    if (completion !== null) {
+      split[completion.index] = withKey(completion, key);
+    }
   }
   return split;
 }
@@ -31,13 +35,19 @@ type Tuple = readonly [key: string | number, value: unknown];
  * pairs.
  */
 export function mayHaveKeys({ f, key, value }: Operation): boolean {
-  if (key !== undefined || !isTuple(value)) return false;
+  if (key !== undefined || !isTuple(value)) {
+    return false;
+  }
   return f !== 'cas' || (Array.isArray(value[1]) && value[1].length === 2);
 }
 
 function isPairIndependent({ invocation, completion }: Pair, hasKeyedReads: boolean): boolean {
-  if (!mayHaveKeys(invocation)) return false;
-  if (completion?.type !== 'ok' || completion.value === undefined || completion.value === null) return true;
+  if (!mayHaveKeys(invocation)) {
+    return false;
+  }
+  if (completion?.type !== 'ok' || completion.value === undefined || completion.value === null) {
+    return true;
+  }
   return hasKeyedReads || (isTuple(completion.value) && completion.value[0] === (invocation.value as Tuple)[0]);
 }
 

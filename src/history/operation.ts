@@ -116,8 +116,11 @@ export function pairOperations(history: readonly Operation[]): Pair[] {
       continue;
     }
     const pair = last.get(caller);
-    if (pair !== undefined && pair.completion === null) pair.completion = operation;
-    else if (operation.type !== 'info') pairs.push({ invocation: operation, completion: operation });
+    if (pair !== undefined && pair.completion === null) {
+      pair.completion = operation;
+    } else if (operation.type !== 'info') {
+      pairs.push({ invocation: operation, completion: operation });
+    }
   }
   return pairs;
 }

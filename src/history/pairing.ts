@@ -7,16 +7,22 @@ export type DraftOperation = { -readonly [Field in keyof Operation]: Operation[F
 
 /** Copies missing fields from an invocation to its completion. Returns null if the two match, or a description of the mismatch otherwise. */
 export function matchCompletion(invocation: DraftOperation, completion: DraftOperation): string | null {
-  if (completion.f === '') completion.f = invocation.f;
-  else if (completion.f !== invocation.f) return `expected "${invocation.f}", found "${completion.f}"`;
+  if (completion.f === '') {
+    completion.f = invocation.f;
+  } else if (completion.f !== invocation.f) {
+    return `expected "${invocation.f}", found "${completion.f}"`;
+  }
   if (invocation.key !== undefined) {
-    if (completion.key === undefined) completion.key = invocation.key;
-    else if (completion.key !== invocation.key) {
+    if (completion.key === undefined) {
+      completion.key = invocation.key;
+    } else if (completion.key !== invocation.key) {
       return `expected key ${quoteValue(invocation.key)}, found ${quoteValue(completion.key)}`;
     }
   }
   const mismatch = transactionMismatch(invocation.value, completion.value);
-  if (mismatch === null || completion.type === 'ok') return mismatch;
+  if (mismatch === null || completion.type === 'ok') {
+    return mismatch;
+  }
   // A failed or indeterminate transaction may report only some of its reads and writes. Accept the mismatch, and use the full list from the
   // invocation.
   completion.value = invocation.value;
@@ -25,7 +31,9 @@ export function matchCompletion(invocation: DraftOperation, completion: DraftOpe
 
 /** Describes how a completed transaction differs from the requested one. Returns null if they differ only in their read results. */
 function transactionMismatch(invoked: unknown, completed: unknown): string | null {
-  if (!isTransaction(invoked) || !isTransaction(completed)) return null;
+  if (!isTransaction(invoked) || !isTransaction(completed)) {
+    return null;
+  }
   if (invoked.length !== completed.length) {
     return `expected ${invoked.length} micro-operations, found ${completed.length}`;
   }
@@ -36,7 +44,9 @@ function transactionMismatch(invoked: unknown, completed: unknown): string | nul
       before[0] === after[0] &&
       isEqual(before[1], after[1]) &&
       (readNames.includes(before[0]) || before[2] === undefined || isEqual(before[2], after[2]));
-    if (!isSame) return `expected ${quoteValue(before)}, found ${quoteValue(after)}`;
+    if (!isSame) {
+      return `expected ${quoteValue(before)}, found ${quoteValue(after)}`;
+    }
   }
   return null;
 }
@@ -45,13 +55,23 @@ const readNames: readonly unknown[] = ['r', 'read'];
 const microOpNames: ReadonlySet<unknown> = new Set([...readNames, 'w', 'write', 'append']);
 
 function isTransaction(value: unknown): value is readonly (readonly unknown[])[] {
-  if (!Array.isArray(value) || value.length === 0) return false;
-  for (const microOp of value) if (!Array.isArray(microOp) || !microOpNames.has(microOp[0])) return false;
+  if (!Array.isArray(value) || value.length === 0) {
+    return false;
+  }
+  for (const microOp of value) {
+    if (!Array.isArray(microOp) || !microOpNames.has(microOp[0])) {
+      return false;
+    }
+  }
   return true;
 }
 
 function isEqual(a: unknown, b: unknown): boolean {
-  if (a === b) return true;
-  if (typeof a !== 'object' || typeof b !== 'object') return false;
+  if (a === b) {
+    return true;
+  }
+  if (typeof a !== 'object' || typeof b !== 'object') {
+    return false;
+  }
   return JSON.stringify(a, bigintReplacer) === JSON.stringify(b, bigintReplacer);
 }

@@ -65,13 +65,19 @@ export function streamHistory<T>(
     const first = new FilePass(source, format, options);
     try {
       const result = consume(first.stream(warn));
-      if (!first.isOutOfOrder) return result;
+      if (!first.isOutOfOrder) {
+        return result;
+      }
     } catch (thrown) {
-      if (!first.isOutOfOrder) throw first.withLocation(thrown);
+      if (!first.isOutOfOrder) {
+        throw first.withLocation(thrown);
+      }
     }
     const second = new FilePass(source, first.format, options);
     const { operations, warnings } = second.readAll();
-    for (const warning of warnings) warn(warning);
+    for (const warning of warnings) {
+      warn(warning);
+    }
     try {
       return consume({ format: second.format, operations, lineOf: second.lineOf });
     } catch (thrown) {
@@ -106,7 +112,9 @@ class FilePass {
     this.format = format === 'auto' ? detectFormat(head, path) : format;
     this.#parser = createParser(this.format, path, head);
     this.#parseSteps = feed(this.#parser, path, prepend(first, chunks));
-    if (renaming !== undefined) this.#parser.history.aliasDetector.renaming = renaming;
+    if (renaming !== undefined) {
+      this.#parser.history.aliasDetector.renaming = renaming;
+    }
     this.#parser.history.isPartial = isPartial;
     this.#parser.history.clockErrorNs = clockErrorNs;
   }
@@ -118,13 +126,16 @@ class FilePass {
   }
 
   readAll(): ParsedHistory {
-    for (const _ of this.#parseSteps);
+    for (const _ of this.#parseSteps) {
+    }
     return this.#parser.end();
   }
 
   /** Adds the file path and the operation's line number to a checker's error. */
   withLocation(thrown: unknown): unknown {
-    if (!(thrown instanceof RejectedOperationError)) return thrown;
+    if (!(thrown instanceof RejectedOperationError)) {
+      return thrown;
+    }
     const { code, message, remedy, index } = thrown;
     return new UsageError(code, `${this.#path}, line ${this.lineOf(index)}: ${message}`, {
       ...(remedy === undefined ? {} : { remedy }),
@@ -133,13 +144,17 @@ class FilePass {
 
   *#operations(warn: (warning: string) => void): Generator<Operation> {
     try {
-      for (const _ of this.#parseSteps) yield* this.#parser.history.drain();
+      for (const _ of this.#parseSteps) {
+        yield* this.#parser.history.drain();
+      }
     } catch (thrown) {
       this.isOutOfOrder = thrown instanceof OutOfOrderError;
       throw thrown;
     }
     const { operations, warnings } = this.#parser.end();
-    for (const warning of warnings) warn(warning);
+    for (const warning of warnings) {
+      warn(warning);
+    }
     yield* operations;
   }
 }
@@ -150,19 +165,29 @@ function* prepend(first: Uint8Array, rest: Iterable<Uint8Array>): Generator<Uint
 }
 
 function createParser(format: HistoryFormat, path: string, head: string): Parser {
-  if (format === 'jsonl') return new JsonlParser(path);
-  if (format === 'json') return new JsonHistoryParser(path);
-  if (format === 'csv') return new CsvParser(path);
+  if (format === 'jsonl') {
+    return new JsonlParser(path);
+  }
+  if (format === 'json') {
+    return new JsonHistoryParser(path);
+  }
+  if (format === 'csv') {
+    return new CsvParser(path);
+  }
   return format === 'edn' || isEdn(head) ? new EdnHistoryParser(path) : new JepsenLinesParser(path);
 }
 
 function* feed(parser: Parser, path: string, bytes: Iterable<Uint8Array>): Generator<void> {
   if (parser instanceof EdnHistoryParser) {
-    for (const text of decodeChunks(path, bytes)) yield parser.push(text);
+    for (const text of decodeChunks(path, bytes)) {
+      yield parser.push(text);
+    }
     return;
   }
   for (const lines of decodeLines(path, bytes)) {
-    for (const line of lines) parser.line(line);
+    for (const line of lines) {
+      parser.line(line);
+    }
     yield;
   }
 }

@@ -24,8 +24,12 @@ export class FileSource {
       for (;;) {
         const chunk = new Uint8Array(chunkBytes);
         const count = withReadError(this.path, () => readSync(file, chunk, 0, chunkBytes, isPipe ? null : position));
-        if (count === 0) break;
-        if (isPipe) this.#spool(chunk.subarray(0, count), position);
+        if (count === 0) {
+          break;
+        }
+        if (isPipe) {
+          this.#spool(chunk.subarray(0, count), position);
+        }
         position += count;
         yield chunk.subarray(0, count);
       }
@@ -34,7 +38,9 @@ export class FileSource {
 
   close(): void {
     closeSync(this.#fd);
-    if (this.#spoolFd !== null) closeSync(this.#spoolFd);
+    if (this.#spoolFd !== null) {
+      closeSync(this.#spoolFd);
+    }
   }
 
   #spool(bytes: Uint8Array, position: number): void {

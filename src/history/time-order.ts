@@ -40,7 +40,9 @@ export class OrderError extends Error {
 export function sortByTime(entries: readonly HistoryEntry[], clockErrorNs = 0): readonly HistoryEntry[] {
   const events = toEvents(entries).sort((a, b) => a.timestamp - b.timestamp);
   const processes = groupByProcess(events.filter(isClientEvent));
-  for (const processEvents of processes.values()) sequenceEvents(processEvents);
+  for (const processEvents of processes.values()) {
+    sequenceEvents(processEvents);
+  }
   const recorded = groupByTimestamp(events).flatMap(breakTies);
   const ordered = clockErrorNs === 0 ? recorded : withClockError(recorded, clockErrorNs);
   splitOverlappingCalls(ordered);
@@ -69,7 +71,9 @@ function toEvents(entries: readonly HistoryEntry[]): Event[] {
   let time = 0;
   return ordered.map((entry, position) => {
     const { operation, line, invocation } = entry;
-    if (isTimed && operation.time === undefined && operation.process !== 'nemesis') throw missingTimeError(line);
+    if (isTimed && operation.time === undefined && operation.process !== 'nemesis') {
+      throw missingTimeError(line);
+    }
     time = operation.time ?? time;
     const event: Event = {
       entry,
@@ -79,7 +83,9 @@ function toEvents(entries: readonly HistoryEntry[]): Event[] {
       sequence: null,
       lane: 0,
     };
-    if (event.isInvocation) invocations.set(entry, event);
+    if (event.isInvocation) {
+      invocations.set(entry, event);
+    }
     return event;
   });
 }
@@ -95,7 +101,9 @@ function isClientEvent({ entry }: Event): boolean {
 /** Sorts untimed operations by their `index` fields, provided every operation has a unique one. */
 function sortByIndex(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
   const indices = new Set(entries.map(({ index }) => index));
-  if (indices.has(undefined) || indices.size < entries.length) return entries;
+  if (indices.has(undefined) || indices.size < entries.length) {
+    return entries;
+  }
   return entries.toSorted((a, b) => a.index! - b.index!);
 }
 
@@ -103,8 +111,11 @@ function groupByTimestamp(events: readonly Event[]): Event[][] {
   const groups: Event[][] = [];
   let last: Event | undefined;
   for (const event of events) {
-    if (last?.timestamp === event.timestamp) groups.at(-1)?.push(event);
-    else groups.push([event]);
+    if (last?.timestamp === event.timestamp) {
+      groups.at(-1)?.push(event);
+    } else {
+      groups.push([event]);
+    }
     last = event;
   }
   return groups;
@@ -112,7 +123,9 @@ function groupByTimestamp(events: readonly Event[]): Event[][] {
 
 function groupByProcess(events: readonly Event[]): Map<Operation['process'], Event[]> {
   const groups = new Map<Operation['process'], Event[]>();
-  for (const event of events) addToList(groups, event.entry.operation.process, event);
+  for (const event of events) {
+    addToList(groups, event.entry.operation.process, event);
+  }
   return groups;
 }
 
@@ -126,8 +139,12 @@ function sequenceEvents(events: readonly Event[]): void {
   calls.push(...pairEvents(events.filter((event) => !pairedEvents.has(event))));
   calls.sort((a, b) => timeOf(a, 0) - timeOf(b, 0) || timeOf(a, 1) - timeOf(b, 1));
   const sequenced = calls.flat();
-  if (sequenced.some(({ timestamp }, index) => timestamp < (sequenced[index - 1]?.timestamp ?? 0))) return;
-  for (const [sequence, event] of sequenced.entries()) event.sequence = sequence;
+  if (sequenced.some(({ timestamp }, index) => timestamp < (sequenced[index - 1]?.timestamp ?? 0))) {
+    return;
+  }
+  for (const [sequence, event] of sequenced.entries()) {
+    event.sequence = sequence;
+  }
 }
 
 /** A call's invocation time if `end` is 0, or its completion time if `end` is 1. */
@@ -153,11 +170,15 @@ function pairEvents(events: readonly Event[]): Event[][] {
         calls.push([begin]);
         begin = invocations.next().value;
       } else if (end !== undefined) {
-        if (open !== null) calls.at(-1)?.push(end);
+        if (open !== null) {
+          calls.at(-1)?.push(end);
+        }
         match(open, end);
         open = null;
         end = completions.next().value;
-      } else if (open !== null && begin !== undefined) throw overlapError(open.entry, begin.entry);
+      } else if (open !== null && begin !== undefined) {
+        throw overlapError(open.entry, begin.entry);
+      }
     }
   }
   return calls;
@@ -167,7 +188,9 @@ function match(open: Event | null, end: Event): void {
   const { operation, line } = end.entry;
   if (open === null) {
     // An `info` with no invocation is a note and does not complete a call.
-    if (operation.type === 'info') return;
+    if (operation.type === 'info') {
+      return;
+    }
     const name = operation.f === '' ? 'an operation' : `"${operation.f}"`;
     throw new OrderError(
       line,
@@ -192,7 +215,9 @@ function match(open: Event | null, end: Event): void {
  * way.
  */
 function breakTies(events: Event[]): readonly Event[] {
-  if (events.length === 1) return events;
+  if (events.length === 1) {
+    return events;
+  }
   const chain = longestChain(events);
   const others = events.filter((event) => !chain.has(event));
   const begins = others.filter((event) => event.isInvocation);
@@ -210,7 +235,9 @@ function longestChain(events: readonly Event[]): ReadonlySet<Event> {
   for (const processEvents of groupByProcess(sequenced).values()) {
     processEvents.sort((a, b) => a.sequence! - b.sequence!);
     const hasLaterInvocation = processEvents.some(({ isInvocation }, index) => index > 0 && isInvocation);
-    if (hasLaterInvocation && processEvents.length > longest.length) longest = processEvents;
+    if (hasLaterInvocation && processEvents.length > longest.length) {
+      longest = processEvents;
+    }
   }
   return new Set(longest);
 }
@@ -224,8 +251,12 @@ function withClockError(events: readonly Event[], errorNs: number): readonly Eve
   const nodes = new Map(clients.map((event) => [event.invocation, event.entry.operation.node]));
   for (const [position, event] of events.entries()) {
     const { operation, line } = event.entry;
-    if (operation.process === 'nemesis') continue;
-    if (operation.time === undefined) throw skewWithoutTimesError(line);
+    if (operation.process === 'nemesis') {
+      continue;
+    }
+    if (operation.time === undefined) {
+      throw skewWithoutTimesError(line);
+    }
     const node = operation.node ?? event.invocation?.entry.operation.node ?? nodes.get(event);
     operation.recorded = { position, process: operation.process, ...(node === undefined ? {} : { node }) };
   }
@@ -240,14 +271,18 @@ function splitOverlappingCalls(events: readonly Event[]): void {
   for (const event of events) {
     const { operation } = event.entry;
     const begin = event.isInvocation ? event : event.invocation;
-    if (operation.process === 'nemesis' || begin === null) continue;
+    if (operation.process === 'nemesis' || begin === null) {
+      continue;
+    }
     const lanes = getOrCreate(lanesByProcess, operation.process, () => []);
     if (event.isInvocation) {
       const free = lanes.indexOf(false);
       event.lane = free < 0 ? lanes.length : free;
     }
     lanes[begin.lane] = event.isInvocation;
-    if (begin.lane > 0) operation.process = `${operation.process}#${begin.lane + 1}`;
+    if (begin.lane > 0) {
+      operation.process = `${operation.process}#${begin.lane + 1}`;
+    }
   }
 }
 

@@ -3,12 +3,22 @@ export type Timestamp = number | bigint;
 
 /** Parses a timestamp: a number, a numeric string or an ISO 8601 string (UTC unless it specifies a time zone). Returns null for anything else. */
 export function parseTimestamp(time: unknown): Timestamp | null {
-  if (typeof time === 'number') return Number.isFinite(time) ? time : null;
-  if (typeof time === 'bigint') return time;
-  if (typeof time !== 'string') return null;
+  if (typeof time === 'number') {
+    return Number.isFinite(time) ? time : null;
+  }
+  if (typeof time === 'bigint') {
+    return time;
+  }
+  if (typeof time !== 'string') {
+    return null;
+  }
   const text = time.trim();
-  if (/^-?\d+$/.test(text)) return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text);
-  if (/^-?\d+\.\d+$/.test(text)) return Number(text);
+  if (/^-?\d+$/.test(text)) {
+    return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text);
+  }
+  if (/^-?\d+\.\d+$/.test(text)) {
+    return Number(text);
+  }
   return parseIsoNs(text);
 }
 
@@ -18,9 +28,13 @@ function parseIsoNs(text: string): bigint | null {
     /^(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9})\d*)?)?\s*(?:Z|([+-])(\d\d):?(\d\d)?)?$/i.exec(
       text,
     );
-  if (parts === null) return null;
+  if (parts === null) {
+    return null;
+  }
   const [, year, month, day, hours, minutes, seconds = 0, fraction = '', sign, zoneHours = 0, zoneMinutes = 0] = parts;
-  if (Number(month) < 1 || Number(month) > 12 || Number(day) < 1 || Number(day) > 31) return null;
+  if (Number(month) < 1 || Number(month) > 12 || Number(day) < 1 || Number(day) > 31) {
+    return null;
+  }
   const zone = (sign === '-' ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes));
   const minute = (daysSince1970(Number(year), Number(month), Number(day)) * 24 + Number(hours)) * 60 + Number(minutes);
   return BigInt((minute - zone) * 60 + Number(seconds)) * 1_000_000_000n + BigInt(fraction.padEnd(9, '0'));

@@ -43,7 +43,9 @@ export class LevelSearch<State, Action> {
     this.#reader = null;
     this.current = this.next;
     this.next = [];
-    if (depth === this.completeDepth) return false;
+    if (depth === this.completeDepth) {
+      return false;
+    }
     this.completeDepth++;
     return true;
   }
@@ -52,11 +54,15 @@ export class LevelSearch<State, Action> {
   expandOne(): boolean {
     while (this.#reader === null || this.#reader.done) {
       const block = this.current.shift();
-      if (block === undefined) return false;
+      if (block === undefined) {
+        return false;
+      }
       this.#reader = new FrontierReader(block);
     }
     const entry = this.#reader.next();
-    while (!this.expander.expand(entry)) this.#visited.grow();
+    while (!this.expander.expand(entry)) {
+      this.#visited.grow();
+    }
     return true;
   }
 }
@@ -78,10 +84,15 @@ export function searchBreadthFirst<State, Action>(
   let stopReason: StopReason | null = null;
   expander.seed();
   while (stopReason === null && levels.advance()) {
-    if (isDecided(model, expander.discoveries)) stopReason = 'found';
-    else if (levels.completeDepth >= (limits.depth ?? Number.POSITIVE_INFINITY)) stopReason = 'depth';
+    if (isDecided(model, expander.discoveries)) {
+      stopReason = 'found';
+    } else if (levels.completeDepth >= (limits.depth ?? Number.POSITIVE_INFINITY)) {
+      stopReason = 'depth';
+    }
     for (let expanded = 1; stopReason === null && levels.expandOne(); expanded++) {
-      if (expanded % statesPerCheck !== 0) continue;
+      if (expanded % statesPerCheck !== 0) {
+        continue;
+      }
       limits.progress?.(levels.progress);
       stopReason = limits.stop?.(levels.progress) ?? null;
     }

@@ -24,13 +24,19 @@ export function searchDepthFirst<State, Action>(
   let stopReason: StopReason | null = null;
   while (stopReason === null && stack.length > 0) {
     expandDepthFirst(expander, stack, statesPerCheck);
-    if (visited.isFull) visited.grow();
+    if (visited.isFull) {
+      visited.grow();
+    }
     const progress = { ...expander.counts, bytes: visited.bytes };
     limits.progress?.(progress);
     stopReason = limits.stop?.(progress) ?? null;
-    if (isDecided(model, expander.discoveries) && stack.length > 0) stopReason = 'found';
+    if (isDecided(model, expander.discoveries) && stack.length > 0) {
+      stopReason = 'found';
+    }
   }
-  if (limits.depth !== undefined && expander.counts.depth >= limits.depth) stopReason ??= 'depth';
+  if (limits.depth !== undefined && expander.counts.depth >= limits.depth) {
+    stopReason ??= 'depth';
+  }
   const findings = collectFindings(model, visited, expander.discoveries);
   const completeDepth = stopReason === null ? expander.counts.depth : 0;
   return { ...expander.counts, strategy: 'dfs', stopReason, completeDepth, findings };
@@ -44,7 +50,9 @@ export function expandDepthFirst<State, Action>(
 ): void {
   for (let remaining = count; remaining > 0; remaining--) {
     const entry = stack.pop();
-    if (entry === undefined) return;
+    if (entry === undefined) {
+      return;
+    }
     if (!expander.expand(entry)) {
       stack.push(entry);
       return;

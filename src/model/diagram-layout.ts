@@ -67,7 +67,9 @@ export function layoutDiagram(
   compact: CompactDimensions | null = null,
 ): DiagramLayout {
   const layout = new Layout(lifelines, compact);
-  for (const step of steps) layout.add(step);
+  for (const step of steps) {
+    layout.add(step);
+  }
   return layout.finish();
 }
 
@@ -120,14 +122,20 @@ class Layout {
       this.#label(lifeline, 2 * toRight > sent.length ? 'left' : 'right', label, -9);
     }
     for (const index of [lifeline, ...others]) {
-      if (kind === 'crash') this.#downSince.set(index, y);
-      if (kind === 'recover') this.#endDowntime(index, y);
+      if (kind === 'crash') {
+        this.#downSince.set(index, y);
+      }
+      if (kind === 'recover') {
+        this.#endDowntime(index, y);
+      }
     }
     for (const [index, { id, to, label: text }] of sent.entries()) {
       this.#sent.push({ id, from: lifeline, to, label: text, y, index, isDelivered: false });
     }
     this.#y += this.#compact?.rowHeights[this.#rows.length - 1] ?? rowHeight;
-    if (this.#compact !== null) return;
+    if (this.#compact !== null) {
+      return;
+    }
     for (const note of notes) {
       this.#addRightLabel('note', lifeline, this.#y - rowHeight + noteHeight + 4, note);
       this.#y += noteHeight;
@@ -136,8 +144,14 @@ class Layout {
 
   finish(): DiagramLayout {
     const bottom = this.#y;
-    for (const lifeline of [...this.#downSince.keys()]) this.#endDowntime(lifeline, bottom);
-    for (const sent of this.#sent) if (!sent.isDelivered) this.#addInFlightArrow(sent);
+    for (const lifeline of [...this.#downSince.keys()]) {
+      this.#endDowntime(lifeline, bottom);
+    }
+    for (const sent of this.#sent) {
+      if (!sent.isDelivered) {
+        this.#addInFlightArrow(sent);
+      }
+    }
     return {
       width: Math.ceil(this.#width),
       height: bottom,
@@ -162,7 +176,9 @@ class Layout {
   ): void {
     const duplicates = this.#sent.filter(({ id, to }) => id === message.id && to === index);
     const sent = duplicates.find(({ isDelivered: arrived }) => !arrived) ?? duplicates.at(-1);
-    if (sent !== undefined) sent.isDelivered = true;
+    if (sent !== undefined) {
+      sent.isDelivered = true;
+    }
     const fromX = this.#x(message.from);
     const lifelineX = this.#x(index);
     // A cross lies just short of the receiver, so that it is never on another lifeline.
@@ -173,7 +189,9 @@ class Layout {
     const text = kind === 'lost' ? `lost: ${label}` : label;
     const offsetY = 12;
     const isShifted = this.#label(index, message.from <= index ? 'right' : 'left', text, offsetY);
-    if (isShifted) this.#y += offsetY;
+    if (isShifted) {
+      this.#y += offsetY;
+    }
   }
 
   /** Returns a row's vertical position, in pixels. Row -1 is the top of the diagram, and row 1.5 is halfway between rows 1 and 2. */
@@ -192,7 +210,9 @@ class Layout {
 
   #endDowntime(lifeline: number, y: number): void {
     const from = this.#downSince.get(lifeline);
-    if (from === undefined) return;
+    if (from === undefined) {
+      return;
+    }
     this.#downSince.delete(lifeline);
     this.#gaps.push({ x: this.#x(lifeline), from, to: y });
   }
@@ -202,12 +222,17 @@ class Layout {
    * pixels to clear the arrows there.
    */
   #label(lifeline: number, side: 'left' | 'right', text: string, shift: number): boolean {
-    if (this.#compact !== null) return false;
+    if (this.#compact !== null) {
+      return false;
+    }
     const width = textWidth(text);
     const isShifted = side === 'left' && this.#x(lifeline) - 22 - width < numbersWidth;
     const y = this.#y + 4 + (isShifted ? shift : 0);
-    if (side === 'right' || isShifted) this.#addRightLabel('label', lifeline, y, text);
-    else this.#labels.push({ kind: 'label', x: this.#x(lifeline) - 14, y, anchor: 'end', text, width });
+    if (side === 'right' || isShifted) {
+      this.#addRightLabel('label', lifeline, y, text);
+    } else {
+      this.#labels.push({ kind: 'label', x: this.#x(lifeline) - 14, y, anchor: 'end', text, width });
+    }
     return isShifted;
   }
 

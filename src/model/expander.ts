@@ -88,9 +88,13 @@ export class Expander<State, Action> {
   seed(): void {
     const parent = { ...rootParent, pending: allBits(this.#bits) };
     for (const state of this.#model.initialStates()) {
-      if (!this.#model.withinBoundary(state)) continue;
+      if (!this.#model.withinBoundary(state)) {
+        continue;
+      }
       this.#visit(state, parent);
-      if (this.#isVisitedFull()) this.#visited.grow();
+      if (this.#isVisitedFull()) {
+        this.#visited.grow();
+      }
     }
   }
 
@@ -104,16 +108,25 @@ export class Expander<State, Action> {
     let isTerminal = true;
     for (const action of this.#model.actions(state)) {
       const next = this.#model.next(state, action);
-      if (next === null) continue;
+      if (next === null) {
+        continue;
+      }
       isTerminal = false;
-      if (this.#model.withinBoundary(next)) this.#visit(next, entry);
-      else this.counts.outOfBounds++;
-      if (!this.#isVisitedFull()) continue;
+      if (this.#model.withinBoundary(next)) {
+        this.#visit(next, entry);
+      } else {
+        this.counts.outOfBounds++;
+      }
+      if (!this.#isVisitedFull()) {
+        continue;
+      }
       this.counts.states = states;
       this.counts.outOfBounds = outOfBounds;
       return false;
     }
-    if (entry.pending !== 0 && isTerminal) this.#checkTerminalState(entry);
+    if (entry.pending !== 0 && isTerminal) {
+      this.#checkTerminalState(entry);
+    }
     return true;
   }
 
@@ -122,7 +135,9 @@ export class Expander<State, Action> {
    * checks, this returns false.
    */
   #isVisitedFull(): boolean {
-    if (this.#insertions < insertionsPerCheck) return false;
+    if (this.#insertions < insertionsPerCheck) {
+      return false;
+    }
     this.#insertions = 0;
     return this.#visited.isFull;
   }
@@ -136,24 +151,36 @@ export class Expander<State, Action> {
       pending = pendingProperties(this.#model.properties, this.#bits, state, pending);
       addSalt(key, pending);
     }
-    if (!this.#visited.insert(key, parent.high, parent.low)) return;
+    if (!this.#visited.insert(key, parent.high, parent.low)) {
+      return;
+    }
     const depth = parent.depth + 1;
     const high = key[0]!;
     const low = key[1]!;
     this.#insertions++;
     this.counts.unique++;
-    if (depth > this.counts.depth) this.counts.depth = depth;
+    if (depth > this.counts.depth) {
+      this.counts.depth = depth;
+    }
     this.#checkProperties(state, high, low, depth);
-    if (depth < this.#maxDepth) this.#push({ words: this.#model.pack(state), high, low, depth, pending });
+    if (depth < this.#maxDepth) {
+      this.#push({ words: this.#model.pack(state), high, low, depth, pending });
+    }
   }
 
   #checkProperties(state: State, high: number, low: number, depth: number): void {
     const { properties } = this.#model;
     for (let index = 0; index < properties.length; index++) {
       const property = properties[index]!;
-      if (property.expectation === 'eventually') continue;
-      if (this.#discoveryDepths[index]! < depth) continue;
-      if (property.holds(state) !== (property.expectation === 'sometimes')) continue;
+      if (property.expectation === 'eventually') {
+        continue;
+      }
+      if (this.#discoveryDepths[index]! < depth) {
+        continue;
+      }
+      if (property.holds(state) !== (property.expectation === 'sometimes')) {
+        continue;
+      }
       recordDiscovery(this.discoveries, { property: index, high, low, depth });
       this.#discoveryDepths[index] = depth;
     }
@@ -161,7 +188,9 @@ export class Expander<State, Action> {
 
   #checkTerminalState({ high, low, depth, pending }: FrontierEntry): void {
     for (const [index, bit] of this.#bits) {
-      if ((pending & bit) !== 0) recordDiscovery(this.discoveries, { property: index, high, low, depth });
+      if ((pending & bit) !== 0) {
+        recordDiscovery(this.discoveries, { property: index, high, low, depth });
+      }
     }
   }
 }
@@ -177,14 +206,18 @@ const rootParent: Parent = { high: 0, low: 0, depth: 0, pending: 0 };
  */
 export function recordDiscovery(discoveries: Map<number, Discovery>, discovery: Discovery): void {
   const best = discoveries.get(discovery.property);
-  if (best === undefined || isBefore(discovery, best)) discoveries.set(discovery.property, discovery);
+  if (best === undefined || isBefore(discovery, best)) {
+    discoveries.set(discovery.property, discovery);
+  }
 }
 
 /** Assigns a bit to each `eventually` property. The result is keyed by property index. */
 export function eventuallyBits<State>(properties: readonly Property<State>[]): Map<number, number> {
   const bits = new Map<number, number>();
   for (const [index, { expectation }] of properties.entries()) {
-    if (expectation === 'eventually') bits.set(index, 1 << bits.size);
+    if (expectation === 'eventually') {
+      bits.set(index, 1 << bits.size);
+    }
   }
   assert(bits.size <= maxEventuallyProperties, `the limit is ${maxEventuallyProperties} "eventually" properties`);
   return bits;
@@ -203,13 +236,19 @@ export function pendingProperties<State>(
 ): number {
   let remaining = pending;
   for (const [index, bit] of bits) {
-    if ((remaining & bit) !== 0 && properties[index]!.holds(state)) remaining &= ~bit;
+    if ((remaining & bit) !== 0 && properties[index]!.holds(state)) {
+      remaining &= ~bit;
+    }
   }
   return remaining;
 }
 
 function isBefore(a: Discovery, b: Discovery): boolean {
-  if (a.depth !== b.depth) return a.depth < b.depth;
-  if (a.high !== b.high) return a.high >>> 0 < b.high >>> 0;
+  if (a.depth !== b.depth) {
+    return a.depth < b.depth;
+  }
+  if (a.high !== b.high) {
+    return a.high >>> 0 < b.high >>> 0;
+  }
   return a.low >>> 0 < b.low >>> 0;
 }

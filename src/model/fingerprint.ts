@@ -25,7 +25,9 @@ export function finalizeHash(high: number, low: number, into: Fingerprint): void
 
 /** Mixes `salt` into a fingerprint. A salt of 0 leaves the fingerprint unchanged. */
 export function addSalt(fingerprint: Fingerprint, salt: number): void {
-  if (salt !== 0) finalizeHash(fingerprint[0]! ^ mixBits(salt), fingerprint[1]!, fingerprint);
+  if (salt !== 0) {
+    finalizeHash(fingerprint[0]! ^ mixBits(salt), fingerprint[1]!, fingerprint);
+  }
 }
 
 function hex(half: number): string {

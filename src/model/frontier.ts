@@ -38,7 +38,9 @@ export class FrontierWriter {
 
   push({ words, high, low, depth, pending }: FrontierEntry): void {
     const entryWords = headerWords + words.length;
-    if (this.#block !== null && this.#used + entryWords > this.#block.length) this.flush();
+    if (this.#block !== null && this.#used + entryWords > this.#block.length) {
+      this.flush();
+    }
     this.#block ??= new Int32Array(new SharedArrayBuffer(4 * Math.max(blockWords, firstEntry + entryWords)));
     const block = this.#block;
     let offset = this.#used;
@@ -46,13 +48,17 @@ export class FrontierWriter {
     block[offset++] = high;
     block[offset++] = low;
     block[offset++] = (depth << maxEventuallyProperties) | pending;
-    for (let i = 0; i < words.length; i++) block[offset++] = words[i]!;
+    for (let i = 0; i < words.length; i++) {
+      block[offset++] = words[i]!;
+    }
     this.#used = offset;
   }
 
   /** Emits the last, partially filled block. */
   flush(): void {
-    if (this.#block === null) return;
+    if (this.#block === null) {
+      return;
+    }
     this.#block[0] = this.#used;
     this.#emit(this.#block.buffer as SharedArrayBuffer);
     this.#block = null;
@@ -84,7 +90,9 @@ export class FrontierReader {
     const depthAndPending = block[offset + 3]!;
     offset += headerWords;
     const words: number[] = [];
-    for (let i = 0; i < length; i++) words.push(block[offset++]!);
+    for (let i = 0; i < length; i++) {
+      words.push(block[offset++]!);
+    }
     this.position = offset;
     const pending = depthAndPending & pendingMask;
     return { words, high, low, depth: depthAndPending >>> maxEventuallyProperties, pending };

@@ -89,16 +89,22 @@ function replay<State, Action>(
   keys: readonly string[],
   keyOf: (state: State, pendingBefore: number | null) => { key: string; pending: number },
 ): Path<State, Action> | null {
-  for (const key of keys) assert(/^[0-9a-f]{16}$/.test(key), `a fingerprint has 16 hexadecimal digits, not ${key}`);
+  for (const key of keys) {
+    assert(/^[0-9a-f]{16}$/.test(key), `a fingerprint has 16 hexadecimal digits, not ${key}`);
+  }
   const initials = model.initialStates().filter((candidate) => keyOf(candidate, null).key === keys[0]);
-  if (initials.length === 0) return null;
+  if (initials.length === 0) {
+    return null;
+  }
   const initial = initials[0] as State;
   let state = initial;
   let { pending } = keyOf(initial, null);
   const steps: PathStep<State, Action>[] = [];
   for (const key of keys.slice(1)) {
     const step = findStep(model, state, (candidate) => keyOf(candidate, pending).key === key);
-    if (step === null) return null;
+    if (step === null) {
+      return null;
+    }
     pending = keyOf(step.state, pending).pending;
     steps.push(step);
     state = step.state;
@@ -113,7 +119,9 @@ function findStep<State, Action>(
 ): PathStep<State, Action> | null {
   for (const action of model.actions(from)) {
     const state = model.next(from, action);
-    if (state !== null && isTarget(state)) return { action, state };
+    if (state !== null && isTarget(state)) {
+      return { action, state };
+    }
   }
   return null;
 }

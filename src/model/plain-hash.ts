@@ -12,11 +12,21 @@ export function hashPlain(value: unknown, into: Fingerprint): void {
 /** Whether two plain values have the same content. */
 export function equalPlain(a: unknown, b: unknown): boolean {
   // Treat 0 and -0 as different, because they hash differently.
-  if (a === b) return a !== 0 || Object.is(a, b);
-  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return Object.is(a, b);
-  if (Array.isArray(a)) return Array.isArray(b) && equalItems(a, b);
-  if (a instanceof Uint8Array) return b instanceof Uint8Array && equalItems(a, b);
-  if (Array.isArray(b) || b instanceof Uint8Array) return false;
+  if (a === b) {
+    return a !== 0 || Object.is(a, b);
+  }
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) {
+    return Object.is(a, b);
+  }
+  if (Array.isArray(a)) {
+    return Array.isArray(b) && equalItems(a, b);
+  }
+  if (a instanceof Uint8Array) {
+    return b instanceof Uint8Array && equalItems(a, b);
+  }
+  if (Array.isArray(b) || b instanceof Uint8Array) {
+    return false;
+  }
   return equalFields(a as Fields, b as Fields);
 }
 
@@ -45,10 +55,13 @@ function hashValue(value: unknown): void {
       return;
     default:
       assert(typeof value === 'object', () => `a ${typeof value} is not plain data`);
-      if (value === null) hashWord(0x510e527f);
-      else if (Array.isArray(value)) hashItems(value, 0x6a09e667);
-      else if (value instanceof Uint8Array) hashItems(value, 0x2545f491);
-      else {
+      if (value === null) {
+        hashWord(0x510e527f);
+      } else if (Array.isArray(value)) {
+        hashItems(value, 0x6a09e667);
+      } else if (value instanceof Uint8Array) {
+        hashItems(value, 0x2545f491);
+      } else {
         const prototype: unknown = Object.getPrototypeOf(value);
         assert(prototype === Object.prototype || prototype === null, 'a class instance is not plain data');
         hashFields(value as Fields);
@@ -83,7 +96,9 @@ function hashFields(fields: Fields): void {
   let l = 0x1f83d9ab;
   for (const key in fields) {
     const part = fields[key];
-    if (part === undefined) continue;
+    if (part === undefined) {
+      continue;
+    }
     const name = hashString(key);
     hashValue(part);
     // Sum the field hashes so that the result is independent of key order.
@@ -102,7 +117,9 @@ function hashWord(word: number): void {
 /** Returns a string's hash. Hashes are cached, because states mostly repeat the same few names. */
 function hashString(text: string): Fingerprint {
   const cached = stringHashes.get(text);
-  if (cached !== undefined) return cached;
+  if (cached !== undefined) {
+    return cached;
+  }
   let h = 0xbb67ae85 ^ text.length;
   let l = 0x3c6ef372;
   for (let index = 0; index < text.length; index++) {
@@ -111,7 +128,9 @@ function hashString(text: string): Fingerprint {
   }
   const hash = Int32Array.of(0, 0);
   finalizeHash(h, l, hash);
-  if (stringHashes.size >= maxCachedStrings) stringHashes.clear();
+  if (stringHashes.size >= maxCachedStrings) {
+    stringHashes.clear();
+  }
   stringHashes.set(text, hash);
   return hash;
 }
@@ -122,18 +141,32 @@ const float = new Float64Array(1);
 const floatWords = new Int32Array(float.buffer);
 
 function equalItems(a: ArrayLike<unknown>, b: ArrayLike<unknown>): boolean {
-  if (a.length !== b.length) return false;
-  for (let index = 0; index < a.length; index++) if (!equalPlain(a[index], b[index])) return false;
+  if (a.length !== b.length) {
+    return false;
+  }
+  for (let index = 0; index < a.length; index++) {
+    if (!equalPlain(a[index], b[index])) {
+      return false;
+    }
+  }
   return true;
 }
 
 function equalFields(a: Fields, b: Fields): boolean {
   let fieldCountDiff = 0;
   for (const key in a) {
-    if (a[key] === undefined) continue;
-    if (!equalPlain(a[key], b[key])) return false;
+    if (a[key] === undefined) {
+      continue;
+    }
+    if (!equalPlain(a[key], b[key])) {
+      return false;
+    }
     fieldCountDiff++;
   }
-  for (const key in b) if (b[key] !== undefined) fieldCountDiff--;
+  for (const key in b) {
+    if (b[key] !== undefined) {
+      fieldCountDiff--;
+    }
+  }
   return fieldCountDiff === 0;
 }

@@ -37,8 +37,9 @@ export function packPlain(value: unknown): number[] {
 
 export function unpackPlain(words: readonly number[]): unknown {
   const bytes = new Uint8Array(words[0]!);
-  for (let offset = 0; offset < bytes.length; offset++)
+  for (let offset = 0; offset < bytes.length; offset++) {
     bytes[offset] = words[1 + (offset >>> 2)]! >>> (8 * (offset & 3));
+  }
   return decodePlain(bytes);
 }
 
@@ -52,21 +53,33 @@ const tags = { null: 0, false: 1, true: 2, integer: 3, number: 4, string: 5, byt
 const firstInlineTag = 16;
 
 function write(value: unknown): void {
-  if (value === null) writer.u8(tags.null);
-  else if (typeof value === 'boolean') writer.u8(value ? tags.true : tags.false);
-  else if (typeof value === 'number') writeNumber(value);
-  else if (typeof value === 'string') writer.u8(tags.string).bytes(encodeString(value));
-  else if (value instanceof Uint8Array) writer.u8(tags.bytes).bytes(value);
-  else if (Array.isArray(value)) writeArray(value);
-  else writeObject(value);
+  if (value === null) {
+    writer.u8(tags.null);
+  } else if (typeof value === 'boolean') {
+    writer.u8(value ? tags.true : tags.false);
+  } else if (typeof value === 'number') {
+    writeNumber(value);
+  } else if (typeof value === 'string') {
+    writer.u8(tags.string).bytes(encodeString(value));
+  } else if (value instanceof Uint8Array) {
+    writer.u8(tags.bytes).bytes(value);
+  } else if (Array.isArray(value)) {
+    writeArray(value);
+  } else {
+    writeObject(value);
+  }
 }
 
 /** Returns a string's encoded bytes. Encodings are cached, because states mostly repeat the same few names. */
 function encodeString(text: string): Uint8Array {
   const cached = encodedStrings.get(text);
-  if (cached !== undefined) return cached;
+  if (cached !== undefined) {
+    return cached;
+  }
   const bytes = new ByteWriter().text(text).finish().slice();
-  if (encodedStrings.size >= maxCachedStrings) encodedStrings.clear();
+  if (encodedStrings.size >= maxCachedStrings) {
+    encodedStrings.clear();
+  }
   encodedStrings.set(text, bytes);
   return bytes;
 }
@@ -76,8 +89,11 @@ const maxCachedStrings = 10_000;
 
 function writeNumber(value: number): void {
   if (Number.isSafeInteger(value) && value >= 0 && !Object.is(value, -0)) {
-    if (value < 256 - firstInlineTag) writer.u8(firstInlineTag + value);
-    else writer.u8(tags.integer).u53(value);
+    if (value < 256 - firstInlineTag) {
+      writer.u8(firstInlineTag + value);
+    } else {
+      writer.u8(tags.integer).u53(value);
+    }
   } else {
     writer.u8(tags.number).string(Object.is(value, -0) ? '-0' : String(value));
   }
@@ -85,7 +101,9 @@ function writeNumber(value: number): void {
 
 function writeArray(items: readonly unknown[]): void {
   writer.u8(tags.array).u32(items.length);
-  for (const item of items) write(item);
+  for (const item of items) {
+    write(item);
+  }
 }
 
 function writeObject(value: unknown): void {
@@ -103,7 +121,9 @@ function writeObject(value: unknown): void {
 
 function read(reader: ByteReader): unknown {
   const tag = reader.u8();
-  if (tag >= firstInlineTag) return tag - firstInlineTag;
+  if (tag >= firstInlineTag) {
+    return tag - firstInlineTag;
+  }
   switch (tag) {
     case tags.null:
       return null;
@@ -124,7 +144,9 @@ function read(reader: ByteReader): unknown {
     default: {
       assert(tag === tags.object, () => `unknown tag ${tag}`);
       const value: Record<string, unknown> = {};
-      for (let remaining = reader.u32(); remaining > 0; remaining--) value[reader.string()] = read(reader);
+      for (let remaining = reader.u32(); remaining > 0; remaining--) {
+        value[reader.string()] = read(reader);
+      }
       return value;
     }
   }

@@ -60,9 +60,12 @@ export function outcomeOf<State, Action>(
   finding: PropertyResult<State, Action>,
 ): PropertyOutcome {
   const { property, path } = finding;
-  if (property.expectation === 'sometimes')
+  if (property.expectation === 'sometimes') {
     return path !== null ? 'holds' : result.stopReason === null ? 'never' : 'open';
-  if (path !== null) return 'violated';
+  }
+  if (path !== null) {
+    return 'violated';
+  }
   return result.stopReason === null ? 'holds' : 'open';
 }
 
@@ -95,7 +98,9 @@ export function isDecided<State, Action>(
   discovered: { has(property: number): boolean },
 ): boolean {
   const indexes = [...model.properties.keys()];
-  if (indexes.length === 0) return false;
+  if (indexes.length === 0) {
+    return false;
+  }
   const violated = indexes.some(
     (index) => discovered.has(index) && model.properties[index]?.expectation !== 'sometimes',
   );

@@ -129,7 +129,9 @@ function drawCross(x: number, y: number): string {
 
 function drawLabel({ kind, x, y, anchor, text, width }: Label): string {
   const element = `<text class="${kind}" x="${x}" y="${y}" text-anchor="${anchor}">${escapeXml(text)}</text>`;
-  if (kind === 'label') return element;
+  if (kind === 'label') {
+    return element;
+  }
   return `<rect class="note-box" x="${x - 5}" y="${y - 13}" width="${width + 10}" height="18" rx="3"/>${element}`;
 }
 

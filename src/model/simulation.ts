@@ -84,34 +84,48 @@ export class Walker<State, Action> {
   /** Walks until `walks` walks have finished or `states` states have been visited. Returns the number of finished walks. */
   walk(walks: number, states: number): number {
     let finished = 0;
-    for (let remaining = states; remaining > 0 && finished < walks; remaining--) if (this.#advance()) finished++;
+    for (let remaining = states; remaining > 0 && finished < walks; remaining--) {
+      if (this.#advance()) {
+        finished++;
+      }
+    }
     return finished;
   }
 
   /** Visits the next state of the current walk, or the first state of a new one. Returns whether the walk has finished. */
   #advance(): boolean {
     const walk = this.#walk ?? this.#startWalk();
-    if (walk === null) return true;
+    if (walk === null) {
+      return true;
+    }
     const { keys, visited } = walk;
     walk.pending = pendingProperties(this.#model.properties, this.#bits, walk.state, walk.pending);
     const key = stateKey(this.#model, walk.state, walk.pending);
     keys.push(key);
-    if (!visited.has(key)) this.counts.unique++;
+    if (!visited.has(key)) {
+      this.counts.unique++;
+    }
     visited.add(key);
     this.counts.states++;
     this.counts.depth = Math.max(this.counts.depth, keys.length);
     this.#checkProperties(walk.state, keys);
     const next = keys.length >= this.#depth ? 'cut' : this.#step(walk.state);
-    if (next === 'end') this.#checkTerminalState(walk.pending, keys);
+    if (next === 'end') {
+      this.#checkTerminalState(walk.pending, keys);
+    }
     this.#walk = typeof next === 'string' ? null : walk;
-    if (typeof next !== 'string') walk.state = next.state;
+    if (typeof next !== 'string') {
+      walk.state = next.state;
+    }
     return this.#walk === null;
   }
 
   /** Starts a walk at an initial state. Returns null if there is no initial state. */
   #startWalk(): Walk<State> | null {
     const initials = this.#model.initialStates().filter((state) => this.#model.withinBoundary(state));
-    if (initials.length === 0) return null;
+    if (initials.length === 0) {
+      return null;
+    }
     return { state: this.#random.pick(initials), pending: allBits(this.#bits), keys: [], visited: new Set() };
   }
 
@@ -120,8 +134,12 @@ export class Walker<State, Action> {
     let isOutOfBounds = false;
     for (const action of actions) {
       const next = this.#model.next(state, action);
-      if (next === null) continue;
-      if (this.#model.withinBoundary(next)) return { state: next };
+      if (next === null) {
+        continue;
+      }
+      if (this.#model.withinBoundary(next)) {
+        return { state: next };
+      }
       isOutOfBounds = true;
       this.counts.outOfBounds++;
     }
@@ -130,14 +148,20 @@ export class Walker<State, Action> {
 
   #checkProperties(state: State, keys: readonly string[]): void {
     for (const [index, property] of this.#model.properties.entries()) {
-      if (property.expectation === 'eventually' || !this.#isShorter(index, keys)) continue;
-      if (property.holds(state) === (property.expectation === 'sometimes')) this.walkPaths.set(index, [...keys]);
+      if (property.expectation === 'eventually' || !this.#isShorter(index, keys)) {
+        continue;
+      }
+      if (property.holds(state) === (property.expectation === 'sometimes')) {
+        this.walkPaths.set(index, [...keys]);
+      }
     }
   }
 
   #checkTerminalState(pending: number, keys: readonly string[]): void {
     for (const [index, bit] of this.#bits) {
-      if ((pending & bit) !== 0 && this.#isShorter(index, keys)) this.walkPaths.set(index, [...keys]);
+      if ((pending & bit) !== 0 && this.#isShorter(index, keys)) {
+        this.walkPaths.set(index, [...keys]);
+      }
     }
   }
 

@@ -65,7 +65,9 @@ export class VisitedSet {
           return true;
         }
       }
-      if (storedHigh === high && lowHalf(segment, offset) === low) return false;
+      if (storedHigh === high && lowHalf(segment, offset) === low) {
+        return false;
+      }
       offset = offset === lastSlot ? 0 : offset + 4;
     }
     assert(false, 'the hash table of visited states is full');
@@ -125,11 +127,17 @@ function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, b
   segment.fill(0);
   for (let from = 0; from < countOffset; from += 4) {
     const high = old[from]!;
-    if (high === 0) continue;
+    if (high === 0) {
+      continue;
+    }
     const target = (high & bit) === 0 ? segment : added;
     let offset = slotOf(old[from + 1]!);
-    while (target[offset] !== 0) offset = offset === lastSlot ? 0 : offset + 4;
-    for (let word = 0; word < 4; word++) target[offset + word] = old[from + word]!;
+    while (target[offset] !== 0) {
+      offset = offset === lastSlot ? 0 : offset + 4;
+    }
+    for (let word = 0; word < 4; word++) {
+      target[offset + word] = old[from + word]!;
+    }
     target[countOffset] = target[countOffset]! + 1;
   }
 }
@@ -137,7 +145,9 @@ function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, b
 /** Returns the low half of a slot's fingerprint. Spins if another thread is still writing the entry. */
 function lowHalf(segment: Int32Array, offset: number): number {
   let low = segment[offset + 1]!;
-  while (low === 0) low = Atomics.load(segment, offset + 1);
+  while (low === 0) {
+    low = Atomics.load(segment, offset + 1);
+  }
   return low;
 }
 

@@ -64,7 +64,9 @@ export function defineNemesis<Observation>(definition: NemesisDefinition<Observa
     ...(missing.length > 0 ? [`missing ${missing.join(', ')}`] : []),
     ...fieldProblems(record, fields, ''),
   ];
-  if (problems.length === 0) return definition;
+  if (problems.length === 0) {
+    return definition;
+  }
   throw new UsageError('bad-nemesis', `defineNemesis: ${problems.join('; ')}`, {
     remedy:
       'A nemesis needs a name (lower-case letters, digits, hyphens) and the functions inject, observe and hasEffect.',
@@ -91,7 +93,9 @@ export function toNemesisKind<Observation>(definition: NemesisDefinition<Observa
       const targets = new NodeTargets(options, name, context);
       const chosen = Object.entries(userOptions).map(([option, declared]) => {
         const value = options.get(option) ?? declared.default;
-        if (declared.values === undefined || declared.values.includes(value)) return [option, value];
+        if (declared.values === undefined || declared.values.includes(value)) {
+          return [option, value];
+        }
         throw new UsageError('bad-nemesis', `nemesis ${name}: invalid ${option}=${value}`, {
           remedy: `Valid values: ${declared.values.join(', ')}.`,
         });
@@ -151,7 +155,9 @@ function createFault<Observation>(
     inject: async (fault) => {
       for (const node of names) {
         const observation = await observeNode(definition, cluster, node);
-        if (observation !== null) before.set(node, observation);
+        if (observation !== null) {
+          before.set(node, observation);
+        }
       }
       const error = await captureError(cluster, () => definition.inject(createContext(fault)));
       const during = await collectEvidence('during the fault');
@@ -171,7 +177,9 @@ function createFault<Observation>(
         await cluster.resume(node);
         await cluster.restart(node);
       }
-      if (error === null) return during;
+      if (error === null) {
+        return during;
+      }
       return { ...during, evidence: [...during.evidence, `heal failed: ${error}`], stillActive: true };
     },
   };

@@ -5,7 +5,9 @@ import type { NemesisOptions } from './nemesis.ts';
 /** Returns the choice with the given name. If there is none, throws a UsageError that lists the valid choices. */
 export function parseChoice<T extends string>(name: unknown, choices: readonly T[], option: string): T {
   const choice = choices.find((candidate) => candidate === name);
-  if (choice !== undefined) return choice;
+  if (choice !== undefined) {
+    return choice;
+  }
   throw unknownNameError('bad-nemesis', option, String(name), choices);
 }
 
@@ -21,7 +23,9 @@ export function allowedChoices<T extends string>(options: NemesisOptions, option
 /** Parses a numeric nemesis option. Throws a UsageError unless the value is a number between `min` and `max`, inclusive. */
 export function parseNumberOption(nemesis: string, option: string, text: string, min: number, max: number): number {
   const value = text.trim() === '' ? Number.NaN : Number(text);
-  if (value >= min && value <= max) return value;
+  if (value >= min && value <= max) {
+    return value;
+  }
   throw new UsageError('bad-nemesis', `nemesis ${nemesis}: ${option}=${text} is not a number from ${min} to ${max}`, {
     remedy: 'See `raft-chaos list nemeses`.',
   });
@@ -40,13 +44,19 @@ export class ShuffledCycle<T> {
 
   /** Moves a choice to the front so that `next` returns it. Ignores values that are not among the choices. */
   moveToFront(choice: T): void {
-    if (!this.#choices.includes(choice)) return;
-    if (this.#upcoming.length === 0) this.#upcoming = this.#random.shuffle(this.#choices);
+    if (!this.#choices.includes(choice)) {
+      return;
+    }
+    if (this.#upcoming.length === 0) {
+      this.#upcoming = this.#random.shuffle(this.#choices);
+    }
     this.#upcoming = [choice, ...this.#upcoming.filter((other) => other !== choice)];
   }
 
   next(): T {
-    if (this.#upcoming.length === 0) this.#upcoming = this.#random.shuffle(this.#choices);
+    if (this.#upcoming.length === 0) {
+      this.#upcoming = this.#random.shuffle(this.#choices);
+    }
     return this.#upcoming.shift() as T;
   }
 }

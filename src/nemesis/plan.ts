@@ -25,11 +25,16 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
   const sleepUntil = (timeNs: number): Promise<void> => sleeper.sleep(toDelayMs(originNs + timeNs - clock.nowNs()));
   const runFault = async (planned: PlannedFault): Promise<void> => {
     // If finding the leader requires querying the nodes, start the query early enough for it to finish before the fault is due.
-    if (ports.cluster.inspectLeader === null) await sleepUntil(planned.startNs - leaderTimeoutMs * 1e6);
-    else await sleepUntil(planned.startNs);
+    if (ports.cluster.inspectLeader === null) {
+      await sleepUntil(planned.startNs - leaderTimeoutMs * 1e6);
+    } else {
+      await sleepUntil(planned.startNs);
+    }
     const leaderInfo = await queryLeader(ports);
     await sleepUntil(planned.startNs);
-    if (sleeper.isCancelled) return;
+    if (sleeper.isCancelled) {
+      return;
+    }
     const fault = getNemesisKind(planned.nemesis, ports.userNemeses).createFault(planned.target, ports.cluster);
     await injectAndHeal(ports, { ...planned, fault, ...leaderInfo }, () => sleepUntil(planned.stopNs));
   };

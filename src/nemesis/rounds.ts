@@ -90,10 +90,14 @@ export function faultWindows(
   const [first] = repeated.toSorted((a, b) => (a.fromMs ?? 0) - (b.fromMs ?? 0));
   const firstFaultNs = first === undefined ? 0 : ((first.fromMs ?? 0) + minGapMs(first) + first.forMs) * 1e6;
   return schedules.map((schedule) => {
-    if ('atMs' in schedule) return { beginNs: beginNs + schedule.atMs * 1e6, endNs, injectsFirstFault: false };
+    if ('atMs' in schedule) {
+      return { beginNs: beginNs + schedule.atMs * 1e6, endNs, injectsFirstFault: false };
+    }
     const { fromMs = 0, untilMs = Number.POSITIVE_INFINITY } = schedule;
     const own = { beginNs: beginNs + fromMs * 1e6, endNs: Math.min(endNs, beginNs + untilMs * 1e6) };
-    if (schedule === first) return { ...own, injectsFirstFault: testsFailover || repeated.length > 1 };
+    if (schedule === first) {
+      return { ...own, injectsFirstFault: testsFailover || repeated.length > 1 };
+    }
     const startNs = Math.min(beginNs + firstFaultNs, own.endNs - schedule.everyMs * 1e6);
     return { ...own, beginNs: Math.max(own.beginNs, startNs), injectsFirstFault: false };
   });
@@ -152,7 +156,9 @@ export function scheduleNemesis(
     await sleeper.sleep(Math.max(0, schedule.forMs - pollMs));
     while (!sleeper.isCancelled && clock.nowNs() < deadlineNs) {
       const newLeader = await findLeader(cluster, pollMs);
-      if (newLeader !== null && newLeader !== leader) break;
+      if (newLeader !== null && newLeader !== leader) {
+        break;
+      }
       await sleeper.sleep(pollMs);
     }
     await sleeper.sleep(Math.max(0, minEndNs - clock.nowNs()) / 1e6);
@@ -160,14 +166,17 @@ export function scheduleNemesis(
   const waitForElection = async (leader: string | null, deadlineNs: number) => {
     while (!sleeper.isCancelled && clock.nowNs() < deadlineNs) {
       const newLeader = await findLeader(cluster, leaderTimeoutMs);
-      if (newLeader !== null && newLeader !== leader) return;
+      if (newLeader !== null && newLeader !== leader) {
+        return;
+      }
       await sleeper.sleep(electionPollMs);
     }
   };
   const waitForService = async ({ timeoutMs, isServed }: FailoverTest, hit: readonly string[], sinceNs: number) => {
     const deadlineNs = Math.min(endNs, sinceNs + timeoutMs * 1e6);
-    while (!sleeper.isCancelled && clock.nowNs() < deadlineNs && !isServed(sinceNs, hit))
+    while (!sleeper.isCancelled && clock.nowNs() < deadlineNs && !isServed(sinceNs, hit)) {
       await sleeper.sleep(leaderTimeoutMs);
+    }
   };
   const runSequence = (sequence: FaultSequence, round: number): Promise<void> => {
     let faultCount = 0;
@@ -191,7 +200,9 @@ export function scheduleNemesis(
   };
   const runRound = async (round: number, isFirstFault: boolean, first?: string): Promise<void> => {
     await (nemesis.sequence ? runSequence(nemesis.sequence, round) : runFault(round, isFirstFault, first));
-    if (isFirstFault && failoverTest !== undefined) failoverTest.isDone = true;
+    if (isFirstFault && failoverTest !== undefined) {
+      failoverTest.isDone = true;
+    }
   };
   const runFault = async (round: number, isFirstFault: boolean, first?: string): Promise<void> => {
     const chosen = isFirstFault
@@ -202,16 +213,22 @@ export function scheduleNemesis(
     const leaderInfo = await queryLeader(ports);
     await injectAndHeal(ports, { ...named, ...leaderInfo }, async ({ leavesQuorum, hit }, affectedLeader) => {
       const sinceNs = clock.nowNs();
-      if (!isTimed && schedule.trigger === 'election')
+      if (!isTimed && schedule.trigger === 'election') {
         await waitForElection(leaderInfo.leader ?? null, sinceNs + schedule.forMs * 1e6);
-      else await (isTimed || affectedLeader === null ? sleeper.sleep(schedule.forMs) : waitForFailover(affectedLeader));
-      if (isFirstFault && leavesQuorum && failoverTest !== undefined) await waitForService(failoverTest, hit, sinceNs);
+      } else {
+        await (isTimed || affectedLeader === null ? sleeper.sleep(schedule.forMs) : waitForFailover(affectedLeader));
+      }
+      if (isFirstFault && leavesQuorum && failoverTest !== undefined) {
+        await waitForService(failoverTest, hit, sinceNs);
+      }
     });
   };
   const slackMs = ({ forMs }: RecurringSchedule): number => (endNs - clock.nowNs()) / 1e6 - forMs;
   /** Waits for the next step that should trigger a fault. Resolves to the node that took the step, or to null on timeout. */
   const waitForTrigger = async (kind: StepKind, timeoutMs: number): Promise<string | null> => {
-    if (sleeper.isCancelled) return null;
+    if (sleeper.isCancelled) {
+      return null;
+    }
     stepSleeper = cancellableSleep(clock);
     // One catch-up is reported as three steps: the leader sends a snapshot, the follower receives it, and the follower resumes from it. Skip zero to
     // two of these reports at random, so that a fault can strike at any of the three points.
@@ -225,7 +242,9 @@ export function scheduleNemesis(
     const writes = present(ports.writes, 'every=write requires a write monitor');
     const deadlineNs = clock.nowNs() + Math.min(timeoutMs, writes.timeoutMs) * 1e6;
     while (!sleeper.isCancelled && clock.nowNs() < deadlineNs) {
-      if (writes.haveAllWritten()) return true;
+      if (writes.haveAllWritten()) {
+        return true;
+      }
       await sleeper.sleep(writePollMs);
     }
     return false;
@@ -235,7 +254,9 @@ export function scheduleNemesis(
     for (let round = 1; round <= times; round++) {
       const isFirstFault = injectsFirstFault && round === 1;
       if (trigger === 'write') {
-        if (!(await waitForWrites(slackMs(recurring)))) return;
+        if (!(await waitForWrites(slackMs(recurring)))) {
+          return;
+        }
         await runRound(round, isFirstFault);
         continue;
       }
@@ -245,7 +266,9 @@ export function scheduleNemesis(
           : trigger !== null
             ? 2 * forMs * random.fraction()
             : minGapMs(recurring) * (isFirstFault ? 1 : 1 + 2 * random.fraction());
-      if (gapMs > slackMs(recurring) && round > 1) return;
+      if (gapMs > slackMs(recurring) && round > 1) {
+        return;
+      }
       await sleeper.sleep(Math.max(0, Math.min(gapMs, slackMs(recurring))));
       let first: string | null = null;
       if (trigger !== null && trigger !== 'election') {
@@ -253,19 +276,30 @@ export function scheduleNemesis(
           trigger,
           round === 1 ? Math.min(firstStepTimeoutMs, slackMs(recurring)) : slackMs(recurring),
         );
-        if (first === null && round > 1) return;
+        if (first === null && round > 1) {
+          return;
+        }
       }
-      if (sleeper.isCancelled) return;
+      if (sleeper.isCancelled) {
+        return;
+      }
       await runRound(round, isFirstFault, first ?? undefined);
     }
   };
   const run = async (): Promise<void> => {
-    if (beginNs > clock.nowNs()) await sleeper.sleep((beginNs - clock.nowNs()) / 1e6);
+    if (beginNs > clock.nowNs()) {
+      await sleeper.sleep((beginNs - clock.nowNs()) / 1e6);
+    }
     const mustWait = 'everyMs' in schedule && !injectsFirstFault && failoverTest !== undefined;
     const isDue = () => 'everyMs' in schedule && schedule.untilMs !== undefined && slackMs(schedule) < leaderTimeoutMs;
-    while (mustWait && !failoverTest.isDone && !sleeper.isCancelled && !isDue()) await sleeper.sleep(leaderTimeoutMs);
-    if ('everyMs' in schedule) await repeat(schedule);
-    else if (!sleeper.isCancelled) await runRound(1, false);
+    while (mustWait && !failoverTest.isDone && !sleeper.isCancelled && !isDue()) {
+      await sleeper.sleep(leaderTimeoutMs);
+    }
+    if ('everyMs' in schedule) {
+      await repeat(schedule);
+    } else if (!sleeper.isCancelled) {
+      await runRound(1, false);
+    }
   };
   const stop = (): void => {
     sleeper.cancel();
@@ -285,7 +319,9 @@ async function chooseQuorumPreserving(
 ): Promise<ChosenFault> {
   for (let attempt = 1; ; attempt++) {
     const chosen = await nemesis.choose(cluster, first, round);
-    if (attempt === maxAttempts || chosen.fault.leavesQuorum) return chosen;
+    if (attempt === maxAttempts || chosen.fault.leavesQuorum) {
+      return chosen;
+    }
   }
 }
 

@@ -31,13 +31,21 @@ export function parseFault(fault: unknown, label: string, required: readonly str
     new UsageError('bad-schedule', `${label} ${problem}`, {
       remedy: 'Write each fault as { "nemesis": "kill", "target": "leader", "at": 5, "for": 2 } (in seconds).',
     });
-  if (!isRecord(fault)) throw usageError('is not an object');
+  if (!isRecord(fault)) {
+    throw usageError('is not an object');
+  }
   const { nemesis: name, ...options } = fault;
-  if (typeof name !== 'string') throw usageError('has no "nemesis"');
+  if (typeof name !== 'string') {
+    throw usageError('has no "nemesis"');
+  }
   const missing = required.find((option) => options[option] === undefined);
-  if (missing !== undefined) throw usageError(`has no "${missing}"`);
+  if (missing !== undefined) {
+    throw usageError(`has no "${missing}"`);
+  }
   const entries = Object.entries(options).flatMap(([option, value]) => {
-    if (value === undefined) return [];
+    if (value === undefined) {
+      return [];
+    }
     const text = Array.isArray(value) ? value.join('+') : String(value);
     if (/[:,=]/.test(text) || (typeof value === 'object') !== Array.isArray(value)) {
       throw usageError(`has an invalid "${option}": ${JSON.stringify(value)}`);

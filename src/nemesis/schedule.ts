@@ -40,10 +40,13 @@ export function checkFitsTimeLimit(spec: string, schedule: Schedule, timeLimitMs
       'Increase --time-limit, or use shorter faults, for example for=5.',
     );
   }
-  if ('atMs' in schedule) return;
+  if ('atMs' in schedule) {
+    return;
+  }
   const { fromMs = 0, untilMs = timeLimitMs } = schedule;
-  if (fromMs < 0 || fromMs + forMs > Math.min(untilMs, timeLimitMs))
+  if (fromMs < 0 || fromMs + forMs > Math.min(untilMs, timeLimitMs)) {
     throw usageError(`no fault of ${forMs / 1000} s fits between from= and until=; ${end}`, 'Widen that period.');
+  }
 }
 
 /** Parses the `every`, `at`, `for` and `times` options. Throws a UsageError if they leave no gap between faults. */
@@ -77,7 +80,9 @@ export function parseSchedule(options: NemesisOptions): Schedule {
   const trigger = (['election', 'write', ...stepKinds] as const).find((step) => step === options.get('every'));
   if (trigger !== undefined) {
     const forMs = durationMs('for', defaultTriggeredForMs);
-    if (forMs > 0) return { everyMs: forMs, forMs, trigger, ...limits };
+    if (forMs > 0) {
+      return { everyMs: forMs, forMs, trigger, ...limits };
+    }
     throw new UsageError('bad-nemesis', 'for= must be greater than 0', {
       remedy: `For example every=${trigger}:for=1.`,
     });

@@ -52,8 +52,9 @@ export function parseNemesis(text: string): NemesisSpec {
   const options = new Map<string, string>();
   for (const pair of pairs) {
     const [, option = pair, value] = /^([^=]*)=(.*)$/s.exec(pair) ?? [];
-    if (value !== undefined && !options.has(option)) options.set(option, value);
-    else {
+    if (value !== undefined && !options.has(option)) {
+      options.set(option, value);
+    } else {
       const problem = value === undefined ? `${JSON.stringify(pair)} has no value` : `${option} is given twice`;
       const remedy = 'Specify each option once, as in kill:target=leader:for=2.';
       throw new UsageError('bad-nemesis', `nemesis ${text}: ${problem}`, { remedy });
@@ -94,7 +95,9 @@ export function createNemesis(
       remedy: 'Add nodes (--nodes 5), or use another nemesis (--nemesis kill).',
     });
   }
-  if (!hasSchedule(spec)) options.set('every', defaultEvery(timeLimitMs));
+  if (!hasSchedule(spec)) {
+    options.set('every', defaultEvery(timeLimitMs));
+  }
   const chooseTarget = kind.create(options, context);
   const schedule = parseSchedule(options);
   checkFitsTimeLimit(formatNemesis(spec), schedule, timeLimitMs);
@@ -127,7 +130,9 @@ function resolveNemesis({ name, options }: NemesisSpec, userNemeses: UserNemeses
   const kind = getNemesisKind(name, userNemeses);
   const known = Object.keys({ ...scheduleOptions, ...kind.options });
   const unknown = Object.keys(options).find((option) => !known.includes(option));
-  if (unknown === undefined) return { kind, options: new Map(Object.entries(options)) };
+  if (unknown === undefined) {
+    return { kind, options: new Map(Object.entries(options)) };
+  }
   throw new UsageError('bad-nemesis', `nemesis ${kind.name} has no option ${JSON.stringify(unknown)}`, {
     remedy: `${didYouMean(unknown, known)}Valid options: ${known.join(', ')}.`,
   });
@@ -138,7 +143,9 @@ export function getNemesisKind(name: string, userNemeses?: UserNemeses): Nemesis
   const kind =
     userNemeses?.get(name) ??
     [...nemesisKinds, ...(userNemeses?.values() ?? [])].find((candidate) => candidate.name === name);
-  if (kind !== undefined) return kind;
+  if (kind !== undefined) {
+    return kind;
+  }
   if (isModule(name)) {
     throw new UsageError('unknown-nemesis', `the module ${name} has not been loaded`, {
       remedy: `If you trust it, pass --nemesis ${name}.`,

@@ -27,9 +27,13 @@ export async function waitForStep(
     sleeper.cancel();
   };
   const unsubscribe = cluster.onStep?.((step) => {
-    if (step.kind === kind && remainingSkips-- <= 0) onStep(step.node);
+    if (step.kind === kind && remainingSkips-- <= 0) {
+      onStep(step.node);
+    }
   });
-  if (unsubscribe === undefined) void pollForStep(cluster, kind, sleeper, onStep);
+  if (unsubscribe === undefined) {
+    void pollForStep(cluster, kind, sleeper, onStep);
+  }
   await sleeper.sleep(timeoutMs);
   sleeper.cancel();
   unsubscribe?.();
@@ -47,9 +51,13 @@ async function pollForStep(
   const poll = async (node: string): Promise<void> => {
     const current = await nodeStatus(cluster, node, statusTimeoutMs);
     const before = lastStatus.get(node);
-    if (current === null) return;
+    if (current === null) {
+      return;
+    }
     lastStatus.set(node, current);
-    if (before !== undefined && stepDetectors[kind](before, current)) onStep(node);
+    if (before !== undefined && stepDetectors[kind](before, current)) {
+      onStep(node);
+    }
   };
   while (!sleeper.isCancelled) {
     await Promise.all(servingNodes(cluster).map(poll));

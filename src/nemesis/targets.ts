@@ -21,7 +21,9 @@ export const targetOption = {
 export function parseNodesOption(options: NemesisOptions, nemesis: string, { nodes }: Pick<NemesisContext, 'nodes'>) {
   const named = options.get('nodes')?.split('+');
   const unknown = named?.find((node, index) => !nodes.includes(node) || named.indexOf(node) !== index);
-  if (unknown === undefined) return named;
+  if (unknown === undefined) {
+    return named;
+  }
   throw new UsageError('bad-nemesis', `nemesis ${nemesis}: unknown or duplicate node ${unknown} in nodes=`, {
     remedy: `The nodes are ${nodes.join(', ')}. Separate several with +: nodes=n1+n2.`,
   });
@@ -81,11 +83,17 @@ export class TargetSelector<Choice extends string> {
     fallback: string,
     cluster: Cluster,
   ): Promise<{ readonly node: string; readonly note?: string }> {
-    if (cluster.nodes.length === 1) return { node: fallback };
+    if (cluster.nodes.length === 1) {
+      return { node: fallback };
+    }
     const leader = await awaitLeader(cluster, electionWaitMs);
-    if (leader !== null) return { node: leader };
+    if (leader !== null) {
+      return { node: leader };
+    }
     // If the system under test defines no `status`, its leader is never known, so there is no point in reporting a missing leader.
-    if (cluster.system.status === undefined) return { node: fallback };
+    if (cluster.system.status === undefined) {
+      return { node: fallback };
+    }
     this.#cycle.moveToFront(this.#leaderChoice);
     return { node: fallback, note: noLeaderNote };
   }
@@ -109,7 +117,9 @@ export class TargetSelector<Choice extends string> {
 
   /** Records that a fault hit these nodes, so that other nodes are preferred next time. */
   recordHits(nodes: readonly string[]): void {
-    for (const node of nodes) this.#hits.set(node, this.#hitCount(node) + 1);
+    for (const node of nodes) {
+      this.#hits.set(node, this.#hitCount(node) + 1);
+    }
   }
 
   #hitCount(node: string): number {
@@ -133,7 +143,9 @@ export class NodeTargets {
     this.#random = context.random;
     this.#nemesis = nemesis;
     this.#named = parseNodesOption(options, nemesis, context);
-    if (this.#named === undefined || option === undefined) return;
+    if (this.#named === undefined || option === undefined) {
+      return;
+    }
     throw new UsageError('bad-nemesis', `nemesis ${nemesis}: target= and nodes= are mutually exclusive`, {
       remedy: 'Remove one of them.',
     });
@@ -144,7 +156,9 @@ export class NodeTargets {
    * candidates instead. No node is asked whether it is running in that case, because asking would delay the fault.
    */
   async choose(cluster: Cluster, first?: string): Promise<ChosenNodes & { readonly target: Target | 'named' }> {
-    if (this.#named !== undefined) return { target: 'named', nodes: this.#named };
+    if (this.#named !== undefined) {
+      return { target: 'named', nodes: this.#named };
+    }
     const target = this.#selector.next();
     const nodes = targetNodes(cluster, this.#nemesis);
     const shuffled = this.#selector.leastHitFirst(this.#random.shuffle(nodes));
@@ -181,7 +195,9 @@ export function nodeTargetChooser(options: NemesisOptions, nemesis: string, cont
 
 /** Extracts a fault's nodes from its recorded target. Throws a UsageError if they do not belong to this cluster. */
 export function targetedNodes({ nodes }: FaultTarget, cluster: Cluster): readonly string[] {
-  if (isNodeList(nodes, cluster) && nodes.length > 0) return nodes;
+  if (isNodeList(nodes, cluster) && nodes.length > 0) {
+    return nodes;
+  }
   throw unknownNodesError(nodes, cluster);
 }
 

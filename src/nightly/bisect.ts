@@ -97,9 +97,13 @@ class Bisection {
     let output = await git(this.#worktree, 'bisect', 'start', bad, good);
     for (;;) {
       const [match] = /^[0-9a-f]{40}(?= is the first bad commit)/m.exec(output) ?? [];
-      if (match !== undefined) return this.#result([match]);
+      if (match !== undefined) {
+        return this.#result([match]);
+      }
       const candidates = output.match(/^[0-9a-f]{40}$/gm);
-      if (output.includes('only') && candidates !== null) return this.#result(candidates);
+      if (output.includes('only') && candidates !== null) {
+        return this.#result(candidates);
+      }
       const commit = await git(this.#worktree, 'rev-parse', 'HEAD');
       const { failed, skipReason } = await this.#testCommit(commit, runs, false);
       output = await git(this.#worktree, 'bisect', failed > 0 ? 'bad' : skipReason === null ? 'good' : 'skip');
@@ -114,7 +118,9 @@ class Bisection {
     const skipReason = await this.#build();
     const result =
       skipReason === null ? await this.#runTests(count, measureRate) : { failed: 0, checked: 0, skipReason };
-    if (interrupt.requested) throw interruptedError('before the commit was found');
+    if (interrupt.requested) {
+      throw interruptedError('before the commit was found');
+    }
     const { failed, checked } = result;
     log(
       `${title}: ${result.skipReason === null || failed > 0 ? `${failed} of ${checked} runs failed` : result.skipReason}`,
@@ -123,7 +129,9 @@ class Bisection {
   }
 
   async #build(): Promise<string | null> {
-    if (this.#request.build === '') return null;
+    if (this.#request.build === '') {
+      return null;
+    }
     try {
       await promisify(execFile)('sh', ['-c', this.#request.build], { cwd: this.#worktree, maxBuffer: 1 << 28 });
       return null;
@@ -154,7 +162,9 @@ class Bisection {
       if (failed === 0 && outcome.valid === 0 && reason !== undefined) {
         return { failed, checked, skipReason: `skipped: ${reason.sentence}` };
       }
-      if (failed > 0 && !measureRate) break;
+      if (failed > 0 && !measureRate) {
+        break;
+      }
     }
     return { failed, checked, skipReason: null };
   }
@@ -191,7 +201,9 @@ async function git(directory: string, ...args: readonly string[]): Promise<strin
     return (await promisify(execFile)('git', args, { cwd: directory })).stdout.trim();
   } catch (thrown) {
     const { stdout = '', stderr = '' } = thrown as { stdout?: string; stderr?: string };
-    if (args[0] === 'bisect' && stdout.includes('first bad commit')) return stdout.trim();
+    if (args[0] === 'bisect' && stdout.includes('first bad commit')) {
+      return stdout.trim();
+    }
     const message = stderr.trim().split('\n').at(-1) || asChaosError(thrown, 'git').message;
     throw new UsageError('git-failed', `git ${args.join(' ')}: ${message}`, {
       remedy: 'Run the command in the repository of the system under test, and check that the commits exist.',

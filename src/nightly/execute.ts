@@ -41,7 +41,9 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
     const startMs = Date.now();
     const endMs = startMs + (execution.deadlineMs - startMs) / timeSlices;
     const batchCount = await runConcurrently(limiters[backend], () => {
-      if (execution.interrupt.requested || (Date.now() > endMs && maxBatchMs[backend] > 0)) return null;
+      if (execution.interrupt.requested || (Date.now() > endMs && maxBatchMs[backend] > 0)) {
+        return null;
+      }
       const batch = execution.scheduler.next(backend, (test) => {
         return Date.now() + Math.max(maxBatchMs[backend], estimateDurationMs(test)) <= execution.deadlineMs;
       });
@@ -49,7 +51,9 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
         ? null
         : runBatch(execution, batch).then(async (record) => {
             // Do not record an interrupted batch that has no results. It is repeated when the nightly run is resumed.
-            if (execution.interrupt.requested && record.valid + record.invalid === 0) return;
+            if (execution.interrupt.requested && record.valid + record.invalid === 0) {
+              return;
+            }
             execution.scheduler.recordResult(record);
             maxBatchMs[backend] = Math.max(maxBatchMs[backend], record.seconds * 1000);
             limiters[backend].adjust(record);
@@ -57,7 +61,9 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
           });
     });
     usedMs[backend] += Date.now() - startMs;
-    if (batchCount === 0) finished.add(backend);
+    if (batchCount === 0) {
+      finished.add(backend);
+    }
   }
 }
 
@@ -80,7 +86,9 @@ async function runConcurrently(limiter: { readonly limit: number }, next: () => 
     const task = promise.finally(() => running.delete(task));
     running.add(task);
     count++;
-    while (running.size >= limiter.limit) await Promise.race(running);
+    while (running.size >= limiter.limit) {
+      await Promise.race(running);
+    }
   }
   await Promise.all(running);
   return count;
@@ -100,10 +108,15 @@ class AdaptiveLimiter {
   }
 
   adjust({ wasOverloaded }: BatchRecord): void {
-    if (this.#isFixed) return;
+    if (this.#isFixed) {
+      return;
+    }
     const hasSpareCapacity = (loadavg()[0] ?? 0) < 0.75 * availableParallelism() && freemem() > totalmem() / 4;
-    if (wasOverloaded) this.limit = Math.max(1, this.limit - 1);
-    else if (hasSpareCapacity) this.limit++;
+    if (wasOverloaded) {
+      this.limit = Math.max(1, this.limit - 1);
+    } else if (hasSpareCapacity) {
+      this.limit++;
+    }
   }
 }
 

@@ -70,8 +70,12 @@ export async function lockNightly({
   const directory = join(tmpdir(), `raft-chaos-nightly-${manifest.id}`);
   wrapWriteErrors(directory, () => mkdirSync(directory, { recursive: true }), null);
   const lock = await new Promise<Outcome<DirectoryLock>>((resolve) => lockDirectory(directory, resolve));
-  if (lock.ok) return () => rmSync(directory, { recursive: true, force: true });
-  if (lock.error.code !== 'directory-in-use') throw lock.error;
+  if (lock.ok) {
+    return () => rmSync(directory, { recursive: true, force: true });
+  }
+  if (lock.error.code !== 'directory-in-use') {
+    throw lock.error;
+  }
   throw new UsageError('already-running', `${folder} is in use by another process`, {
     remedy: 'Wait for it to finish, or omit --resume to start a new nightly run.',
   });
@@ -122,7 +126,9 @@ export function readNightlyRecord(folder: string): NightlyRecord {
 
 function readJsonFile<T>(folder: string, name: string): T {
   const path = resolveFile(folder, name);
-  if (path !== null) return parseJson<T>(path, readFileSync(path, 'utf8'));
+  if (path !== null) {
+    return parseJson<T>(path, readFileSync(path, 'utf8'));
+  }
   throw new UsageError('not-a-nightly-run', `${folder} is not a nightly run: ${name} is missing`, {
     remedy: 'Pass a folder created by `raft-chaos nightly`, such as nightly-runs/20261218T230000Z.',
   });
@@ -130,7 +136,9 @@ function readJsonFile<T>(folder: string, name: string): T {
 
 /** Returns the latest nightly run if it is unfinished, or null otherwise. */
 export function findUnfinished(nightlyDir: string): StoredNightly | null {
-  if (!existsSync(nightlyDir)) return null;
+  if (!existsSync(nightlyDir)) {
+    return null;
+  }
   const folders = readdirSync(nightlyDir).map((name) => join(nightlyDir, name));
   const newest = folders.sort().findLast((folder) => existsSync(join(folder, nightlyFiles.manifest)));
   const nightly = newest === undefined ? null : readNightly(newest);
@@ -176,7 +184,9 @@ export function copyShards(shards: readonly StoredNightly[], folder: string): re
 
 /** Reads a file with one JSON document per line. An incomplete last line is ignored. */
 function readJsonLines<T>(path: string | null): readonly T[] {
-  if (path === null) return [];
+  if (path === null) {
+    return [];
+  }
   const lines = readFileSync(path, 'utf8').split('\n');
   lines.pop();
   return lines.filter((line) => line !== '').map((line) => parseJson<T>(path, line));

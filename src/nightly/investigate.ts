@@ -1,14 +1,14 @@
 import { join, relative, sep } from 'node:path';
+import { callInSubprocess } from '../api/batch.ts';
+import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { UsageError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
+import { readEmbeddedRun } from '../controller/store/report-data.ts';
+import { modulesOf, readTestRecord, runFiles } from '../controller/store/run-folder.ts';
 import type { StoredNightly } from './folder.ts';
 import type { BatchRecord } from './outcome.ts';
 import type { RunSummary } from './record.ts';
 import { groupByCause } from './triage.ts';
-import { readEmbeddedRun } from '../controller/store/report-data.ts';
-import { modulesOf, readTestRecord, runFiles } from '../controller/store/run-folder.ts';
-import { callInSubprocess } from '../api/batch.ts';
-import type { RunShrinkResult } from '../api/shrink/run.ts';
 
 interface Investigation {
   readonly nightly: StoredNightly;
@@ -25,26 +25,36 @@ const shrinkBudgetMs = { min: 2000, max: 30_000 };
 export async function investigate(batch: BatchRecord, investigation: Investigation): Promise<BatchRecord> {
   const { folder, manifest } = investigation.nightly;
   const runs = batch.runs.map((run) => (run.valid === false ? withCause(run, folder) : run));
-  if (manifest.tests.find(({ name }) => name === batch.test)?.backend !== 'sim') return { ...batch, runs };
+  if (manifest.tests.find(({ name }) => name === batch.test)?.backend !== 'sim') {
+    return { ...batch, runs };
+  }
   const allRuns = [...investigation.earlier.flatMap((earlier) => earlier.runs), ...runs];
   for (const group of groupByCause(allRuns, manifest.tests)) {
     const run = runs.find((run) => run.folder !== null && group.includes(run));
-    if (run === undefined || group.some(({ shrunk }) => shrunk !== undefined)) continue;
+    if (run === undefined || group.some(({ shrunk }) => shrunk !== undefined)) {
+      continue;
+    }
     const budgetMs = Math.min(shrinkBudgetMs.max, (investigation.deadlineMs - Date.now()) / 4);
-    if (budgetMs < shrinkBudgetMs.min || investigation.interrupt.requested) break;
+    if (budgetMs < shrinkBudgetMs.min || investigation.interrupt.requested) {
+      break;
+    }
     runs[runs.indexOf(run)] = { ...run, shrunk: await shrink(run, budgetMs, investigation) };
   }
   return { ...batch, runs };
 }
 
 function withCause(run: RunSummary, nightlyFolder: string): RunSummary {
-  if (run.folder === null) return run;
+  if (run.folder === null) {
+    return run;
+  }
   try {
     const { cause } = readEmbeddedRun(join(nightlyFolder, run.folder, runFiles.report));
     return cause === null ? run : { ...run, cause };
   } catch (error) {
     // A failure counts even if its report could not be written.
-    if (error instanceof UsageError) return run;
+    if (error instanceof UsageError) {
+      return run;
+    }
     throw error;
   }
 }
@@ -60,6 +70,8 @@ async function shrink(
   const runsDir = join(nightly.folder, 'runs');
   const options = { ...Object.fromEntries(modules), budget: Math.floor(budgetMs / 1000), runsDir };
   const result = await callInSubprocess<RunShrinkResult>({ name: 'shrink', path, options }, { interrupt });
-  if ('error' in result || result.run?.valid !== false) return null;
+  if ('error' in result || result.run?.valid !== false) {
+    return null;
+  }
   return relative(nightly.folder, result.run.folder).replaceAll(sep, '/');
 }

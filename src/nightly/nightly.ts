@@ -1,11 +1,19 @@
 import { execFileSync } from 'node:child_process';
 import { availableParallelism, totalmem } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
+import { executeBatch } from '../api/batch.ts';
+import { type NightlyOptions, nightlyOptions } from '../api/options.ts';
+import { type Context, loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
 import { shellQuote } from '../base/escape.ts';
 import { argsOf, optionNames, parseOptions, type WithDefaults, withDefaults } from '../base/options.ts';
 import { pluralize } from '../checker/verdict.ts';
 import { detectBackend } from '../controller/backend.ts';
+import { optionsOfCommand } from '../controller/spec/command.ts';
+import { type RunOptions, runOptions } from '../controller/spec/run-options.ts';
+import { loadSystem } from '../controller/spec/user-module.ts';
+import { versions } from '../controller/versions.ts';
+import { canBeSimulated, canRunInDocker, isKubernetesPods } from '../system/definition.ts';
 import { estimateDurationMs, executeSchedule } from './execute.ts';
 import {
   appendBatch,
@@ -20,21 +28,13 @@ import {
   timeUsedMs,
   writeBatches,
 } from './folder.ts';
+import { investigate } from './investigate.ts';
 import type { BatchRecord } from './outcome.ts';
 import { checkWritable, readKnownFailures, regressionTestName } from './past-results.ts';
-import type { KnownFailure } from './record.ts';
-import { BatchScheduler, type TestCase } from './scheduler.ts';
-import { optionsOfCommand } from '../controller/spec/command.ts';
-import { type RunOptions, runOptions } from '../controller/spec/run-options.ts';
-import { loadSystem } from '../controller/spec/user-module.ts';
-import { versions } from '../controller/versions.ts';
-import { canBeSimulated, canRunInDocker, isKubernetesPods } from '../system/definition.ts';
-import { executeBatch } from '../api/batch.ts';
-import { type NightlyOptions, nightlyOptions } from '../api/options.ts';
-import { type Context, loggerOf } from '../api/progress.ts';
-import { investigate } from './investigate.ts';
-import { finalizeNightly, type NightlyResult } from './result.ts';
 import { createTestCase, expandTests } from './plan.ts';
+import type { KnownFailure } from './record.ts';
+import { finalizeNightly, type NightlyResult } from './result.ts';
+import { BatchScheduler, type TestCase } from './scheduler.ts';
 
 export type NightlyValues = WithDefaults<typeof nightlyOptions>;
 
@@ -52,7 +52,9 @@ export async function runNightly(
   const log = loggerOf(context);
   const known = readKnownFailures(knownFailures);
   const unfinished = resume ? findUnfinished(nightlyDir) : null;
-  if (unfinished !== null) requireSameOptions(unfinished, options);
+  if (unfinished !== null) {
+    requireSameOptions(unfinished, options);
+  }
   const manifest = unfinished?.manifest ?? (await createManifest(values, options, defaults, known, context));
   checkWritable(nightlyDir, knownFailures);
   const { folder } = unfinished ?? createNightly(nightlyDir, manifest);
@@ -61,14 +63,18 @@ export async function runNightly(
     // Another process may have added results before this one got the lock.
     const nightly = readNightly(folder);
     writeBatches(nightly);
-    if (unfinished !== null)
+    if (unfinished !== null) {
       log(`resuming a nightly run after ${pluralize(nightly.batches.length, 'batch', 'batches')}`);
-    else if (resume) log('no nightly run to resume, starting a new one');
+    } else if (resume) {
+      log('no nightly run to resume, starting a new one');
+    }
     const batches = await executeBatches(nightly, values.parallel ?? null, context);
     const wasInterrupted = context.interrupt.requested;
     const isComplete = !wasInterrupted && manifest.shard.count === 1;
     const result = finalizeNightly({ ...nightly, batches }, { isComplete, wasInterrupted }, values, context);
-    if (!wasInterrupted) markFinished(nightly);
+    if (!wasInterrupted) {
+      markFinished(nightly);
+    }
     return result;
   } finally {
     unlock();
@@ -84,7 +90,9 @@ function requireSameOptions({ folder, manifest }: StoredNightly, options: Nightl
     parseOptions(nightlyOptions, manifest.options),
   );
   for (const [key, value] of Object.entries(parseOptions(nightlyOptions, options))) {
-    if (resumeOverridable.includes(key) || isDeepStrictEqual(value, original[key])) continue;
+    if (resumeOverridable.includes(key) || isDeepStrictEqual(value, original[key])) {
+      continue;
+    }
     const [flag] = argsOf(nightlyOptions, { [key]: value });
     throw new UsageError('bad-option', `${folder} was started with a different ${flag}`, {
       remedy: `Omit ${flag}, or omit --resume to start a new nightly run.`,
@@ -168,14 +176,17 @@ async function regressionTests(
     try {
       const options = optionsOfCommand(failure.command);
       // Only the user names a context, never a stored command.
-      if (options.kubernetes !== undefined && options.kubernetes !== kubernetes)
+      if (options.kubernetes !== undefined && options.kubernetes !== kubernetes) {
         throw new UsageError('bad-option', `it requires --kubernetes ${options.kubernetes}`);
+      }
       tests.push({
         ...(await createTestCase(options, hasDocker)),
         name: regressionTestName(failure),
       });
     } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
+      if (!(error instanceof UsageError)) {
+        throw error;
+      }
       const message = `the known failure "${failure.fingerprint}" cannot be retried: ${error.message}`;
       context.emit({ type: 'warning', message });
     }
@@ -192,7 +203,11 @@ export async function executeBatches(
   const { tests, seed, runsPerTest, shard, budgetMs } = nightly.manifest;
   const scheduler = new BatchScheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard);
   const batches = [...nightly.batches];
-  for (const batch of batches) if (!batch.wasInterrupted) scheduler.recordResult(batch);
+  for (const batch of batches) {
+    if (!batch.wasInterrupted) {
+      scheduler.recordResult(batch);
+    }
+  }
   const deadlineMs = Date.now() + budgetMs - timeUsedMs(batches);
   let failure: unknown = null;
   const until = new Date(deadlineMs).toLocaleTimeString();
@@ -216,7 +231,9 @@ export async function executeBatches(
       }
     },
   });
-  if (failure !== null) throw failure;
+  if (failure !== null) {
+    throw failure;
+  }
   return dedupeBatches(batches);
 }
 

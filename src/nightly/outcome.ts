@@ -2,8 +2,8 @@ import { relative, sep } from 'node:path';
 import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../checker/health/recovery.ts';
 import { asSentence, firstOfEachKind, type Results, type Validity } from '../checker/verdict.ts';
-import { summarizeFindings } from '../search/shrink/trial.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
+import { summarizeFindings } from '../search/shrink/trial.ts';
 import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './record.ts';
 
 /** One batch's results, stored as one line of the nightly run's `batches.jsonl`. */
@@ -106,7 +106,9 @@ function summarizeRun(
     folder: folder === undefined ? null : relativePath(nightlyFolder, folder),
   };
   // An interrupted run is repeated, unless it has already found an anomaly.
-  if (result.interrupted === true && valid !== false) return { ...emptyOutcome, wasInterrupted: true };
+  if (result.interrupted === true && valid !== false) {
+    return { ...emptyOutcome, wasInterrupted: true };
+  }
   if (valid !== true && valid !== false) {
     const runs = run.folder === null ? [] : [run];
     return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], wasOverloaded };
@@ -171,7 +173,9 @@ function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] 
   if (error !== undefined) {
     return { code: error.code, sentence: asSentence(error.message), remedy: error.remedy ?? null, runs: 1 };
   }
-  if (!isOverloaded(result)) return { code: 'no-verdict', sentence: summary, remedy: null, runs: 1 };
+  if (!isOverloaded(result)) {
+    return { code: 'no-verdict', sentence: summary, remedy: null, runs: 1 };
+  }
   // Round up to whole seconds. The exact value is in the run's report.
   const seconds = Math.ceil((stats?.machineTooBusyNs ?? 0) / 1e9);
   return {

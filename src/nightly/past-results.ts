@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import * as v from 'valibot';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { checkOutput, replaceFile, resolveFile } from '../base/real/folder-files.ts';
-import { parseJson } from '../history/formats/json.ts';
 import { makeDirectories } from '../controller/store/run-folder.ts';
 import { knownFailureSchema, pastNightlySchema } from '../controller/store/schemas.ts';
+import { parseJson } from '../history/formats/json.ts';
 import { wrapWriteErrors } from './folder.ts';
 import type { KnownFailure, NightlyRecord, NightlyRef, PastNightly } from './record.ts';
 import { toPastNightly } from './triage.ts';
@@ -95,9 +95,13 @@ interface KnownFailuresFile {
 
 /** Reads the known failures. Returns an empty list if the file does not exist. Throws a UsageError if it is malformed. */
 export function readKnownFailures(path: string): readonly KnownFailure[] {
-  if (!existsSync(path)) return [];
+  if (!existsSync(path)) {
+    return [];
+  }
   const { failures } = (tryParseJson(readText(path)) ?? {}) as Partial<KnownFailuresFile>;
-  if (failures !== undefined && v.is(v.array(knownFailureSchema), failures)) return failures;
+  if (failures !== undefined && v.is(v.array(knownFailureSchema), failures)) {
+    return failures;
+  }
   throw badFileError(`${path} is not a valid known-failures file`);
 }
 
@@ -114,7 +118,9 @@ function badFileError(message: string): UsageError {
 }
 
 export function writeKnownFailures(path: string, failures: readonly KnownFailure[]): void {
-  if (failures.length === 0 && !existsSync(path)) return;
+  if (failures.length === 0 && !existsSync(path)) {
+    return;
+  }
   const file: KnownFailuresFile = { format: 1, failures };
   wrapWriteErrors(path, () => replaceFile(path, [`${JSON.stringify(file, null, 2)}\n`]), '--known-failures');
 }

@@ -1,18 +1,18 @@
+import type { Matrix } from '../api/options.ts';
+import { loadRequest, possibleBackends } from '../api/run.ts';
 import { UsageError } from '../base/errors.ts';
 import { flagOf, formatPairs, parseOption, parseOptions } from '../base/options.ts';
 import { isRecord } from '../base/value-checks.ts';
-import type { TestCase } from './scheduler.ts';
 import { hasInlineCode } from '../controller/spec/command.ts';
 import { nightlyFaults } from '../controller/spec/default-faults.ts';
 import { profileCount } from '../controller/spec/profiles.ts';
 import { resolveSpec, resolveSystemOptions, systemOverrides, usesProfile } from '../controller/spec/resolve.ts';
 import { type RunOptions, runOptions, systemOptionsType } from '../controller/spec/run-options.ts';
-import { drawSpec } from '../search/swarm/draw.ts';
 import { formatNemeses, formatNemesis } from '../nemesis/spec.ts';
+import { drawSpec } from '../search/swarm/draw.ts';
 import { canBeSimulated } from '../system/definition.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';
-import type { Matrix } from '../api/options.ts';
-import { loadRequest, possibleBackends } from '../api/run.ts';
+import type { TestCase } from './scheduler.ts';
 
 /** The options shared by all tests of a nightly run. A test's own options take precedence over `defaults`, and `overrides` over both. */
 export interface SharedOptions {
@@ -113,7 +113,9 @@ type NameField = 'backend' | 'system' | 'workload' | 'nemesis' | 'nodes' | 'bug'
 function nameOf(test: Pick<TestCase, NameField>, options: RunOptions): string {
   const { backend, system, workload, nemesis, nodes, bug } = test;
   const others = Object.entries(options).flatMap(([name, value]) => {
-    if (name in test || value === undefined) return [];
+    if (name in test || value === undefined) {
+      return [];
+    }
     const text = isRecord(value) ? formatPairs(value as Record<string, string>).join(' ') : value;
     return `${flagOf(name).slice(2).replaceAll('-', ' ')} ${text}`;
   });

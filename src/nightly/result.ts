@@ -1,4 +1,7 @@
 import { join } from 'node:path';
+import type { nightlyOutputOptions } from '../api/options.ts';
+import type { Context } from '../api/progress.ts';
+import { exitStatusOf } from '../api/status.ts';
 import { UsageError } from '../base/errors.ts';
 import type { WithDefaults } from '../base/options.ts';
 import { copyShards, createNightly, dedupeBatches, nightlyFiles, type StoredNightly } from './folder.ts';
@@ -10,11 +13,8 @@ import {
   writeKnownFailures,
 } from './past-results.ts';
 import type { NightlyRecord } from './record.ts';
-import { triage } from './triage.ts';
 import { writeNightlyReport } from './report/write-report.ts';
-import type { nightlyOutputOptions } from '../api/options.ts';
-import type { Context } from '../api/progress.ts';
-import { exitStatusOf } from '../api/status.ts';
+import { triage } from './triage.ts';
 
 export interface NightlyResult {
   readonly status: number;
@@ -41,8 +41,9 @@ export function finalizeNightly(
   saveToHistory(nightlyDir, record);
   const { failures, fixed } = updateKnownFailures(readKnownFailures(knownFailures), record, isComplete);
   writeKnownFailures(knownFailures, failures);
-  for (const { fingerprint, cleanRuns } of fixed)
+  for (const { fingerprint, cleanRuns } of fixed) {
     emit({ type: 'log', message: `fixed: ${fingerprint}, after ${cleanRuns} passing runs` });
+  }
   return { status: exitStatusOf(record.valid), report: join(folder, nightlyFiles.page), record };
 }
 

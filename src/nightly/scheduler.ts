@@ -89,7 +89,9 @@ export class BatchScheduler {
     const candidates = failing.length > 0 && this.#picks++ % 2 === 1 ? failing : eligible;
     const indexOf = (test: TestCase): number => present(this.#nextBatchIndex(test), 'the test has no runs left');
     const [test] = candidates.toSorted((a, b) => indexOf(a) - indexOf(b));
-    if (test === undefined) return null;
+    if (test === undefined) {
+      return null;
+    }
     const batch = this.#batchAt(test, indexOf(test));
     this.#progressOf(test).started.add(batch.index);
     return batch;
@@ -119,12 +121,18 @@ export class BatchScheduler {
    */
   #nextBatchIndex(test: TestCase): number | null {
     const { started, inconclusiveStreak } = this.#progressOf(test);
-    if (inconclusiveStreak >= maxInconclusiveStreak) return null;
+    if (inconclusiveStreak >= maxInconclusiveStreak) {
+      return null;
+    }
     const { number, count } = this.#shard;
     // A test's batches are assigned to machines round-robin, starting with a different machine for each test.
     let index = (number - 1 - (this.#tests.indexOf(test) % count) + count) % count;
-    while (started.has(index)) index += count;
-    if (test.swarmSize !== undefined) return index < Math.ceil(test.swarmSize / simBatchSize) ? index : null;
+    while (started.has(index)) {
+      index += count;
+    }
+    if (test.swarmSize !== undefined) {
+      return index < Math.ceil(test.swarmSize / simBatchSize) ? index : null;
+    }
     const limit = test.seed === undefined ? this.#runsPerTest : 1;
     return index * batchSizeOf(test, index, limit) < limit || this.#needsMoreSamples(test) ? index : null;
   }
@@ -143,7 +151,11 @@ export class BatchScheduler {
 }
 
 function batchSizeOf({ backend, seed }: TestCase, index: number, runsPerTest: number): number {
-  if (backend === 'docker' || seed !== undefined) return 1;
-  if (runsPerTest === Number.POSITIVE_INFINITY) return index === 0 ? firstSimBatchSize : simBatchSize;
+  if (backend === 'docker' || seed !== undefined) {
+    return 1;
+  }
+  if (runsPerTest === Number.POSITIVE_INFINITY) {
+    return index === 0 ? firstSimBatchSize : simBatchSize;
+  }
   return Math.ceil(runsPerTest / Math.ceil(runsPerTest / simBatchSize));
 }

@@ -126,7 +126,9 @@ export function groupByCause(
     const { system = '', bug = null } = testCases.find(({ name }) => name === run.test) ?? {};
     const causes = (bug === null ? rootCauseKinds(run) : [bug]).map((kind) => JSON.stringify([system, bug, kind]));
     const overlapping = groups.filter((group) => causes.some((cause) => group.causes.includes(cause)));
-    for (const group of overlapping) groups.splice(groups.indexOf(group), 1);
+    for (const group of overlapping) {
+      groups.splice(groups.indexOf(group), 1);
+    }
     // The array is reused, because copying it for each run would take quadratic time.
     const runs = overlapping.length > 1 ? overlapping.flatMap((group) => group.runs) : (overlapping[0]?.runs ?? []);
     runs.push(run);
@@ -142,7 +144,9 @@ export function groupByCause(
 function rootCauseKinds({ anomalies, findings }: RunSummary): readonly string[] {
   const rules = anomalies.map(({ kind }) => kind).filter(isProtocolRule);
   const nodeRule = rules.find((rule) => (nodeRules as readonly string[]).includes(rule));
-  if (rules.length > 0) return nodeRule === undefined ? rules : [nodeRule];
+  if (rules.length > 0) {
+    return nodeRule === undefined ? rules : [nodeRule];
+  }
   const names = findings.map(({ name }) => name);
   const causes = names.filter((name) => name !== 'liveness');
   return causes.length > 0 ? causes : names;
@@ -203,7 +207,9 @@ function toFailureGroup(
 /** The distinct names, the most frequent first. */
 function byFrequency(names: readonly string[]): readonly string[] {
   const counts = new Map<string, number>();
-  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
+  for (const name of names) {
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+  }
   return [...counts].sort(([a, countA], [b, countB]) => countB - countA || (a < b ? -1 : 1)).map(([name]) => name);
 }
 
@@ -270,11 +276,17 @@ function summaryOf(
 ): string {
   const counts = sumCounts(tests);
   const checked = counts.valid + counts.invalid;
-  if (valid === true && checked === 1 && reason === undefined) return 'The only run passed.';
+  if (valid === true && checked === 1 && reason === undefined) {
+    return 'The only run passed.';
+  }
   const unknown = counts.inconclusive;
   const others = unknown === 0 ? '' : ` ${pluralize(unknown, 'other run has', 'other runs have')} no verdict.`;
-  if (valid === true) return `All ${checked} runs of ${pluralize(tests.length, 'test')} passed.${others}`;
-  if (tests.length === 0) return 'No runs were executed.';
+  if (valid === true) {
+    return `All ${checked} runs of ${pluralize(tests.length, 'test')} passed.${others}`;
+  }
+  if (tests.length === 0) {
+    return 'No runs were executed.';
+  }
   if (valid === 'unknown') {
     return `${pluralize(unknownCount, 'test')} had no verdict. ${reason?.sentence ?? ''}`.trim();
   }
@@ -296,7 +308,9 @@ function describeGaps(
 
 /** A swarm must run all its seeds, and check nearly all of them. */
 function describeSwarmGap({ name, swarmSize }: TestCase, tests: readonly NightlyTest[]): readonly string[] {
-  if (swarmSize === undefined) return [];
+  if (swarmSize === undefined) {
+    return [];
+  }
   const { valid, invalid, inconclusive } = sumCounts(tests.filter((test) => test.name === name));
   const isChecked = valid + invalid + inconclusive >= swarmSize && inconclusive <= maxUnknownRatio * swarmSize;
   return isChecked ? [] : [`Only ${formatCount(valid + invalid)} of ${plural(swarmSize, 'seed')} were checked.`];
@@ -308,7 +322,9 @@ function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchReco
   const gaps = (first?.ineffectiveFaults ?? [])
     .filter((kind) => others.every(({ ineffectiveFaults }) => ineffectiveFaults?.includes(kind)))
     .map((kind) => `no ${kind} fault took effect`);
-  if (first?.unknownReason && others.every(({ unknownReason }) => unknownReason)) gaps.push(first.unknownReason);
+  if (first?.unknownReason && others.every(({ unknownReason }) => unknownReason)) {
+    gaps.push(first.unknownReason);
+  }
   return gaps.map((gap) => `Warning: ${gap} (${name}).`);
 }
 

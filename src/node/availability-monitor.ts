@@ -6,11 +6,11 @@ import { type Message, type NodeId, payloadBytesOf } from '../raft/protocol/mess
 import type { Leader, State } from '../raft/protocol/state.ts';
 import { linkTimeouts, maxReconnectDelayMs, pingIntervalMs } from '../raft/transport/limits.ts';
 import { isUrgent } from '../raft/transport/transport.ts';
+import { hasMajority } from '../raft-rules/rules/liveness-monitor.ts';
+import type { ObservedStep } from '../raft-rules/rules/step-monitor.ts';
 import type { ActiveFaults, MonitorContext } from '../system/observer.ts';
 import type { NodeObserver, ProtocolObserver } from './program/node-observer.ts';
 import { adminTimeoutMs, type NodeTiming, requestTimeoutMs } from './program/settings.ts';
-import { hasMajority } from '../raft-rules/rules/liveness-monitor.ts';
-import type { ObservedStep } from '../raft-rules/rules/step-monitor.ts';
 
 /** The error codes on which the Raft library retries a request. A caller sees them only when its timeout expires. */
 const retriedCodes = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'timeout'];
@@ -81,13 +81,18 @@ export class AvailabilityMonitor {
     const active = new Set([...nodes, ...links.map(({ from, to }) => pairOf(from, to))]);
     const nowMs = this.#nowMs();
     for (const [key, fromMs] of this.#healthyFromMs) {
-      if (fromMs === Number.POSITIVE_INFINITY && !active.has(key))
+      if (fromMs === Number.POSITIVE_INFINITY && !active.has(key)) {
         this.#healthyFromMs.set(key, nowMs + this.#recoveryMs);
+      }
     }
-    for (const key of active) this.#healthyFromMs.set(key, Number.POSITIVE_INFINITY);
+    for (const key of active) {
+      this.#healthyFromMs.set(key, Number.POSITIVE_INFINITY);
+    }
     const { node, untilMs } = this.#predecessor;
     const isPartitioned = (other: NodeId) => active.has(pairOf(node, other));
-    if (nowMs < untilMs && (active.has(node) || [...this.#serving.keys()].some(isPartitioned))) this.#serving.clear();
+    if (nowMs < untilMs && (active.has(node) || [...this.#serving.keys()].some(isPartitioned))) {
+      this.#serving.clear();
+    }
     this.#checkProgress();
   }
 
@@ -111,16 +116,24 @@ export class AvailabilityMonitor {
     const nowMs = this.#nowMs();
     this.#states.set(node, after);
     const isConfigured = after.configurations !== before.configurations;
-    if (isConfigured) this.#lastEventsOf(node).configured = nowMs;
-    if (after.logStart.index > before.commitIndex) this.#lastEventsOf(node).installed = nowMs;
+    if (isConfigured) {
+      this.#lastEventsOf(node).configured = nowMs;
+    }
+    if (after.logStart.index > before.commitIndex) {
+      this.#lastEventsOf(node).installed = nowMs;
+    }
     const isTimeout = events.some((event) => event.type === 'timeout' && event.timer === 'election');
     const leader = this.#leader;
     if (isTimeout && before.role.name !== 'leader' && this.#isServing(node)) {
       this.#report('spurious-election', node, `${node} has an election timeout in term ${before.term}`);
     }
-    if (isTimeout && before.role.name === 'pre-candidate') this.#checkTimer(node, before);
+    if (isTimeout && before.role.name === 'pre-candidate') {
+      this.#checkTimer(node, before);
+    }
     for (const effect of effects) {
-      if (effect.type === 'set-timer' && effect.timer === 'election') this.#timerStartMs.set(node, nowMs);
+      if (effect.type === 'set-timer' && effect.timer === 'election') {
+        this.#timerStartMs.set(node, nowMs);
+      }
       if (effect.type === 'send' && effect.message.kind === 'timeout-now' && node === leader?.node) {
         this.#predecessor = { node, untilMs: nowMs + this.#maxElectionTimeoutMs };
         this.#expectLeader(effect.to, effect.message.term + 1, this.#canTakeOver(effect.to));
@@ -133,19 +146,30 @@ export class AvailabilityMonitor {
     // The cause of a term change is checked on the node that started the new term.
     const { role, term } = after;
     if (role.name === 'leader' && term >= (this.#leader?.term ?? 0)) {
-      if (term !== this.#leader?.term || node !== this.#leader.node) this.#expectLeader(node, term, false);
-      if (role.transfer !== null && !this.#canTakeOver(role.transfer.to)) this.#expectLeader(node, term, false);
-      if (role.uncommittedBytes > after.config.maxUncommittedBytes || isWindowFull(after, role, this.#serving))
+      if (term !== this.#leader?.term || node !== this.#leader.node) {
+        this.#expectLeader(node, term, false);
+      }
+      if (role.transfer !== null && !this.#canTakeOver(role.transfer.to)) {
+        this.#expectLeader(node, term, false);
+      }
+      if (role.uncommittedBytes > after.config.maxUncommittedBytes || isWindowFull(after, role, this.#serving)) {
         this.#lastOverloadMs = nowMs;
-    } else if (term > (this.#leader?.term ?? 0) && term > before.term) this.#expectLeader('', term, false);
-    if (isConfigured || nowMs - this.#lastCheckMs >= checkIntervalMs) this.#checkProgress();
+      }
+    } else if (term > (this.#leader?.term ?? 0) && term > before.term) {
+      this.#expectLeader('', term, false);
+    }
+    if (isConfigured || nowMs - this.#lastCheckMs >= checkIntervalMs) {
+      this.#checkProgress();
+    }
   }
 
   /** Checks that a pre-candidate's election timeout is within the configured range. Backoff does not apply to pre-candidates. */
   #checkTimer(node: NodeId, { term }: State): void {
     const setMs = this.#timerStartMs.get(node) ?? 0;
     const waitedMs = Math.round(this.#nowMs() - setMs);
-    if (waitedMs <= this.#maxElectionTimeoutMs + 1 || !this.#isHealthy(node, setMs)) return;
+    if (waitedMs <= this.#maxElectionTimeoutMs + 1 || !this.#isHealthy(node, setMs)) {
+      return;
+    }
     const sentence = `${node} waits ${waitedMs} ms for pre-votes, although the maximum election timeout is ${this.#maxElectionTimeoutMs} ms`;
     this.#check({ rule: 'election-timer', nodes: [node], sentence, term });
   }
@@ -155,45 +179,66 @@ export class AvailabilityMonitor {
     const key = `${from}>${to}`;
     const sample = this.#inTransit.get(key);
     const nowMs = this.#nowMs();
-    if (message.kind === 'install-snapshot') this.#lastSnapshotMs = nowMs;
-    if (isLarge(message)) this.#lastLargeMessageMs = nowMs;
+    if (message.kind === 'install-snapshot') {
+      this.#lastSnapshotMs = nowMs;
+    }
+    if (isLarge(message)) {
+      this.#lastLargeMessageMs = nowMs;
+    }
     if (event === 'receive') {
-      if (sample?.id === id) this.#inTransit.delete(key);
+      if (sample?.id === id) {
+        this.#inTransit.delete(key);
+      }
       return;
     }
-    if (sample !== undefined && nowMs - sample.sentMs <= this.#maxCallLatencyMs) return;
+    if (sample !== undefined && nowMs - sample.sentMs <= this.#maxCallLatencyMs) {
+      return;
+    }
     if (sample !== undefined && this.#areTimeoutsLongEnough.heartbeats && this.#areConnected(from, to, sample.sentMs)) {
       const sentence = `a message (${sample.kind}) from ${from} to ${to} has not arrived after ${Math.round(nowMs - sample.sentMs)} ms, although both nodes and their link are healthy`;
       this.#check({ rule: 'stalled', nodes: [from, to], sentence });
     }
-    if (isUrgent(message)) this.#inTransit.set(key, { id, kind: message.kind, sentMs: nowMs });
-    else this.#inTransit.delete(key);
+    if (isUrgent(message)) {
+      this.#inTransit.set(key, { id, kind: message.kind, sentMs: nowMs });
+    } else {
+      this.#inTransit.delete(key);
+    }
   }
 
   /** Records the start of a call to a node's client API, such as `POST /write`. Returns the function that checks its outcome. */
   #onCall(node: NodeId, route: string): (error: RaftError | null) => void {
     const startMs = this.#nowMs();
     const isAdmin = route === 'POST /members' || route === 'POST /transfer';
-    if (isAdmin && this.#admin.active++ > 0) this.#admin.overlappedMs = Number.POSITIVE_INFINITY;
+    if (isAdmin && this.#admin.active++ > 0) {
+      this.#admin.overlappedMs = Number.POSITIVE_INFINITY;
+    }
     return (error) => {
       const nowMs = this.#nowMs();
       const isOnlyAdminCall = this.#admin.overlappedMs < startMs;
-      if (isAdmin && --this.#admin.active === 0 && !isOnlyAdminCall) this.#admin.overlappedMs = nowMs;
+      if (isAdmin && --this.#admin.active === 0 && !isOnlyAdminCall) {
+        this.#admin.overlappedMs = nowMs;
+      }
       // `already-acknowledged` is legitimate only for `POST /broadcast`, where the client chooses the sequence numbers and may resend an old one.
       if (error?.code === 'already-acknowledged' && route !== 'POST /broadcast') {
         const sentence = `${route} on ${node} ${describeFailure(error)}, although the client had not acknowledged that message`;
         this.#check({ rule: 'spurious-error', nodes: [node], sentence });
       }
-      if (error !== null && requestErrorCodes.includes(error.code)) return;
-      if (!isAdmin) this.#checkCall(node, route, startMs, error);
-      else if (
+      if (error !== null && requestErrorCodes.includes(error.code)) {
+        return;
+      }
+      if (!isAdmin) {
+        this.#checkCall(node, route, startMs, error);
+      } else if (
         error !== null &&
         isOnlyAdminCall &&
         this.#isQuiescentSince(startMs) &&
         this.#checkedFromMs(node) <= startMs
-      )
+      ) {
         this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)}`);
-      if (error !== null) this.#lastEventsOf(node).failed = nowMs;
+      }
+      if (error !== null) {
+        this.#lastEventsOf(node).failed = nowMs;
+      }
     };
   }
 
@@ -202,7 +247,9 @@ export class AvailabilityMonitor {
     const { installed, failed } = this.#lastEventsOf(node);
     const elapsedMs = Math.round(nowMs - startMs);
     // Skip the check if an earlier request in the node's session failed, which may fail this one too, or if the node was restoring a snapshot.
-    if (Math.max(failed, installed + this.#recoveryMs) >= startMs) return;
+    if (Math.max(failed, installed + this.#recoveryMs) >= startMs) {
+      return;
+    }
     const mustRetry =
       error !== null && retriedCodes.includes(error.code) && (error.definite || route.startsWith('GET'));
     if (mustRetry && elapsedMs < requestTimeoutMs - 1 && this.#isHealthy(node, startMs)) {
@@ -214,21 +261,26 @@ export class AvailabilityMonitor {
     const hasQueued = wasLarge || this.#lastOverloadMs >= startMs;
     const isLate = !hasQueued && nowMs - Math.max(fromMs, startMs) > this.#maxCallLatencyMs;
     if (error === null) {
-      if (isLate && fromMs <= startMs) this.#report('stalled', node, `${route} on ${node} takes ${elapsedMs} ms`);
+      if (isLate && fromMs <= startMs) {
+        this.#report('stalled', node, `${route} on ${node} takes ${elapsedMs} ms`);
+      }
       return;
     }
     // A request sent before the cluster was stable may have been lost. But after a definite failure, the library should have retried it.
     const isExpected =
       (hasQueued && elapsedMs >= requestTimeoutMs - 1) || (wasLarge && error.code === 'leadership-lost');
-    if ((fromMs <= startMs && !isExpected) || (isLate && error.definite))
+    if ((fromMs <= startMs && !isExpected) || (isLate && error.definite)) {
       this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`);
+    }
   }
 
   /** Records `node` as the expected leader of `term`. After an unplanned change, the cluster counts as unstable until the members catch up. */
   #expectLeader(node: NodeId, term: number, isPlanned: boolean): void {
     this.#leader = { node, term };
     this.#lagging.clear();
-    if (!isPlanned) this.#serving.clear();
+    if (!isPlanned) {
+      this.#serving.clear();
+    }
     this.#checkProgress();
   }
 
@@ -250,12 +302,19 @@ export class AvailabilityMonitor {
     const members = state === undefined ? [] : latestConfiguration(state).map(({ id }) => id);
     const isReachable = (node: NodeId) =>
       this.#isLinked(leader, node, nowMs) && (node === leader || members.includes(node));
-    for (const node of this.#serving.keys()) if (!isReachable(node)) this.#serving.delete(node);
+    for (const node of this.#serving.keys()) {
+      if (!isReachable(node)) {
+        this.#serving.delete(node);
+      }
+    }
     if (state?.role.name === 'leader' && state.term === term && this.#areTimeoutsLongEnough.heartbeats) {
       const { role } = state;
       for (const [index, node] of members.entries()) {
-        if (isReachable(node)) this.#checkMember(node, index, state, role);
-        else this.#lagging.delete(node);
+        if (isReachable(node)) {
+          this.#checkMember(node, index, state, role);
+        } else {
+          this.#lagging.delete(node);
+        }
       }
     }
     const serving = [...this.#serving.keys()];
@@ -275,15 +334,18 @@ export class AvailabilityMonitor {
       (match >= state.commitIndex && memberState?.role.name === 'follower' && memberState.role.leader !== null);
     const hasSameMembers = memberState?.configurations.at(-1)?.index === state.configurations.at(-1)?.index;
     const mayServe = hasCaughtUp && hasSameMembers && state.commitIndex >= role.termStart && role.transfer === null;
-    if (mayServe && !this.#serving.has(node)) this.#serving.set(node, nowMs);
+    if (mayServe && !this.#serving.has(node)) {
+      this.#serving.set(node, nowMs);
+    }
     if (isLeader || match === state.log.last) {
       this.#lagging.delete(node);
       return;
     }
     const progress = `${match} ${mode?.name === 'snapshot' ? mode.offset : mode?.name === 'probe' ? next : ''}`;
     const lag = this.#lagging.get(node);
-    if (lag?.progress !== progress) this.#lagging.set(node, { progress, sinceMs: nowMs });
-    else if (nowMs - lag.sinceMs > this.#maxCallLatencyMs + this.#recoveryMs) {
+    if (lag?.progress !== progress) {
+      this.#lagging.set(node, { progress, sinceMs: nowMs });
+    } else if (nowMs - lag.sinceMs > this.#maxCallLatencyMs + this.#recoveryMs) {
       const sentence = `${state.config.id} is leader of term ${state.term}, but follower ${node} has made no progress for ${Math.round(nowMs - lag.sinceMs)} ms, although it is behind and both nodes and their link are healthy`;
       this.#check({ rule: 'stalled', nodes: [state.config.id, node], sentence, term: state.term });
     }
@@ -353,9 +415,12 @@ function pairOf(first: NodeId, other: NodeId): string {
 }
 
 function isLarge(message: Message): boolean {
-  if (message.kind === 'append-entries')
+  if (message.kind === 'append-entries') {
     return message.entries.some((entry) => payloadBytesOf(entry) > largeMessageBytes);
-  if (message.kind !== 'forward') return false;
+  }
+  if (message.kind !== 'forward') {
+    return false;
+  }
   return message.requests.some(
     ({ request }) => request.type === 'broadcast' && request.payload.length > largeMessageBytes,
   );

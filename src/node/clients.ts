@@ -95,9 +95,13 @@ async function unwrapResponse<Body>(response: Promise<Body>): Promise<Body> {
   try {
     return await response;
   } catch (thrown) {
-    if (!(thrown instanceof ResponseError)) throw thrown;
+    if (!(thrown instanceof ResponseError)) {
+      throw thrown;
+    }
     const error = (thrown.body as Partial<ApiError> | null)?.error;
-    if (error === undefined) throw new ChaosError('bad-response', `status ${thrown.status}`);
+    if (error === undefined) {
+      throw new ChaosError('bad-response', `status ${thrown.status}`);
+    }
     throw error.definite ? new Refused(error.message, error.code) : new ChaosError(error.code, error.message);
   }
 }

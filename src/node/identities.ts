@@ -6,7 +6,9 @@ import { simulatedDirectory } from './simulated-log.ts';
 /** Whether every other node has recorded the ids of this node's data directory and of its latest incarnation. */
 export function isKnownToPeers(node: string, disks: ReadonlyMap<string, StoredFiles>): boolean {
   const identity = readIdentity(disks.get(node));
-  if (identity === null) return false;
+  if (identity === null) {
+    return false;
+  }
   const peers = [...disks].filter(([name]) => name !== node).map(([, disk]) => readIdentity(disk));
   return peers.every(
     (peer) =>

@@ -1,17 +1,17 @@
 import { nowMs } from '../base/ports/clock.ts';
-import type { SystemObserver } from '../system/observer.ts';
 import { ClusterView } from '../raft-rules/explanation/cluster-view.ts';
 import { RaftExplainer } from '../raft-rules/explanation/raft-explainer.ts';
-import { isKnownToPeers } from './identities.ts';
-import { raftSettings } from './options.ts';
 import { parseTraceLine } from '../raft-rules/parse-trace.ts';
-import { allRareStates } from './rare-states.ts';
-import { AvailabilityMonitor } from './availability-monitor.ts';
 import { ProtocolMonitor } from '../raft-rules/rules/protocol-monitor.ts';
 import { TraceMonitor } from '../raft-rules/rules/trace-monitor.ts';
+import { TraceCollector } from '../raft-rules/trace-summary.ts';
+import type { SystemObserver } from '../system/observer.ts';
+import { AvailabilityMonitor } from './availability-monitor.ts';
+import { isKnownToPeers } from './identities.ts';
+import { raftSettings } from './options.ts';
+import { allRareStates } from './rare-states.ts';
 import { hasFullSegment, logCorruption, storedLog } from './simulated-log.ts';
 import { withStepListener } from './steps.ts';
-import { TraceCollector } from '../raft-rules/trace-summary.ts';
 
 /** Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare states and explains traces. */
 export function raftObserver(): SystemObserver {

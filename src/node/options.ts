@@ -129,7 +129,9 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
       `Allow for several elections, such as --recovery-timeout ${Math.ceil((10 * maxMs) / 1000)}.`,
     );
   }
-  if (maxLatencyUs === null) return;
+  if (maxLatencyUs === null) {
+    return;
+  }
   // An election takes one round trip and two writes: the candidate persists its own vote before requesting votes, and each voter persists its vote
   // before responding.
   const roundTripMs = (2 * maxLatencyUs.link) / 1000;

@@ -73,7 +73,9 @@ function randomLeases(random: Random, nemeses: Nemeses): SystemOptions {
  * `isNeeded` means that some fault is triggered by snapshots. In that case, the result is one of the two shortest allowed intervals.
  */
 function randomSnapshotEvery(random: Random, messages: number, isNeeded: boolean): number | null {
-  if (random.integer(1, 4) === 1 && !isNeeded) return null;
+  if (random.integer(1, 4) === 1 && !isNeeded) {
+    return null;
+  }
   const maxSnapshots = 400;
   const intervals = [4, 10, 100, 1000].filter((every) => every === 1000 || messages / every <= maxSnapshots);
   return random.pick(isNeeded ? intervals.slice(0, 2) : intervals);
@@ -91,7 +93,9 @@ function randomLimits(
   { nemeses, workload, inFlight }: SwarmRunInfo,
   application: ApplicationKind,
 ): Partial<NodeLimits> {
-  if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && workload !== 'sessions') return {};
+  if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && workload !== 'sessions') {
+    return {};
+  }
   const messageLimits = [
     { maxEntriesPerMessage: 1, maxInflightMessages: 1 },
     { maxEntriesPerMessage: 1, maxInflightMessages: 16 },

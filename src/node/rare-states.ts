@@ -53,7 +53,9 @@ const rareStates = {
       const previous = asLeader(before)?.progress;
       const current = asLeader(after)?.progress;
       // `progress` has one item per member, in configuration order, so items are comparable only if the configuration is unchanged.
-      if (previous === undefined || latestConfiguration(before) !== latestConfiguration(after)) return false;
+      if (previous === undefined || latestConfiguration(before) !== latestConfiguration(after)) {
+        return false;
+      }
       return (
         current?.some(({ next, mode }, index) => mode.name === 'probe' && next < (previous[index]?.next ?? 0)) === true
       );
@@ -145,33 +147,52 @@ export class StateCoverage {
    */
   onRestart(node: NodeId, last: State, recovered: State): void {
     const tornIndex = this.#tornWriteIndexes.get(node);
-    if (tornIndex === null) this.#tornWriteIndexes.set(node, recovered.log.last);
-    else if (tornIndex !== undefined && last.durableIndex > tornIndex) this.#reached.add(otherStates.afterTornWrite);
+    if (tornIndex === null) {
+      this.#tornWriteIndexes.set(node, recovered.log.last);
+    } else if (tornIndex !== undefined && last.durableIndex > tornIndex) {
+      this.#reached.add(otherStates.afterTornWrite);
+    }
     for (const [name, isReached] of Object.entries(restartStates)) {
-      if (isReached(last, recovered)) this.#reached.add(name as keyof typeof restartStates);
+      if (isReached(last, recovered)) {
+        this.#reached.add(name as keyof typeof restartStates);
+      }
     }
   }
 
   onNotice(node: NodeId, code: NoticeCode): void {
-    if (code !== 'torn-write') return;
+    if (code !== 'torn-write') {
+      return;
+    }
     this.#reached.add(otherStates.tornWrite);
-    if (!this.#tornWriteIndexes.has(node)) this.#tornWriteIndexes.set(node, null);
+    if (!this.#tornWriteIndexes.has(node)) {
+      this.#tornWriteIndexes.set(node, null);
+    }
   }
 
   onReceive({ role, term }: State, events: readonly Event[]): void {
-    if (role.name !== 'leader') return;
+    if (role.name !== 'leader') {
+      return;
+    }
     for (const event of events) {
-      if (event.type !== 'receive' || event.message.kind !== 'append-rejected') continue;
-      if (event.message.term === term && event.message.prevLogIndex === 0) this.#reached.add(otherStates.earlierTerm);
+      if (event.type !== 'receive' || event.message.kind !== 'append-rejected') {
+        continue;
+      }
+      if (event.message.term === term && event.message.prevLogIndex === 0) {
+        this.#reached.add(otherStates.earlierTerm);
+      }
     }
   }
 
   onStep(node: NodeId, before: State, after: State, nodes: ReadonlyMap<NodeId, State>): void {
     const step = { node, before, after, nodes };
     for (const { part, states } of this.#unreached) {
-      if (states.size === 0 || !isChanged(part, before, after)) continue;
+      if (states.size === 0 || !isChanged(part, before, after)) {
+        continue;
+      }
       for (const [name, isReached] of states) {
-        if (!isReached(step)) continue;
+        if (!isReached(step)) {
+          continue;
+        }
         this.#reached.add(name);
         states.delete(name);
       }
@@ -180,7 +201,9 @@ export class StateCoverage {
 }
 
 function isChanged(part: StateCategory, before: State, after: State): boolean {
-  if (part === 'termAndRole') return after.term !== before.term || after.role.name !== before.role.name;
+  if (part === 'termAndRole') {
+    return after.term !== before.term || after.role.name !== before.role.name;
+  }
   return after[part] !== before[part];
 }
 
@@ -207,11 +230,15 @@ function receivedBytes(role: Role): number {
 
 /** The uncommitted entries that the step dropped or replaced. */
 function overwrittenEntries({ before, after }: NodeStep): readonly { readonly entry: Entry; readonly index: number }[] {
-  if (after.log === before.log || after.logStart.index > before.commitIndex) return [];
+  if (after.log === before.log || after.logStart.index > before.commitIndex) {
+    return [];
+  }
   const overwritten: { entry: Entry; index: number }[] = [];
   for (let index = before.log.last; index > Math.max(before.commitIndex, before.log.first - 1); index--) {
     const entry = before.log.get(index);
-    if (index <= after.log.last && after.log.get(index) === entry) break;
+    if (index <= after.log.last && after.log.get(index) === entry) {
+      break;
+    }
     overwritten.push({ entry, index });
   }
   return overwritten;

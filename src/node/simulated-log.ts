@@ -2,8 +2,8 @@ import { ChaosError } from '../base/errors.ts';
 import { sectorBytes } from '../raft/storage/fragments.ts';
 import { LogReplay, liveSegmentNumbers } from '../raft/storage/log-replay.ts';
 import { segmentHeaderBytes, segmentNameOf, segmentNumbers } from '../raft/storage/segments.ts';
-import type { CorruptionObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
 import type { LogView } from '../raft-rules/rules/rules.ts';
+import type { CorruptionObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
 
 /** The log directory on a simulated node's disk. */
 export const simulatedDirectory = 'data';
@@ -15,7 +15,9 @@ export const logCorruption: CorruptionObserver = {
     const total = segments.reduce((sum, { bytes }) => sum + bytes.length, 0);
     let byte = Math.min(total - 1, Math.floor(fraction * total));
     for (const { path, bytes } of segments) {
-      if (byte < bytes.length) return { path, byte };
+      if (byte < bytes.length) {
+        return { path, byte };
+      }
       byte -= bytes.length;
     }
     return null;
@@ -26,7 +28,9 @@ export const logCorruption: CorruptionObserver = {
    * flipped bit, and the log must be valid once all flips are undone.
    */
   isExpectedError: (error, readFlips, currentFlips, files) => {
-    if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') return false;
+    if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') {
+      return false;
+    }
     const [, path, offset] = /^(\S+) .*\(offset (\d+)\)$/.exec(error.message) ?? [];
     const sector = sectorOf(Number(offset));
     return (
@@ -51,7 +55,9 @@ export function hasFullSegment(files: StoredFiles): boolean {
 /** The log that a node would read from its disk if it restarted now. Null if the log is damaged, as it is after a fault has flipped a bit. */
 export function storedLog(files: StoredFiles): LogView | null {
   const replay = replayLog(files, []);
-  if (replay === null) return null;
+  if (replay === null) {
+    return null;
+  }
   const { start, entries } = replay.image;
   return {
     start: start.index,
@@ -77,7 +83,9 @@ function replayLog(files: StoredFiles, flipped: readonly FlippedBit[]): LogRepla
     replay.finish();
     return replay;
   } catch (error) {
-    if (error instanceof ChaosError && error.code === 'corrupt-log') return null;
+    if (error instanceof ChaosError && error.code === 'corrupt-log') {
+      return null;
+    }
     throw error;
   }
 }

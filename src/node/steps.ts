@@ -11,19 +11,29 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
     onStep: (before, after, events, effects) => {
       trace.onStep(before, after, events, effects);
       const kind = stepBetween(before, after);
-      if (kind !== null) onStep({ kind, node });
+      if (kind !== null) {
+        onStep({ kind, node });
+      }
     },
     onMessage: (event, from, to, message, id) => {
       trace.onMessage(event, from, to, message, id);
-      if (message.kind === 'install-snapshot' && event !== 'drop') onStep({ kind: 'catch-up', node });
+      if (message.kind === 'install-snapshot' && event !== 'drop') {
+        onStep({ kind: 'catch-up', node });
+      }
     },
   };
 }
 
 function stepBetween(before: State, after: State): StepKind | null {
-  if (after.snapshot !== before.snapshot) return after.logStart.index > before.commitIndex ? 'catch-up' : 'snapshot';
-  if (isChanging(after) && !isChanging(before)) return 'config-change';
-  if (after.role.name !== before.role.name && after.role.name.endsWith('candidate')) return 'candidacy';
+  if (after.snapshot !== before.snapshot) {
+    return after.logStart.index > before.commitIndex ? 'catch-up' : 'snapshot';
+  }
+  if (isChanging(after) && !isChanging(before)) {
+    return 'config-change';
+  }
+  if (after.role.name !== before.role.name && after.role.name.endsWith('candidate')) {
+    return 'candidacy';
+  }
   return null;
 }
 

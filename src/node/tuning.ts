@@ -35,7 +35,9 @@ function simplify(options: SystemOptions): readonly (readonly SystemOptions[])[]
   );
   const defaults = changed.map((name) => [{ [name]: raftOptions[name].default }]);
   const { compaction } = raftSettings(options);
-  if (compaction === null) return defaults;
+  if (compaction === null) {
+    return defaults;
+  }
   const intervals = [2, 5, 10, 20, 50, 100].filter((every) => every < compaction.snapshotEvery);
   return [...defaults, ['never', ...intervals].map((every) => ({ 'snapshot-every': String(every) }))];
 }

@@ -28,17 +28,23 @@ export interface InvalidLine extends TraceLine {
 /** Parses a line that another Raft implementation wrote on `node`, and fills in its optional fields. Returns null if it is not a JSON object. */
 export function parseForeignLine(line: string, node: string): TraceEvent | InvalidLine | null {
   const fields = tryParseJson(line);
-  if (!isRecord(fields)) return null;
+  if (!isRecord(fields)) {
+    return null;
+  }
   const { from = node, to = node, kind, term, index = null, entries } = fields;
   const id = `${from} ${to} ${kind} ${term} ${index}`;
   const defaults = { boot: 1, leader: null, position: 0, snapshot: 0, configurations: [], id, from, to, index };
   const event = { ...defaults, ...(fields['event'] === 'snapshot' && { members: [] }), ...fields, node };
-  if (Array.isArray(entries)) Object.assign(event, { entries: entries.map((entry) => ({ summary: '', ...entry })) });
+  if (Array.isArray(entries)) {
+    Object.assign(event, { entries: entries.map((entry) => ({ summary: '', ...entry })) });
+  }
   return isTraceEvent(event) ? event : { event: 'invalid', time: 0, boot: 1, node, line: line.slice(0, 200) };
 }
 
 function isTraceEvent(value: unknown): value is TraceEvent {
-  if (!isRecord(value) || !isNumber(value['time']) || !isNumber(value['boot'])) return false;
+  if (!isRecord(value) || !isNumber(value['time']) || !isNumber(value['boot'])) {
+    return false;
+  }
   return checks.get(value['event'])?.(value) === true;
 }
 

@@ -25,8 +25,12 @@ const requiredEvents: readonly (readonly [ProtocolRule, readonly string[]])[] = 
 
 /** The names of nodes in an event that rules depend on. */
 function namesIn(event: TraceEvent | InvalidLine): readonly string[] {
-  if (event.event === 'members') return event.members.map(({ id }) => id);
-  if (event.event === 'recovered') return [event.votedFor ?? event.node];
+  if (event.event === 'members') {
+    return event.members.map(({ id }) => id);
+  }
+  if (event.event === 'recovered') {
+    return [event.votedFor ?? event.node];
+  }
   return event.event === 'send' || event.event === 'receive' ? [event.from, event.to] : [];
 }
 
@@ -56,23 +60,35 @@ class PartialTraceMonitor implements TraceChecker {
     if (event.event === 'invalid' || name !== undefined) {
       const misnamed = `calls a node "${name}", but must use the run's names: ${this.#nodes.join(', ')}`;
       const problem = event.event === 'invalid' ? `has a line with missing or wrong fields: ${event.line}` : misnamed;
-      if (!this.problems.has(node)) this.problems.set(node, problem);
+      if (!this.problems.has(node)) {
+        this.problems.set(node, problem);
+      }
       this.markGap(node, true);
       return;
     }
     this.#seen.add(event.event);
     // A vote without `granted`, or an acknowledgment without `index`, can be drawn but decides nothing.
-    if (event.event === 'send' && (event.kind === 'vote' ? event.granted : event.index) != null)
+    if (event.event === 'send' && (event.kind === 'vote' ? event.granted : event.index) != null) {
       this.#seen.add(event.kind);
+    }
     const violation = this.#checkElection(event);
-    if (violation !== null) this.#onViolation(violation);
-    if (event.event === 'recovered') this.#logEnds.set(node, { index: 0, term: 0 });
+    if (violation !== null) {
+      this.#onViolation(violation);
+    }
+    if (event.event === 'recovered') {
+      this.#logEnds.set(node, { index: 0, term: 0 });
+    }
     const end = this.#logEnds.get(node);
-    if (end === undefined) return;
-    if (event.event === 'append')
+    if (end === undefined) {
+      return;
+    }
+    if (event.event === 'append') {
       this.#logEnds.set(node, { index: event.index + event.entries.length - 1, term: event.entries.at(-1)?.term ?? 0 });
+    }
     // A node may learn a commit index before it has replaced its stale entries. It has none left once its log ends in the current term.
-    if (event.event === 'commit' && (end.term !== event.term || end.index < event.commitIndex)) return;
+    if (event.event === 'commit' && (end.term !== event.term || end.index < event.commitIndex)) {
+      return;
+    }
     // Another library's snapshots need not have the members of a configuration entry.
     this.#monitor.addEvent(event.event === 'snapshot' ? { ...event, members: [] } : event);
   }
@@ -88,9 +104,12 @@ class PartialTraceMonitor implements TraceChecker {
   #checkElection(event: TraceEvent): RuleViolation | null {
     const choose = (key: string, node: string): string => getOrCreate(this.#chosen, key, () => node);
     const { node } = event;
-    if (event.event === 'send' && event.kind === 'vote' && event.granted === true)
+    if (event.event === 'send' && event.kind === 'vote' && event.granted === true) {
       return checkSingleVote(node, event.term, event.to, choose(`${event.term} ${node}`, event.to));
-    if (event.event !== 'role' || event.role !== 'leader') return null;
+    }
+    if (event.event !== 'role' || event.role !== 'leader') {
+      return null;
+    }
     const leader = choose(`${event.term}`, node);
     return leader === node ? null : checkElectionSafety(node, event.term, leader);
   }
@@ -108,7 +127,9 @@ const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
   return {
     addEvent: (timeNs, event: TraceEvent | InvalidLine) => {
       tracesReceipts ||= event.event === 'receive';
-      if (event.event !== 'invalid') explainer.addEvent(timeNs, event);
+      if (event.event !== 'invalid') {
+        explainer.addEvent(timeNs, event);
+      }
     },
     describeConflict: () => '',
     finish: (nowNs) => (tracesReceipts ? explainer.finish(nowNs) : undefined),

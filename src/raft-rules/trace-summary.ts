@@ -34,8 +34,11 @@ export class TraceCollector {
   /** Adds a line from the trace file. Unreadable lines are only counted, since a killed node may leave a partial line. */
   addLine(line: string): void {
     const event = this.#parse(line, this.#node);
-    if (event === null || event.event === 'invalid') this.#malformedLines++;
-    else this.add(event);
+    if (event === null || event.event === 'invalid') {
+      this.#malformedLines++;
+    } else {
+      this.add(event);
+    }
   }
 
   add(event: TraceEvent): void {
@@ -116,14 +119,20 @@ export class TraceCollector {
     if (current !== undefined && (restarted || time - current.lastTime >= minGapNs)) {
       this.#push(this.#gaps, maxGaps, { from: current.lastTime, to: time, restarted });
     }
-    if (current === undefined || restarted) this.#boots.push({ boot, firstTime: time, lastTime: time });
-    else current.lastTime = Math.max(current.lastTime, time);
+    if (current === undefined || restarted) {
+      this.#boots.push({ boot, firstTime: time, lastTime: time });
+    } else {
+      current.lastTime = Math.max(current.lastTime, time);
+    }
   }
 
   /** Appends an item, or marks the trace as truncated if the list is full. */
   #push<Item>(items: Item[], maxItems: number, item: Item): void {
-    if (items.length >= maxItems) this.markTruncated();
-    else items.push(item);
+    if (items.length >= maxItems) {
+      this.markTruncated();
+    } else {
+      items.push(item);
+    }
   }
 
   #addCommit(point: CommitPoint): void {
@@ -132,7 +141,9 @@ export class TraceCollector {
     if (last === undefined || point.time - last.time >= commitStepNs || point.commitIndex < last.commitIndex) {
       // Commit index samples are thinned out for the chart. Before adding this one, also add the last point that was skipped. The chart then shows an idle
       // period as a flat line, followed by a jump.
-      if (before !== null) this.#push(this.#commits, maxCommits, before);
+      if (before !== null) {
+        this.#push(this.#commits, maxCommits, before);
+      }
       this.#push(this.#commits, maxCommits, point);
       this.#skippedCommit = null;
     } else {

@@ -16,14 +16,18 @@ export function wrapCallbacks(
      */
     onFailure: (error: ChaosError): void => {
       const { self, onFailure } = config;
-      if (onFailure !== undefined) invokeCallback('onFailure', () => onFailure(error));
-      else warn(`Raft node ${self} stopped: ${error.message}`, error);
+      if (onFailure !== undefined) {
+        invokeCallback('onFailure', () => onFailure(error));
+      } else {
+        warn(`Raft node ${self} stopped: ${error.message}`, error);
+      }
     },
     /** Notifies the user of a leader change. The callback runs after the effects of the step that caused the change. */
     onLeaderChange: (change: LeaderChange): void => {
       const { onLeaderChange } = config;
-      if (onLeaderChange !== undefined)
+      if (onLeaderChange !== undefined) {
         clock.soon(() => invokeCallback('onLeaderChange', () => onLeaderChange(change)));
+      }
     },
   };
 }
@@ -36,7 +40,9 @@ function invokeCallback(name: string, call: () => unknown): void {
   };
   try {
     const result = call();
-    if (result instanceof Promise) result.catch(onError);
+    if (result instanceof Promise) {
+      result.catch(onError);
+    }
   } catch (error) {
     onError(error);
   }

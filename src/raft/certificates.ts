@@ -33,7 +33,9 @@ export class Certificates {
    */
   reload(loaded: Outcome<TlsOptions>): void {
     try {
-      if (!loaded.ok) throw loaded.error;
+      if (!loaded.ok) {
+        throw loaded.error;
+      }
       this.#install(loaded.value);
     } catch (error) {
       // Keep using the old certificates, and only emit a notice. The error may be temporary: the certificate and key files do not match while an
@@ -46,7 +48,9 @@ export class Certificates {
   }
 
   #install(options: TlsOptions): void {
-    if (tlsKeys.every((name) => options[name] === this.#options[name])) return;
+    if (tlsKeys.every((name) => options[name] === this.#options[name])) {
+      return;
+    }
     this.#network.renew(options);
     this.#options = options;
     this.#notices.reset();
@@ -72,6 +76,8 @@ export class Certificates {
  */
 function formatDuration(ms: number): string {
   const [count, unit] = ms < 2 * dayMs ? [Math.floor(ms / hourMs), 'hour'] : [Math.floor(ms / dayMs), 'day'];
-  if (count === 0) return 'less than an hour';
+  if (count === 0) {
+    return 'less than an hour';
+  }
   return `${count} ${unit}${count === 1 ? '' : 's'}`;
 }

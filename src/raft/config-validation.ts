@@ -47,7 +47,9 @@ export function resolveConfig(config: RaftConfig) {
   checkPath(path, 'Pass the path of a data directory that only this node uses.');
   check(typeof join === 'boolean', 'join', join, 'Pass true if this node joins an existing cluster, or omit it.');
   checkTimeout('requestTimeoutMs', requestTimeoutMs);
-  if (config.clientAddress !== undefined) checkName('clientAddress', config.clientAddress);
+  if (config.clientAddress !== undefined) {
+    checkName('clientAddress', config.clientAddress);
+  }
   checkStateMachine(config.stateMachine);
   for (const name of ['onNotice', 'onFailure', 'onLeaderChange'] as const) {
     check(['function', 'undefined'].includes(typeof config[name]), name, config[name], 'Pass a function.');
@@ -81,7 +83,9 @@ function checkMembers(...groups: readonly (readonly [where: string, Readonly<Rec
       checkName(`a name in ${option}`, id);
       parseAddressOption(`the address of ${id} in ${option}`, address);
       const other = idByAddress.get(address);
-      if (names.has(id)) throw badConfig(option, `invalid: duplicate member ${id}`, 'List each member only once.');
+      if (names.has(id)) {
+        throw badConfig(option, `invalid: duplicate member ${id}`, 'List each member only once.');
+      }
       if (other !== undefined) {
         throw badConfig(
           option,
@@ -122,7 +126,9 @@ export function checkStamp(stamp: SessionStamp): void {
   const { session, sequence, acknowledged } = stamp;
   checkPosition('stamp.session', session);
   checkPosition('stamp.sequence', sequence);
-  if (isIntegerAtLeast(acknowledged, 0) && acknowledged < sequence) return;
+  if (isIntegerAtLeast(acknowledged, 0) && acknowledged < sequence) {
+    return;
+  }
   throw badConfig(
     'stamp.acknowledged',
     `${formatValue(acknowledged)} while the sequence number is ${sequence}`,
@@ -143,8 +149,9 @@ export function checkName(option: string, name: string): void {
 function resolveAddresses({ peers, self, join }: RaftConfig): Readonly<Record<NodeId, string>> {
   const list: readonly string[] = Array.isArray(peers) ? peers : [];
   const duplicate = list.find((peer, index) => list.indexOf(peer) !== index);
-  if (duplicate !== undefined)
+  if (duplicate !== undefined) {
     throw badConfig('peers', `invalid: duplicate ${formatValue(duplicate)}`, 'List each node only once.');
+  }
   const addresses = Array.isArray(peers)
     ? Object.fromEntries(list.map((peer) => [peer, peer]))
     : { ...(peers as Readonly<Record<NodeId, string>>) };
@@ -198,11 +205,15 @@ function validateDrift(
   drift: number | null,
   { electionTimeoutMs: [minMs], heartbeatIntervalMs }: Timing,
 ): number | null {
-  if (drift === null) return null;
+  if (drift === null) {
+    return null;
+  }
   const isFraction = isNumber(drift) && drift >= 0 && drift < 1;
   check(isFraction, 'leaseClockDrift', drift, 'Pass a number >= 0 and < 1, such as 0.1, or null.');
   const leaseMs = minMs * (1 - drift);
-  if (leaseMs > heartbeatIntervalMs) return drift;
+  if (leaseMs > heartbeatIntervalMs) {
+    return drift;
+  }
   throw badConfig(
     'leaseClockDrift',
     `${drift}, so a lease (${leaseMs} ms) expires within the heartbeat interval (${heartbeatIntervalMs} ms)`,
@@ -217,7 +228,9 @@ function validateSeed(seed: number | null): number | null {
 }
 
 function resolveCompaction(compaction: Compaction | null = defaultCompaction): Compaction | null {
-  if (compaction === null) return null;
+  if (compaction === null) {
+    return null;
+  }
   checkKeys('compaction', compaction, ['snapshotEvery', 'snapshotBytes', 'keptEntries', 'keptBytes']);
   const { snapshotEvery, keptEntries, snapshotBytes = 1, keptBytes = 0 } = compaction;
   for (const [name, value] of Object.entries({ snapshotEvery, snapshotBytes, keptEntries, keptBytes })) {
@@ -228,7 +241,9 @@ function resolveCompaction(compaction: Compaction | null = defaultCompaction): C
 }
 
 function checkStateMachine(machine: AnyStateMachine | undefined): void {
-  if (machine === undefined) return;
+  if (machine === undefined) {
+    return;
+  }
   const restoreMethod =
     typeof machine === 'object' && machine !== null && 'restoreFrom' in machine ? 'restoreFrom' : 'restore';
   for (const name of ['apply', 'snapshot', restoreMethod]) {
@@ -259,7 +274,9 @@ export function checkKeys(option: string, value: object, allowedKeys: readonly s
     throw badConfig(option, formatValue(value), `Pass an object with ${allowedKeys.join(', ')}.`);
   }
   const unknown = Object.keys(value).find((key) => !allowedKeys.includes(key));
-  if (unknown === undefined) return;
+  if (unknown === undefined) {
+    return;
+  }
   const suggestion = closestMatch(unknown, allowedKeys);
   throw badConfig(
     option,
@@ -269,7 +286,9 @@ export function checkKeys(option: string, value: object, allowedKeys: readonly s
 }
 
 function check(isValid: boolean, option: string, value: unknown, remedy: string): asserts isValid {
-  if (!isValid) throw badConfig(option, formatValue(value), remedy);
+  if (!isValid) {
+    throw badConfig(option, formatValue(value), remedy);
+  }
 }
 
 function badConfig(option: string, problem: string, remedy: string): RaftError {
@@ -281,7 +300,11 @@ export function isIntegerAtLeast(value: unknown, min: number): value is number {
 }
 
 function formatValue(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value.slice(0, 300));
-  if (Array.isArray(value)) return `[${value.map(formatValue).join(', ')}]`;
+  if (typeof value === 'string') {
+    return JSON.stringify(value.slice(0, 300));
+  }
+  if (Array.isArray(value)) {
+    return `[${value.map(formatValue).join(', ')}]`;
+  }
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }

@@ -37,7 +37,9 @@ export class Deliveries {
   /** Forgets the messages whose log index is at most `index`. */
   dropUpTo(index: number): void {
     let first = this.#retained.first;
-    while (first <= this.#retained.last && this.#retained.get(first).index <= index) first++;
+    while (first <= this.#retained.last && this.#retained.get(first).index <= index) {
+      first++;
+    }
     this.#retained = this.#retained.dropBefore(first);
   }
 
@@ -66,11 +68,15 @@ export class Deliveries {
       return { done: true, value: undefined };
     };
     const poll = (): IteratorStep | null => {
-      if (hasEnded) return end();
+      if (hasEnded) {
+        return end();
+      }
       try {
         signal?.throwIfAborted();
         const value = this.#read(position);
-        if (value === null) return null;
+        if (value === null) {
+          return null;
+        }
         position++;
         return { done: false, value };
       } catch (error) {
@@ -95,10 +101,14 @@ export class Deliveries {
   /** Returns the message at this position, or null if it has not been delivered yet. Throws if this node can no longer deliver it. */
   #read(position: number): DeliveredMessage | null {
     if (position > this.#retained.last) {
-      if (this.#endError !== null) throw this.#endError;
+      if (this.#endError !== null) {
+        throw this.#endError;
+      }
       return null;
     }
-    if (position >= this.#retained.first) return { position, payload: this.#retained.get(position).payload };
+    if (position >= this.#retained.first) {
+      return { position, payload: this.#retained.get(position).payload };
+    }
     const first = `the first available position is ${this.#retained.first}`;
     throw new RaftError('compacted', `message ${position} was compacted: ${first}`, true);
   }

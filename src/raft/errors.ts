@@ -46,7 +46,9 @@ const httpStatusByCode: Readonly<Record<string, number>> = { 'bad-config': 400, 
 
 /** Creates the error for requests to a stopped node. `failure` is the cause, or null if the user stopped the node. */
 export function stoppedError(failure: ChaosError | null, definite: boolean): RaftError {
-  if (failure === null) return new RaftError('stopped', 'the node was stopped', definite);
+  if (failure === null) {
+    return new RaftError('stopped', 'the node was stopped', definite);
+  }
   const { message, remedy } = failure;
   return new RaftError('stopped', `the node has stopped: ${message}`, definite, { remedy, cause: failure });
 }

@@ -44,9 +44,13 @@ export class LocalApplication<Result> implements Application {
     this.#waiters = new Waiters(clock);
     this.#machine = stateMachine === null ? null : new GuardedStateMachine(stateMachine);
     const restoreFrom = this.#machine?.restoreFrom ?? null;
-    if (restoreFrom === null) return;
+    if (restoreFrom === null) {
+      return;
+    }
     this.restoreFrom = async (chunks, position) => {
-      if (position > this.#stored.position) await restoreFrom(chunks, position);
+      if (position > this.#stored.position) {
+        await restoreFrom(chunks, position);
+      }
       this.#onRestored(position);
     };
   }
@@ -74,10 +78,16 @@ export class LocalApplication<Result> implements Application {
     let count = 0;
     for (const delivery of deliveries) {
       count++;
-      if (delivery.position <= this.#stored.position) continue;
+      if (delivery.position <= this.#stored.position) {
+        continue;
+      }
       const result = machine.apply(delivery);
-      if (this.#calls.size > 0) this.#results.set(delivery.position, result);
-      if (shouldYield()) break;
+      if (this.#calls.size > 0) {
+        this.#results.set(delivery.position, result);
+      }
+      if (shouldYield()) {
+        break;
+      }
     }
     return count;
   }
@@ -125,8 +135,12 @@ export class LocalApplication<Result> implements Application {
     // Also wait for the database's stored position. Until this node reaches it, the caller could read a state that is ahead of the cluster.
     const target = Math.max(position, this.#stored.position);
     const poll = () => {
-      if (target <= this.position) return true;
-      if (this.#endError !== null) throw this.#endError;
+      if (target <= this.position) {
+        return true;
+      }
+      if (this.#endError !== null) {
+        throw this.#endError;
+      }
       return null;
     };
     const onTimeout = () => {
@@ -155,7 +169,9 @@ export class LocalApplication<Result> implements Application {
       await this.waitUntilApplied(position, deadlineMs - nowMs(this.#clock)).catch((error) => {
         throw unknownResultError(position, error.message, error);
       });
-      if (this.#results.has(position)) return { position, result: this.#results.get(position) as Result };
+      if (this.#results.has(position)) {
+        return { position, result: this.#results.get(position) as Result };
+      }
       throw unknownResultError(position, 'it was restored from a snapshot, or it was applied before this call');
     } finally {
       this.#calls.delete(call);
@@ -166,7 +182,9 @@ export class LocalApplication<Result> implements Application {
   #pruneResults(): void {
     const [oldest] = this.#calls;
     for (const position of this.#results.keys()) {
-      if (oldest !== undefined && position > oldest.startPosition) return;
+      if (oldest !== undefined && position > oldest.startPosition) {
+        return;
+      }
       this.#results.delete(position);
     }
   }

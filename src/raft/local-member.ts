@@ -98,7 +98,9 @@ export class LocalMember {
   }
 
   async start(loadStoredPosition: () => StoredPosition): Promise<void> {
-    if (this.#starting !== null || this.#stopped) throw alreadyStartedError();
+    if (this.#starting !== null || this.#stopped) {
+      throw alreadyStartedError();
+    }
     this.#starting = this.#start(loadStoredPosition);
     try {
       await this.#starting;
@@ -129,9 +131,13 @@ export class LocalMember {
         state === null
           ? null
           : describePeersMismatch(configuredMembers(this.#settings), initialMembers, latestConfiguration(state));
-      if (difference !== null) this.#events.onNotice(difference, 'peers-mismatch', 1);
+      if (difference !== null) {
+        this.#events.onNotice(difference, 'peers-mismatch', 1);
+      }
       // Issue a read now, so that the node stops if the application's database is ahead of the cluster, even if the application never reads.
-      if (!positionCheck.hasPassed) void readWithRetries(clock, () => this.read(this.#settings.requestTimeoutMs));
+      if (!positionCheck.hasPassed) {
+        void readWithRetries(clock, () => this.read(this.#settings.requestTimeoutMs));
+      }
       return;
     }
     await toPromise<void>(clock, (done) => driver.stop(done));
@@ -226,10 +232,14 @@ export class LocalMember {
 
   async #close(): Promise<void> {
     const driver = this.#driver;
-    if (driver !== null) await toPromise<void>(this.#ports.clock, (done) => driver.stop(done));
+    if (driver !== null) {
+      await toPromise<void>(this.#ports.clock, (done) => driver.stop(done));
+    }
     // There is no driver to stop yet, so wait for any `start` call in progress. That call sees that the node was stopped and unlocks the directory.
     // Its error goes to its own caller, so ignore it here.
-    else await this.#starting?.catch(() => {});
+    else {
+      await this.#starting?.catch(() => {});
+    }
   }
 
   async #drain(): Promise<void> {
@@ -243,9 +253,13 @@ export class LocalMember {
     const driver = this.#driver;
     const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     // A node that has not started, or has stopped because of a failure, has no leadership to transfer.
-    if ((driver?.state ?? null) === null || driver === null || this.#stopped) return;
+    if ((driver?.state ?? null) === null || driver === null || this.#stopped) {
+      return;
+    }
     const to = pickTransferTarget(this.status().followers ?? []);
-    if (to === null) return;
+    if (to === null) {
+      return;
+    }
     const request = { type: 'transfer-leadership', to } as const;
     const submit = () =>
       toPromise<LogPosition>(this.#ports.clock, (done) => driver.request(request, maxElectionMs, done));
@@ -255,7 +269,9 @@ export class LocalMember {
 
   /** Marks the node as stopped and fails its pending requests. `failure` is the cause, or null if the user requested the stop. */
   #markStopped(failure: ChaosError | null): void {
-    if (!this.#stopped) this.#failure = failure;
+    if (!this.#stopped) {
+      this.#failure = failure;
+    }
     this.#stopped = true;
     this.#events.onStopped(stoppedError(this.#failure, true));
     // The error is not marked as `definite`, because a requested change may still happen.
@@ -268,19 +284,27 @@ export class LocalMember {
 
   /** Returns the driver for a new request. Throws `stopped` if the node no longer accepts requests. */
   #driverForRequest(): RaftDriver {
-    if (this.#draining !== null) throw new RaftError('stopped', 'the node is shutting down', true);
+    if (this.#draining !== null) {
+      throw new RaftError('stopped', 'the node is shutting down', true);
+    }
     return this.#runningDriver();
   }
 
   #state(): State {
     const { state } = this.#runningDriver();
-    if (state === null) throw notStartedError();
+    if (state === null) {
+      throw notStartedError();
+    }
     return state;
   }
 
   #runningDriver(): RaftDriver {
-    if (this.#stopped) throw stoppedError(this.#failure, true);
-    if (this.#driver === null) throw notStartedError();
+    if (this.#stopped) {
+      throw stoppedError(this.#failure, true);
+    }
+    if (this.#driver === null) {
+      throw notStartedError();
+    }
     return this.#driver;
   }
 
@@ -300,13 +324,18 @@ export class LocalMember {
       },
       trace: {
         onStep: (before, after, events, effects) => {
-          if (before.logStart !== after.logStart) this.#events.onCompacted(after.logStart.index);
+          if (before.logStart !== after.logStart) {
+            this.#events.onCompacted(after.logStart.index);
+          }
           this.#metrics.onStep(before, after);
           // A message from a leader proves that this node is a member.
-          if (after.lastContactMs !== null && after.lastContactMs !== before.lastContactMs) this.#exclusion = null;
+          if (after.lastContactMs !== null && after.lastContactMs !== before.lastContactMs) {
+            this.#exclusion = null;
+          }
           this.#requests.onStep(before, after);
-          if (hasLeaderChanged(before, after))
+          if (hasLeaderChanged(before, after)) {
             this.#events.onLeaderChange({ term: after.term, leader: leaderOf(after) });
+          }
           trace?.onStep(before, after, events, effects);
           this.#positionCheck?.onStep(after, events, effects, this.#transport?.logId ?? null);
         },

@@ -214,7 +214,9 @@ export function describePeersMismatch(
   initialMembers: Configuration,
   current: Configuration,
 ): string | null {
-  if (hasSameMembers(configured, initialMembers) || hasSameMembers(configured, current)) return null;
+  if (hasSameMembers(configured, initialMembers) || hasSameMembers(configured, current)) {
+    return null;
+  }
   const setting = configured.length === 0 ? '`join` is set' : `\`peers\` lists ${formatMembers(configured)}`;
   const members =
     current.length === 0

@@ -79,7 +79,9 @@ export class MetricsCollector {
       this.#elections++;
     }
     const leader = leaderOf(after);
-    if (leader !== null && (leader !== leaderOf(before) || before.term < after.term)) this.#leaderChanges++;
+    if (leader !== null && (leader !== leaderOf(before) || before.term < after.term)) {
+      this.#leaderChanges++;
+    }
   }
 
   onMessage(event: 'send' | 'receive' | 'drop'): void {

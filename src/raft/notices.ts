@@ -104,7 +104,9 @@ export class NoticeFilter {
   }
 
   report(message: string, code: NoticeCode): void {
-    if (this.#reported.has(message)) return;
+    if (this.#reported.has(message)) {
+      return;
+    }
     const timeMs = nowMs(this.#clock);
     const rateLimit = this.#rateLimits.get(code);
     if (rateLimit !== undefined && timeMs - rateLimit.sinceMs < rateLimitWindowMs) {
@@ -112,9 +114,13 @@ export class NoticeFilter {
       return;
     }
     const count = 1 + (rateLimit?.count ?? 0);
-    if (rateLimitedCodes.includes(code)) this.#rateLimits.set(code, { sinceMs: timeMs, count: 0 });
+    if (rateLimitedCodes.includes(code)) {
+      this.#rateLimits.set(code, { sinceMs: timeMs, count: 0 });
+    }
     for (const oldest of this.#reported) {
-      if (this.#reported.size < maxNotices) break;
+      if (this.#reported.size < maxNotices) {
+        break;
+      }
       this.#reported.delete(oldest);
     }
     this.#reported.add(message);

@@ -89,7 +89,9 @@ export class Raft<Result = unknown> {
   async start(): Promise<void> {
     await this.#member.start(() => {
       const stored = this.#application.loadStoredPosition();
-      if (this.#readTls !== null) this.#reloadCertificates(this.#readTls);
+      if (this.#readTls !== null) {
+        this.#reloadCertificates(this.#readTls);
+      }
       return stored;
     });
   }
@@ -116,7 +118,9 @@ export class Raft<Result = unknown> {
    */
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp: SessionStamp | null = null): Promise<number> {
     const copy = copyPayload(payload);
-    if (stamp !== null) checkStamp(stamp);
+    if (stamp !== null) {
+      checkStamp(stamp);
+    }
     return (
       await this.#request({ type: 'broadcast', payload: copy, stamp }, timeoutMs, { isIdempotent: stamp !== null })
     ).position;
@@ -181,11 +185,15 @@ export class Raft<Result = unknown> {
     checkPosition('from', from);
     checkKeys('the options argument of deliveries', options, ['signal']);
     const { signal = null } = options;
-    if (from <= this.#application.position + 1) return this.#application.deliveries.iterateFrom(from, signal);
+    if (from <= this.#application.position + 1) {
+      return this.#application.deliveries.iterateFrom(from, signal);
+    }
     const positionCheck = new AbortController();
     void readWithRetries(this.#clock, () => this.#member.read(this.#settings.requestTimeoutMs)).then((read) => {
       const error = read === null ? null : aheadOfLogError(from - 1, read);
-      if (error !== null) positionCheck.abort(error);
+      if (error !== null) {
+        positionCheck.abort(error);
+      }
     });
     const combinedSignal = signal === null ? positionCheck.signal : AbortSignal.any([signal, positionCheck.signal]);
     return this.#application.deliveries.iterateFrom(from, combinedSignal);
@@ -304,7 +312,9 @@ export class Raft<Result = unknown> {
     const work = graceful ? this.#leaderTasks.finish(maxElectionMs) : null;
     // Do not `await` unless `whileLeading` work is running. Even `await null` would yield, and a request made right after the call to `stop` would be
     // accepted instead of rejected.
-    if (work !== null) await work;
+    if (work !== null) {
+      await work;
+    }
     await this.#member.stop(graceful);
   }
 
@@ -318,7 +328,9 @@ export class Raft<Result = unknown> {
   }
 
   #submit(request: Request, options: RequestOptions): Promise<LogPosition> {
-    if (request.type !== 'broadcast') return this.#limiter.track(0, () => this.#member.submit(request, options));
+    if (request.type !== 'broadcast') {
+      return this.#limiter.track(0, () => this.#member.submit(request, options));
+    }
     const { payload } = request;
     return this.#observe(request, () =>
       this.#limiter.track(payload.length, () => this.#member.submit(request, options)),
@@ -328,7 +340,9 @@ export class Raft<Result = unknown> {
   /** Performs a broadcast, or a read if `message` is null. Reports its start and outcome to the `RaftPorts.onRequest` observer, if there is one. */
   async #observe(message: BroadcastInfo | null, submit: () => Promise<LogPosition>): Promise<LogPosition> {
     const onResult = this.#onRequest?.(message);
-    if (onResult === undefined) return await submit();
+    if (onResult === undefined) {
+      return await submit();
+    }
     try {
       const result = await submit();
       onResult({ ok: true, position: result.position }, this.#application.position);

@@ -118,8 +118,12 @@ async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promi
       } catch (error) {
         const isReplaced =
           error instanceof ChaosError && /^(ENOENT|no-snapshot|corrupt-log|corrupt-snapshot)$/.test(error.code);
-        if (!isReplaced || attempt === maxAttempts) throw error;
-        for (const name of await to.listDataFiles()) await to.remove(name);
+        if (!isReplaced || attempt === maxAttempts) {
+          throw error;
+        }
+        for (const name of await to.listDataFiles()) {
+          await to.remove(name);
+        }
         await sleep(clock, retryDelayMs);
       }
     }
@@ -143,7 +147,9 @@ export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps
   const { self, address } = config;
   checkName('self', self);
   parseAddressOption('address', address);
-  if (config.clusterId !== undefined) checkName('clusterId', config.clusterId);
+  if (config.clusterId !== undefined) {
+    checkName('clusterId', config.clusterId);
+  }
   const { clock, disk, from, to } = resolveDirectories(config, ports);
   checkOutside(to, from.path);
   const source = await verifySource(from);
@@ -203,7 +209,9 @@ async function verifySource(from: Directory): Promise<Source> {
   if (manifest === null && boot?.owner.id === backupOwner.id) {
     throw corruptBackupError(from.pathOf(manifestName), 'is missing: the backup or its copy was not completed');
   }
-  if (boot !== null) return { ...boot, manifest };
+  if (boot !== null) {
+    return { ...boot, manifest };
+  }
   const problem = `is not a node's data directory or a complete backup: it contains neither boot nor ${manifestName}`;
   throw new ChaosError('wrong-directory', `${from.path} ${problem}`, {
     remedy: 'Pass a backup, or the data directory (`path`) of a node.',
@@ -212,7 +220,9 @@ async function verifySource(from: Directory): Promise<Source> {
 
 /** Throws if the destination is inside the source directory. The copy would modify the source and be deleted along with it. */
 function checkOutside(to: Directory, source: string): void {
-  if (!to.path.startsWith(`${source}/`)) return;
+  if (!to.path.startsWith(`${source}/`)) {
+    return;
+  }
   throw new ChaosError('wrong-directory', `${to.path} is inside ${source}, the source directory`, {
     remedy: 'Choose a destination outside the source directory.',
   });
@@ -230,13 +240,17 @@ async function writeToEmptyDirectory<T>(to: Directory, write: () => Promise<T>):
   } finally {
     await unlock();
     // A lock file that cannot be removed is harmless, because readers ignore it.
-    for (const name of (await to.names()).filter(isLockName)) await to.remove(name).catch(() => undefined);
+    for (const name of (await to.names()).filter(isLockName)) {
+      await to.remove(name).catch(() => undefined);
+    }
   }
 }
 
 async function checkEmpty(directory: Directory): Promise<void> {
   const names = await directory.listDataFiles();
-  if (names.length === 0) return;
+  if (names.length === 0) {
+    return;
+  }
   throw new ChaosError(
     'wrong-directory',
     `${directory.path} is not empty: it contains ${names.slice(0, 3).join(', ')}`,
@@ -251,7 +265,9 @@ async function lockUnlessReadOnly(directory: Directory): Promise<() => Promise<v
   try {
     return await directory.lock();
   } catch (error) {
-    if (error instanceof ChaosError && error.code === 'EROFS') return async () => {};
+    if (error instanceof ChaosError && error.code === 'EROFS') {
+      return async () => {};
+    }
     throw error;
   }
 }
@@ -259,7 +275,9 @@ async function lockUnlessReadOnly(directory: Directory): Promise<() => Promise<v
 async function readState(from: Directory, { manifest, initialMembers }: Source): Promise<CopiedState> {
   const snapshots = new SnapshotFiles(from, chunkBytes);
   const { snapshot, replay, entries } = await readStored(from, snapshots);
-  if (replay.segments.length === 0) throw logFile.corruptionError(from.path, 0, 'has a boot record, but no log');
+  if (replay.segments.length === 0) {
+    throw logFile.corruptionError(from.path, 0, 'has a boot record, but no log');
+  }
   async function* chunks(): AsyncGenerator<Uint8Array> {
     for (let [offset, isLast] = [0, false]; !isLast; ) {
       const chunk = await snapshots.read(snapshot?.index ?? 0, offset, chunkBytes);
@@ -271,7 +289,9 @@ async function readState(from: Directory, { manifest, initialMembers }: Source):
   }
   const state = { term: replay.image.term, snapshot, chunks, entries: entries === 'stale' ? [] : entries };
   const { lastIndex, lastTerm } = summarizeState(state, initialMembers);
-  if (manifest === null || (manifest.lastIndex === lastIndex && manifest.lastTerm === lastTerm)) return state;
+  if (manifest === null || (manifest.lastIndex === lastIndex && manifest.lastTerm === lastTerm)) {
+    return state;
+  }
   const problem = `lists entry ${manifest.lastIndex} of term ${manifest.lastTerm} as the last, but the log ends with entry ${lastIndex} of term ${lastTerm}`;
   throw corruptBackupError(from.pathOf(manifestName), problem);
 }
@@ -305,7 +325,9 @@ async function storeState(
   let onDone: Callback<void> = () => {};
   const events = {
     onDurable: (write: number) => {
-      if (write === lastWrite) onDone(success(undefined));
+      if (write === lastWrite) {
+        onDone(success(undefined));
+      }
     },
     onFailure: (error: ChaosError) => onDone(failure(error)),
   };
@@ -317,7 +339,9 @@ async function storeState(
         await toPromise<void>(clock, (done) => storage.receiveSnapshot({ snapshot, offset, data, last }, done));
         offset += data.length;
       };
-      for await (const data of chunks()) await store(data, false);
+      for await (const data of chunks()) {
+        await store(data, false);
+      }
       await store(new Uint8Array(), true);
     }
     const restartAfter = snapshot === null ? null : { index: snapshot.index, term: snapshot.term };
@@ -328,7 +352,9 @@ async function storeState(
     await toPromise<void>(clock, (done) => {
       onDone = done;
       write(1, { restartAfter });
-      for (const [index, entry] of entries.entries()) write(index + 2, { entries: [entry] });
+      for (const [index, entry] of entries.entries()) {
+        write(index + 2, { entries: [entry] });
+      }
     });
   } finally {
     await toPromise<void>(clock, (done) => storage.close(done));
@@ -350,6 +376,8 @@ function summarizeState({ snapshot, entries }: CopiedState, initialMembers: Conf
  * because that node could not win an election if it needed the old members' votes. Other entries are unchanged.
  */
 function rewriteEntry(entry: Entry, singleVoter: Configuration, logId: number): Entry {
-  if (entry.kind === 'log-id') return { ...entry, logId };
+  if (entry.kind === 'log-id') {
+    return { ...entry, logId };
+  }
   return entry.kind === 'configuration' ? { ...entry, configuration: singleVoter } : entry;
 }

@@ -109,16 +109,22 @@ export function statusOf(state: State, { clientAddressOf, ...context }: StatusCo
 
 function changeStatus(state: State): ChangeStatus | null {
   const latest = latestConfiguration(state);
-  if (isJoint(latest)) return { stage: 'joint', target: finalConfiguration(latest) };
+  if (isJoint(latest)) {
+    return { stage: 'joint', target: finalConfiguration(latest) };
+  }
   const change = state.role.name === 'leader' ? state.role.change : null;
-  if (change === null) return null;
+  if (change === null) {
+    return null;
+  }
   return { stage: change.finalIndex === null ? 'catching-up' : 'settling', target: change.target };
 }
 
 function followerStatuses(state: State, progress: readonly Progress[]): FollowerStatus[] {
   return latestConfiguration(state).flatMap(({ id, role }, index) => {
     const follower = progress[index];
-    if (id === state.config.id || follower === undefined) return [];
+    if (id === state.config.id || follower === undefined) {
+      return [];
+    }
     const { match, missedQuorumChecks, mode } = follower;
     const snapshot = mode.name === 'snapshot' ? { index: mode.snapshot.index, receivedBytes: mode.offset } : null;
     return [{ id, role, isActive: missedQuorumChecks < 2, match, lag: state.log.last - match, snapshot }];
@@ -130,7 +136,9 @@ export function pickTransferTarget(followers: readonly FollowerStatus[]): NodeId
   let best: FollowerStatus | null = null;
   for (const follower of followers) {
     const isEligible = follower.isActive && (follower.role === 'voter' || follower.role === 'incoming');
-    if (isEligible && (best === null || follower.match > best.match)) best = follower;
+    if (isEligible && (best === null || follower.match > best.match)) {
+      best = follower;
+    }
   }
   return best?.id ?? null;
 }

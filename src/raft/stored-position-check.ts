@@ -39,7 +39,9 @@ export class StoredPositionCheck {
       this.#waiters.check();
     });
     return this.#waiters.until(() => {
-      if (failure !== null) throw failure.error;
+      if (failure !== null) {
+        throw failure.error;
+      }
       return this.hasPassed || null;
     });
   }
@@ -47,14 +49,23 @@ export class StoredPositionCheck {
   /** Call before the effects of each step are performed. Throws `cluster-mismatch` if the step shows that the database does not match. */
   onStep(state: State, events: readonly Event[], effects: readonly Effect[], logId: number | null): void {
     const { logId: storedLogId, position } = this.#stored;
-    if (storedLogId !== null && logId !== null && storedLogId !== logId)
+    if (storedLogId !== null && logId !== null && storedLogId !== logId) {
       throw databaseMismatchError('its `logId` differs from that of the cluster');
-    if (this.hasPassed) return;
-    for (const event of events) if (event.type === 'read') this.#reads.add(event.requestId);
+    }
+    if (this.hasPassed) {
+      return;
+    }
+    for (const event of events) {
+      if (event.type === 'read') {
+        this.#reads.add(event.requestId);
+      }
+    }
     for (const effect of effects) {
       const isRead = effect.type === 'reply' && this.#reads.delete(effect.requestId);
       const error = isRead && effect.reply.ok ? aheadOfLogError(position, effect.reply) : null;
-      if (error !== null) throw error;
+      if (error !== null) {
+        throw error;
+      }
     }
     this.#committedPosition = state.applied.position;
     // A log written before log IDs existed has none. Skip the ID check in that case, or the node would wait forever.
@@ -66,7 +77,9 @@ export class StoredPositionCheck {
   guard(application: Application): Application {
     const { restoreFrom } = application;
     // Only a state machine with `restoreFrom` has a stored position.
-    if (this.hasPassed || restoreFrom === undefined) return application;
+    if (this.hasPassed || restoreFrom === undefined) {
+      return application;
+    }
     return {
       deliver: (deliveries, shouldYield) => application.deliver(deliveries, shouldYield),
       // Until the node reaches the database's stored position, a snapshot would contain messages beyond its declared position.
@@ -74,7 +87,9 @@ export class StoredPositionCheck {
       restore: (data, position) => application.restore(data, position),
       restoreFrom: async (chunks, position) => {
         // The node's own snapshot is restored at startup, before the first step.
-        if (!this.#isLogChecked) await this.#waiters.until(() => this.#isLogChecked || null);
+        if (!this.#isLogChecked) {
+          await this.#waiters.until(() => this.#isLogChecked || null);
+        }
         await restoreFrom(chunks, position);
       },
     };
@@ -100,7 +115,9 @@ export async function readWithRetries(clock: Clock, read: () => Promise<LogPosit
     try {
       return await read();
     } catch (error) {
-      if (!(error instanceof RaftError) || error.code === 'stopped') return null;
+      if (!(error instanceof RaftError) || error.code === 'stopped') {
+        return null;
+      }
       await sleep(clock, retryMs);
     }
   }

@@ -35,7 +35,9 @@ const edgeDescriptions: Readonly<Record<string, string>> = {
 export function describeAnomalyKind(kind: string): string | null {
   const [, base = kind, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
   const description = ownValue(kindDescriptions, base);
-  if (description === undefined) return null;
+  if (description === undefined) {
+    return null;
+  }
   return scopeDescriptions[scope] === undefined ? description : `${description}; ${scopeDescriptions[scope]}`;
 }
 

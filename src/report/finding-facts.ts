@@ -41,7 +41,9 @@ export function describeCause(explanation: Explanation | undefined): string | un
 }
 
 function describePeriod(times: readonly number[]): string | null {
-  if (times.length === 0) return null;
+  if (times.length === 0) {
+    return null;
+  }
   const sorted = Float64Array.from(times).sort();
   const first = formatTime(sorted[0]);
   const last = formatTime(sorted.at(-1));
@@ -49,7 +51,9 @@ function describePeriod(times: readonly number[]): string | null {
 }
 
 function describeFaults({ faults }: Results, finding: Finding): string | null {
-  if (faults.length === 0 || finding.operations.length === 0) return null;
+  if (faults.length === 0 || finding.operations.length === 0) {
+    return null;
+  }
   const names = nameFaults(faults, finding.faults);
   return names === ''
     ? describeNoFault(faults, finding)

@@ -6,7 +6,9 @@ import type { DeliveriesValue } from '../history/operation.ts';
 
 /** Returns the verdict as a word. INVALID is in capitals so that a failure stands out even to readers who cannot tell the verdict colours apart. */
 export function verdictLabel(valid: Validity): string {
-  if (valid === 'unknown') return 'unknown';
+  if (valid === 'unknown') {
+    return 'unknown';
+  }
   return valid ? 'valid' : 'INVALID';
 }
 
@@ -26,9 +28,15 @@ export function formatTimestamp(iso: string): string {
 
 /** Formats an arbitrary operation value for display in a table. Long lists of delivered messages are summarized. */
 export function previewValue(value: unknown, maxLength = 240): string {
-  if (value === undefined) return '';
-  if (isDeliveries(value)) return previewDeliveries(value, maxLength);
-  if (typeof value === 'string') return truncateText(value, maxLength);
+  if (value === undefined) {
+    return '';
+  }
+  if (isDeliveries(value)) {
+    return previewDeliveries(value, maxLength);
+  }
+  if (typeof value === 'string') {
+    return truncateText(value, maxLength);
+  }
   return truncateText(JSON.stringify(value, bigintReplacer) ?? String(value), maxLength);
 }
 
@@ -44,7 +52,9 @@ export function formatCounts(counts: ReadonlyMap<string, number>): string {
 }
 
 export function isDeliveries(value: unknown): value is DeliveriesValue {
-  if (!isRecord(value)) return false;
+  if (!isRecord(value)) {
+    return false;
+  }
   const { node, boot, from, messages } = value;
   return typeof node === 'string' && typeof boot === 'number' && typeof from === 'number' && Array.isArray(messages);
 }
@@ -52,10 +62,13 @@ export function isDeliveries(value: unknown): value is DeliveriesValue {
 function previewDeliveries(value: DeliveriesValue, maxLength: number): string {
   const { node, boot, from, messages } = value;
   const summary = `${node} boot ${boot}: ${plural(messages.length, 'message')} from position ${from}`;
-  if (messages.length === 0) return summary;
+  if (messages.length === 0) {
+    return summary;
+  }
   const allMessages = messages.map((message) => JSON.stringify(message)).join(', ');
-  if (messages.length <= 3 || allMessages.length <= maxLength / 2)
+  if (messages.length <= 3 || allMessages.length <= maxLength / 2) {
     return `${summary}: ${truncateText(allMessages, maxLength)}`;
+  }
   const samples = [messages[0], messages[1], messages.at(-1)].map((message) =>
     truncateText(JSON.stringify(message), maxLength / 4),
   );

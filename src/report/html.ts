@@ -15,7 +15,9 @@ export type Content = Html | string | number | null | false | readonly Content[]
 /** A template tag for HTML and SVG. All inserted strings are escaped. */
 export function html(strings: TemplateStringsArray, ...parts: readonly Content[]): Html {
   let text = strings[0] ?? '';
-  for (const [index, part] of parts.entries()) text += render(part) + (strings[index + 1] ?? '');
+  for (const [index, part] of parts.entries()) {
+    text += render(part) + (strings[index + 1] ?? '');
+  }
   return new Html(text);
 }
 
@@ -51,11 +53,21 @@ const escapes: Readonly<Record<string, string>> = {
 };
 
 function render(part: Content): string {
-  if (part === null || part === false) return '';
-  if (part instanceof Html) return part.text;
-  if (typeof part === 'string') return escapeHtml(part);
-  if (typeof part === 'number') return String(part);
+  if (part === null || part === false) {
+    return '';
+  }
+  if (part instanceof Html) {
+    return part.text;
+  }
+  if (typeof part === 'string') {
+    return escapeHtml(part);
+  }
+  if (typeof part === 'number') {
+    return String(part);
+  }
   let text = '';
-  for (const inner of part) text += render(inner);
+  for (const inner of part) {
+    text += render(inner);
+  }
   return text;
 }

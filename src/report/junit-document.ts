@@ -56,7 +56,9 @@ function attribute(text: string): string {
 
 function testCase({ group, name, valid, message, text }: JunitCase): string {
   const head = `    <testcase classname=${attribute(group)} name=${attribute(name)}`;
-  if (valid === true) return `${head}/>`;
+  if (valid === true) {
+    return `${head}/>`;
+  }
   const element = valid === false ? 'failure' : 'error';
   const type = valid === false ? 'invalid' : 'unknown';
   return `${head}>

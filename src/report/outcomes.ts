@@ -28,12 +28,16 @@ export function clientCount(operations: readonly ClientOperation[]): number {
 }
 
 function outcomeOf(completion: Operation | null): OperationOutcome {
-  if (completion === null) return 'open';
+  if (completion === null) {
+    return 'open';
+  }
   assert(completion.type !== 'invoke', 'a completion never has the type invoke');
   return completion.type;
 }
 
 function elapsed(invocation: Operation, completion: Operation): number | null {
-  if (invocation.time === undefined || completion.time === undefined) return null;
+  if (invocation.time === undefined || completion.time === undefined) {
+    return null;
+  }
   return Math.max(0, completion.time - invocation.time);
 }

@@ -1,10 +1,10 @@
 import { UsageError } from '../base/errors.ts';
 import { shellQuote } from '../base/escape.ts';
-import { describeSize } from '../search/shrink/trial.ts';
 import { type EmbeddedRun, embeddedRunTag } from '../controller/store/report-data.ts';
 import { runFiles, withSafeCommand } from '../controller/store/run-folder.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 import { extractFaultPlan } from '../nemesis/plan.ts';
+import { describeSize } from '../search/shrink/trial.ts';
 import { redacted, redactOption } from '../simulator/tracing/redact.ts';
 import { type Content, type Html, html, linkTo, rawHtml, scriptJson } from './html.ts';
 import type { ReportInput, RunData } from './input.ts';
@@ -18,7 +18,9 @@ export function withoutSecrets<Run extends RunData>(run: Run): Run {
     options[name] = redactOption(name, value);
     command = command.replace(shellQuote(`${name}=${value}`), () => shellQuote(`${name}=${options[name]}`));
   }
-  if (!Object.values(options).includes(redacted)) return run;
+  if (!Object.values(options).includes(redacted)) {
+    return run;
+  }
   const test = { ...run.test, command, options: { ...run.test.options, system: { ...system, options } } };
   return { ...run, test: withSafeCommand(test, runFiles.report) };
 }
@@ -26,7 +28,9 @@ export function withoutSecrets<Run extends RunData>(run: Run): Run {
 /** Embeds what `raft-chaos replay report.html` needs. */
 export function embeddedRun(input: ReportInput): Content {
   const { test, results, explanations, live } = input;
-  if (live !== undefined) return null;
+  if (live !== undefined) {
+    return null;
+  }
   const run: EmbeddedRun = {
     test,
     results: {
@@ -47,7 +51,9 @@ function faultPlanOf({ test, operations }: RunData): EmbeddedRun['faults'] {
     return test.options.backend === 'sim' ? null : extractFaultPlan(operations);
   } catch (error) {
     // A damaged history still gets its report.
-    if (error instanceof UsageError) return null;
+    if (error instanceof UsageError) {
+      return null;
+    }
     throw error;
   }
 }

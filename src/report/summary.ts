@@ -69,7 +69,9 @@ function checks({ checkers }: Results): string[] {
 }
 
 function faults(results: Results): string[] {
-  if (results.faults.length === 0) return ['No fault was recorded.'];
+  if (results.faults.length === 0) {
+    return ['No fault was recorded.'];
+  }
   const rows = results.faults.slice(0, maxFaults).map((fault, index) => {
     const cells = [
       faultId(index),

@@ -35,7 +35,9 @@ export async function writeReport(folder: string, run: RunData, discardTraces = 
   const input = await readReportInput(folder, run, files);
   writeCiFiles(folder, run, input.explanations);
   writeRunFile(folder, runFiles.report, renderReport(input));
-  for (const { path } of discarded) rmSync(join(folder, path));
+  for (const { path } of discarded) {
+    rmSync(join(folder, path));
+  }
   return describeCause(input.explanations[0]);
 }
 
@@ -61,7 +63,9 @@ async function readReportInput(folder: string, run: RunData, files: ReportInput[
   const diagram = await readDiagram(folder, run, usesTraces);
   const traceOffsetsNs: { [node: string]: number } = { ...run.test.traceOffsetsNs };
   for (const [node, trace] of observedRoles(run.operations, run.operations.at(-1)?.time ?? 0)) {
-    if (traces.get(node)?.roles.length) continue;
+    if (traces.get(node)?.roles.length) {
+      continue;
+    }
     traces.set(node, trace);
     traceOffsetsNs[node] = 0;
   }
@@ -79,11 +83,18 @@ export async function readTraces(
   const traces = new Map<string, NodeTrace>();
   for (const node of nodes) {
     const path = resolveFile(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
-    if (path === null) continue;
+    if (path === null) {
+      continue;
+    }
     const summary = summarize(node);
     for await (const lines of readLineBatches(path, maxBytes)) {
-      if (lines === null) summary.markTruncated();
-      else for (const line of lines) summary.addLine(line);
+      if (lines === null) {
+        summary.markTruncated();
+      } else {
+        for (const line of lines) {
+          summary.addLine(line);
+        }
+      }
     }
     traces.set(node, summary.finish());
   }
@@ -105,12 +116,16 @@ export function observedRoles(operations: readonly Operation[], endNs: number): 
     const gaps: TraceGap[] = [];
     for (const [index, { time, value }] of changes.entries()) {
       const { role, term } = value;
-      if (role === 'silent') gaps.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
-      else if (changes[index - 1]?.value.role !== role || roles.at(-1)?.term !== term)
+      if (role === 'silent') {
+        gaps.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
+      } else if (changes[index - 1]?.value.role !== role || roles.at(-1)?.term !== term) {
         roles.push({ time, boot: 0, role, term });
+      }
     }
     const emptyTrace = { lines: 0, malformedLines: 0, truncatedAt: null, boots: [], commits: [], milestones: [] };
-    if (roles.length > 0) traces.set(node, { node, ...emptyTrace, roles, gaps, sent: 0, received: 0, dropped: 0 });
+    if (roles.length > 0) {
+      traces.set(node, { node, ...emptyTrace, roles, gaps, sent: 0, received: 0, dropped: 0 });
+    }
   }
   return traces;
 }

@@ -1,9 +1,9 @@
 import { type InputOf, parseOptions } from '../base/options.ts';
 import type { TaskContext } from '../base/subprocess/subprocess.ts';
-import { restoreEnvironment, type StoredEnvironment } from '../system/module-environment.ts';
 import type { Definitions } from '../controller/spec/definitions.ts';
 import { codeOptions } from '../controller/spec/run-options.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
+import { restoreEnvironment, type StoredEnvironment } from '../system/module-environment.ts';
 
 export interface WorkerTask {
   /** The URL of the module that executes the task. */

@@ -4,11 +4,11 @@ import { AbortedError } from '../base/errors.ts';
 import { integerType, parseOption } from '../base/options.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
 import { Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
-import type { StoredEnvironment } from '../system/module-environment.ts';
 import { interruptedError } from '../controller/harness-failure.ts';
-import type { WorkerTask } from './pool-worker.ts';
 import { isInline } from '../controller/spec/command.ts';
 import { definitionsOf, type LoadedCode } from '../controller/spec/user-module.ts';
+import type { StoredEnvironment } from '../system/module-environment.ts';
+import type { WorkerTask } from './pool-worker.ts';
 
 /** The system, workload and nemeses that the pool's workers load, plus the environment variables of the stored run being repeated, if any. */
 export interface PoolCode extends LoadedCode {
@@ -71,9 +71,13 @@ export class SimulationPool {
    * dies or takes too long.
    */
   async run<Result, Event = never>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
-    if (++this.#activeCount > this.size) await new Promise<void>((resolve) => this.#queue.push(resolve));
+    if (++this.#activeCount > this.size) {
+      await new Promise<void>((resolve) => this.#queue.push(resolve));
+    }
     try {
-      if (this.#isClosed) throw interruptedError('by a forced stop');
+      if (this.#isClosed) {
+        throw interruptedError('by a forced stop');
+      }
       if (this.#isInProcess) {
         // Let signals and timers through between runs.
         await setImmediate();
@@ -88,7 +92,9 @@ export class SimulationPool {
 
   /** Aborts the runs whose worker process is blocked, for example in an endless loop. */
   abortBlocked(): void {
-    for (const subprocess of this.#subprocesses.keys()) subprocess.abortIfBlocked();
+    for (const subprocess of this.#subprocesses.keys()) {
+      subprocess.abortIfBlocked();
+    }
   }
 
   async close(): Promise<void> {
@@ -115,7 +121,9 @@ export class SimulationPool {
       };
       const cancel = loadScaledTimeout(timeoutMs, () => fail(new AbortedError('too-slow', 'the run timed out')));
       const succeed = (result: Result): void => {
-        if (subprocess.child.connected) this.#idle.push(subprocess);
+        if (subprocess.child.connected) {
+          this.#idle.push(subprocess);
+        }
         resolve(result);
       };
       void subprocess

@@ -70,7 +70,9 @@ class ClientProcess {
       startTimeoutMs,
     );
     const { operations } = await this.#readResponse().finally(() => clearTimeout(timer));
-    if (Array.isArray(operations) && operations.every((name) => typeof name === 'string')) return operations;
+    if (Array.isArray(operations) && operations.every((name) => typeof name === 'string')) {
+      return operations;
+    }
     this.close();
     throw new Error(`the first line of ${this.#name} has no "operations" array`);
   }
@@ -80,28 +82,41 @@ class ClientProcess {
     this.#process.stdin.write(`${JSON.stringify({ operation, arguments: args })}\n`);
     const { value, notLeader, refused, error, code } = await response;
     const errorCode = typeof code === 'string' ? code : undefined;
-    if (notLeader !== undefined && notLeader !== false)
+    if (notLeader !== undefined && notLeader !== false) {
       throw new NotLeader(typeof notLeader === 'string' ? notLeader : null);
-    if (refused !== undefined) throw new Refused(String(refused), errorCode);
-    if (error !== undefined) throw Object.assign(new Error(String(error)), { code: errorCode });
+    }
+    if (refused !== undefined) {
+      throw new Refused(String(refused), errorCode);
+    }
+    if (error !== undefined) {
+      throw Object.assign(new Error(String(error)), { code: errorCode });
+    }
     return value;
   }
 
   close(): void {
     this.#process.stdin.end();
-    if (this.#process.exitCode !== null || this.#process.signalCode !== null) return;
+    if (this.#process.exitCode !== null || this.#process.signalCode !== null) {
+      return;
+    }
     const timer = setTimeout(() => this.#process.kill('SIGKILL'), exitTimeoutMs);
     this.#process.once('close', () => clearTimeout(timer));
   }
 
   async #readResponse(): Promise<Readonly<Record<string, unknown>>> {
     const line = await new Promise<string>((resolve, reject) => {
-      if (this.#failure !== null) throw this.#failure;
-      if (this.#pendingRead !== null) throw new Error(`${this.#name} is still busy with an operation`);
+      if (this.#failure !== null) {
+        throw this.#failure;
+      }
+      if (this.#pendingRead !== null) {
+        throw new Error(`${this.#name} is still busy with an operation`);
+      }
       this.#pendingRead = { resolve, reject };
     });
     const response = tryParseJson(line);
-    if (typeof response === 'object' && response !== null) return response as Readonly<Record<string, unknown>>;
+    if (typeof response === 'object' && response !== null) {
+      return response as Readonly<Record<string, unknown>>;
+    }
     throw new Error(`${this.#name} printed a line that is not a JSON object: ${line.slice(0, maxStderrChars)}`);
   }
 

@@ -19,7 +19,9 @@ export function defineSystem<const Options extends string = never>(
   const problems = validateDefinition(definition);
   // The cast only erases the option names from the type. It is safe because the harness always passes the definition's functions exactly the options
   // that the definition declares.
-  if (problems.length === 0) return definition as unknown as SystemDefinition;
+  if (problems.length === 0) {
+    return definition as unknown as SystemDefinition;
+  }
   throw new UsageError('bad-system', `invalid system definition: ${problems.join('; ')}`, {
     remedy: 'See docs/tutorials/your-own-system.md for an example.',
   });
@@ -61,7 +63,9 @@ const expectedImage =
 /** Validates and returns the result of a system's `image` function. Throws a UsageError if it is not a valid image. */
 export function requireImage(image: ImageSource): ImageSource {
   const problems = isImage(image) ? validateImage(image, 'image') : [foundText(image)];
-  if (problems.length === 0) return image;
+  if (problems.length === 0) {
+    return image;
+  }
   const message = `the system's image() returned an invalid image: ${problems.join('; ')}`;
   throw new UsageError('bad-system', message, { remedy: `Return ${expectedImage}.` });
 }
@@ -186,7 +190,9 @@ const imageFields: Readonly<Record<string, Readonly<Record<string, FieldRule>>>>
 
 /** Returns all problems in a definition, such as `port: expected a port from 1 to 65535, found "http"`. */
 function validateDefinition(definition: unknown): readonly string[] {
-  if (!isRecord(definition)) return [`expected an object, found ${foundText(definition)}`];
+  if (!isRecord(definition)) {
+    return [`expected an object, found ${foundText(definition)}`];
+  }
   const { program, image, simulate, administration, ready, observer, options, dependencies, clients } = definition;
   const missing = ['name', 'port', 'clients'].filter((name) => definition[name] === undefined);
   const { upgradeTo } = recordOf(administration);
@@ -216,13 +222,18 @@ function validateDefinition(definition: unknown): readonly string[] {
 
 function validateDependency([name, dependency]: [string, unknown]): readonly string[] {
   const path = `dependencies.${name}`;
-  if (!nameRule[1](name) && !hostName.test(name))
+  if (!nameRule[1](name) && !hostName.test(name)) {
     return [
       `${path}: the name may contain only ${nameRule[0]}, or be a lowercase host name of up to 64 characters, such as api.stripe.com`,
     ];
-  if (!isRecord(dependency)) return [`${path}: expected an object, found ${foundText(dependency)}`];
+  }
+  if (!isRecord(dependency)) {
+    return [`${path}: expected an object, found ${foundText(dependency)}`];
+  }
   const { program, image, simulate, port, ready } = dependency;
-  if (hostName.test(name) && isWorker(dependency)) return [`${path}: a stub needs a port, and has no instances`];
+  if (hostName.test(name) && isWorker(dependency)) {
+    return [`${path}: a stub needs a port, and has no instances`];
+  }
   const hasProgram = (program ?? image ?? simulate) !== undefined;
   return [
     ...fieldProblems(dependency, dependencyFields, `${path}.`),
@@ -240,10 +251,11 @@ function validateDependency([name, dependency]: [string, unknown]): readonly str
 function validateWorkers(dependencies: Fields, existing: string | null): readonly string[] {
   return Object.entries(dependencies).flatMap(([name, dependency]) => {
     const { instances = 1, intervalMs } = recordOf(dependency);
-    if (existing !== null && (instances !== 1 || intervalMs !== undefined))
+    if (existing !== null && (instances !== 1 || intervalMs !== undefined)) {
       return [
         `dependencies.${name}: instances and intervalMs would have no effect: ${existing} are already configured`,
       ];
+    }
     return Object.keys(dependencies)
       .filter((other) => instances !== 1 && /^(.*)-\d+$/.exec(other)?.[1] === name)
       .map((other) => `dependencies.${other}: the name is reserved for the instances of ${name}`);
@@ -268,14 +280,18 @@ function validateProgram(definition: Fields, prefix: string): readonly string[] 
 
 /** Names the kind of nodes that an image stands for, if the harness does not start them. */
 function describeExisting(image: unknown): string | null {
-  if (recordOf(image)['compose'] !== undefined) return 'Compose containers';
+  if (recordOf(image)['compose'] !== undefined) {
+    return 'Compose containers';
+  }
   return recordOf(image)['kubernetes'] === undefined ? null : 'Kubernetes pods';
 }
 
 function validateImage(image: unknown, path: string): readonly string[] {
   const record = recordOf(image);
   const [kind, rules] = Object.entries(imageFields).find(([name]) => record[name] !== undefined) ?? [];
-  if (rules === undefined) return [];
+  if (rules === undefined) {
+    return [];
+  }
   return fieldProblems(record, rules, `${path}.`).map((problems) => `${problems} (in an image with ${kind})`);
 }
 
@@ -286,7 +302,9 @@ export function fieldProblems(
   prefix: string,
 ): readonly string[] {
   return Object.entries(record).flatMap(([name, value]) => {
-    if (value === undefined) return [];
+    if (value === undefined) {
+      return [];
+    }
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
     if (rule === undefined) {
       const suggestion = closestMatch(name, Object.keys(rules));
@@ -298,8 +316,12 @@ export function fieldProblems(
 }
 
 function isImage(value: unknown): boolean {
-  if (typeof value === 'string') return /^\w[\w./:@-]*$/.test(value);
-  if (!isRecord(value)) return false;
+  if (typeof value === 'string') {
+    return /^\w[\w./:@-]*$/.test(value);
+  }
+  if (!isRecord(value)) {
+    return false;
+  }
   if (describeExisting(value) !== null) {
     const [group, names] =
       'compose' in value ? [value['compose'], value['services']] : [value['kubernetes'], value['pods']];
@@ -307,7 +329,9 @@ function isImage(value: unknown): boolean {
   }
   const { files } = value;
   const isValidCopy = ([target, source]: [string, unknown]): boolean => target.startsWith('/') && stringRule[1](source);
-  if (files !== undefined && !(isRecord(files) && Object.entries(files).every(isValidCopy))) return false;
+  if (files !== undefined && !(isRecord(files) && Object.entries(files).every(isValidCopy))) {
+    return false;
+  }
   return (
     files !== undefined ||
     [value['packages'], value['conda']].some(isTexts) ||
@@ -317,7 +341,9 @@ function isImage(value: unknown): boolean {
 }
 
 function isOption({ summary, default: defaultValue, values }: Fields): boolean {
-  if (typeof summary !== 'string' || typeof defaultValue !== 'string') return false;
+  if (typeof summary !== 'string' || typeof defaultValue !== 'string') {
+    return false;
+  }
   return values === undefined || (isTexts(values) && values.includes(defaultValue));
 }
 

@@ -312,7 +312,9 @@ export function isKubernetesPods(image: SystemDefinition['image']): image is Kub
 
 /** Returns the nodes that run before the harness starts, and their Compose project or Kubernetes namespace. Null if the harness starts the nodes. */
 export function existingNodesOf({ image }: SystemDefinition) {
-  if (isComposeProject(image)) return { kind: 'services', group: image.compose, names: image.services };
+  if (isComposeProject(image)) {
+    return { kind: 'services', group: image.compose, names: image.services };
+  }
   return isKubernetesPods(image) ? { kind: 'pods', group: image.kubernetes, names: image.pods } : null;
 }
 
@@ -325,14 +327,18 @@ export function imageOf({ image }: SystemDefinition, options: ClusterInfo['optio
 export function dependenciesOf({
   dependencies = {},
 }: Pick<SystemDefinition, 'dependencies'>): ReadonlyMap<string, Dependency> {
-  if (isTexts(dependencies)) return new Map(dependencies.map((name) => [name, {}]));
+  if (isTexts(dependencies)) {
+    return new Map(dependencies.map((name) => [name, {}]));
+  }
   return new Map(Object.entries(dependencies).flatMap(instancesOf));
 }
 
 const workerFaults = ['kill', 'pause', 'power', 'restart', 'clock', 'disk'];
 
 function instancesOf([name, dependency]: [string, Dependency]): readonly (readonly [string, Dependency])[] {
-  if (!isWorker(dependency)) return [[name, dependency]];
+  if (!isWorker(dependency)) {
+    return [[name, dependency]];
+  }
   const { instances = 1, survives = workerFaults, port, ready } = dependency;
   const readiness = port === undefined && { ready: { node: async () => {}, ...ready } };
   const instance = { ...dependency, ...readiness, survives, instances: 1 };
@@ -364,7 +370,9 @@ export function survives(dependency: Dependency, nemesis: string): boolean {
  */
 export function programOf(system: SystemDefinition, node: string): SystemDefinition & Pick<Dependency, 'intervalMs'> {
   const dependency = dependenciesOf(system).get(node);
-  if (dependency === undefined) return system;
+  if (dependency === undefined) {
+    return system;
+  }
   const environment: Dependency['environment'] = (...args) => {
     const { PORT: _, ...shared } = system.environment?.(...args) ?? {};
     return { ...shared, ...dependency.environment?.(...args) };
@@ -405,7 +413,9 @@ export function canBeSimulated(system: SystemDefinition): boolean {
  * cannot run the system.
  */
 export function suggestBackend(backend: 'docker' | 'sim', system: SystemDefinition): string {
-  if (backend === 'sim') return canBeSimulated(system) ? ' Or simulate the system: --backend sim.' : '';
+  if (backend === 'sim') {
+    return canBeSimulated(system) ? ' Or simulate the system: --backend sim.' : '';
+  }
   return canRunInDocker(system) ? ' Or run the system in Docker: --backend docker.' : '';
 }
 

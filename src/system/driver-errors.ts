@@ -25,7 +25,9 @@ export function withDriverErrors(
   system: SystemDefinition,
   onError: (error: DriverErrorValue) => void,
 ): SystemDefinition {
-  if (!isListening) process.on('uncaughtException', onUncaughtException);
+  if (!isListening) {
+    process.on('uncaughtException', onUncaughtException);
+  }
   isListening = true;
   const runForNode: NodeScopedRunner = (node, call) =>
     context.run({ node, onError: (error) => onError({ node, ...codeAndMessage(error) }) }, call);
@@ -49,9 +51,13 @@ export function isDriverError(): boolean {
 
 function onUncaughtException(error: unknown): void {
   const onError = context.getStore()?.onError;
-  if (onError !== undefined) onError(error);
+  if (onError !== undefined) {
+    onError(error);
+  }
   // Terminate the process, as Node.js would without this listener.
-  else if (process.listenerCount('uncaughtException') === 1) throw error;
+  else if (process.listenerCount('uncaughtException') === 1) {
+    throw error;
+  }
 }
 
 /**
@@ -77,7 +83,9 @@ function wrapClient<Client extends object>(client: Client, node: string, runForN
   return new Proxy(client, {
     get: (target, name) => {
       const member: unknown = Reflect.get(target, name, target);
-      if (typeof member !== 'function') return member;
+      if (typeof member !== 'function') {
+        return member;
+      }
       return (...args: readonly unknown[]) => runForNode(node, () => Reflect.apply(member, target, args));
     },
   });

@@ -67,6 +67,8 @@ export interface Explanation {
 
 /** Whether an operation is read-only. */
 export function isRead({ f, value }: Operation): boolean {
-  if (f === 'read' || f === 'deliveries') return true;
+  if (f === 'read' || f === 'deliveries') {
+    return true;
+  }
   return f === 'txn' && Array.isArray(value) && value.every((part) => Array.isArray(part) && part[0] === 'r');
 }

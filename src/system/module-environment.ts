@@ -28,7 +28,9 @@ function variableValue(name: string): string | undefined {
 
 function readVariable(name: string): string | undefined {
   const value = variableValue(name);
-  if (!accessed.has(name) && !hostVariablePattern.test(name)) accessed.set(name, value);
+  if (!accessed.has(name) && !hostVariablePattern.test(name)) {
+    accessed.set(name, value);
+  }
   return value;
 }
 
@@ -64,22 +66,30 @@ export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.Proces
  */
 export async function recordEnvironment<Module>(file: string, load: () => Promise<Module>): Promise<Module> {
   accessed.clear();
-  if (process.env === realEnv) process.env = moduleEnvironment(realEnv);
+  if (process.env === realEnv) {
+    process.env = moduleEnvironment(realEnv);
+  }
   for (const [name, value] of readAtLoad.get(file) ?? []) {
-    if (readVariable(name) === value) continue;
+    if (readVariable(name) === value) {
+      continue;
+    }
     throw new UsageError('stale-module', `${file} has already been loaded with another value of ${name}`, {
       remedy: 'Pass all definitions as paths, so that each call has its own process, or use an option of the system.',
     });
   }
   const module = await load();
-  if (!readAtLoad.has(file)) readAtLoad.set(file, new Map(accessed));
+  if (!readAtLoad.has(file)) {
+    readAtLoad.set(file, new Map(accessed));
+  }
   return module;
 }
 
 /** Returns the environment variables that user code has read so far. Values that may be secrets are replaced with `true`. */
 export function recordedEnvironment(): StoredEnvironment {
   const entries = [...accessed].map(([name, value]) => {
-    if (value === undefined) return [name, null] as const;
+    if (value === undefined) {
+      return [name, null] as const;
+    }
     return [name, secretNamePattern.test(name) || !nonSecretPattern.test(value) ? true : value] as const;
   });
   return Object.fromEntries(entries);
@@ -89,8 +99,9 @@ export function recordedEnvironment(): StoredEnvironment {
 export function restoreEnvironment(stored: StoredEnvironment): readonly string[] {
   restored = stored;
   return Object.entries(stored).flatMap(([name, value]) => {
-    if (value !== true)
+    if (value !== true) {
       return (realEnv[name] ?? null) === value ? [] : [`restored from the run: ${name} is ${value ?? 'not set'}`];
+    }
     return name in realEnv
       ? []
       : [`warning: the run read the variable ${name}, which may be a secret and was not stored. Set it again`];

@@ -31,7 +31,9 @@ export function resolveNodeField<Field extends keyof NodeConfig>(
     throw badSystem(error instanceof Error ? error.message : String(error), error);
   }
   const [expected, isValid] = validators[field];
-  if (result === undefined || isValid(result)) return result;
+  if (result === undefined || isValid(result)) {
+    return result;
+  }
   // JSON omits undefined values, such as that of an environment variable that is not set.
   const [unsetKey] = Object.entries(result ?? {}).find(([, value]) => value === undefined) ?? [];
   throw badSystem(

@@ -49,8 +49,9 @@ export function raftTraces({
 }: {
   readonly clock?: 'wall' | 'monotonic';
 } = {}): SystemObserver {
-  if (!['wall', 'monotonic'].includes(clock) || Object.keys(others).length > 0)
+  if (!['wall', 'monotonic'].includes(clock) || Object.keys(others).length > 0) {
     throw new UsageError('bad-system', "raftTraces: expected { clock: 'wall' } or { clock: 'monotonic' }");
+  }
   return { traceFile: { clock } };
 }
 

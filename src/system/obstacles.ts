@@ -44,8 +44,9 @@ export class Obstacles {
     const items = [...this.#suspects.values()]
       .filter((suspect) => !this.has(suspect))
       .map(({ message, remedy }) => `\n  - ${message}\n    ${remedy}`);
-    if (error instanceof ChaosError && items.length > 0)
+    if (error instanceof ChaosError && items.length > 0) {
       error.message = `${error.message.trimEnd()}\nThese failed too, but the programs may not need them:${items.join('')}`;
+    }
     return error;
   }
 

@@ -21,7 +21,9 @@ export function programEnvironment(
   cluster: ClusterInfo,
 ): Readonly<Record<string, string>> {
   const overrides = resolveNodeField(system, 'environment', node, cluster);
-  if (system.program === undefined) return overrides ?? {};
+  if (system.program === undefined) {
+    return overrides ?? {};
+  }
   const names = cluster.nodes.map(({ name }) => name);
   return { PORT: String(system.port), NODE_NAME: node.name, NODES: names.join(','), ...overrides };
 }
@@ -33,7 +35,9 @@ export async function prepareProgram(
   cluster: ClusterInfo,
 ): Promise<ReturnType<typeof programOf>> {
   const { prepare } = dependenciesOf(system).get(name) ?? {};
-  if (prepare === undefined) return programOf(system, name);
+  if (prepare === undefined) {
+    return programOf(system, name);
+  }
   const byName = (node: NodeDescriptor): NodeDescriptor => ({ name: node.name, host: node.name });
   const nodes = cluster.nodes.map(byName);
   const dependencies = cluster.dependencies.map(byName);
@@ -70,7 +74,9 @@ export function packageType(path: string): string | null {
   const folder = dirname(path);
   return getOrCreate(packageTypes, folder, () => {
     const manifest = join(folder, 'package.json');
-    if (existsSync(manifest)) return (JSON.parse(readFileSync(manifest, 'utf8')) as { type?: string }).type ?? null;
+    if (existsSync(manifest)) {
+      return (JSON.parse(readFileSync(manifest, 'utf8')) as { type?: string }).type ?? null;
+    }
     return dirname(folder) === folder ? null : packageType(folder);
   });
 }

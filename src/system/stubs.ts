@@ -7,7 +7,9 @@ export function isOutsideHost(name: string): boolean {
 
 /** Returns the dependencies that stand in for outside HTTP services. A database such as `postgres()` is none, whatever its name. */
 export function stubsOf(system: SystemDefinition): readonly string[] {
-  if (existingNodesOf(system) !== null) return [];
+  if (existingNodesOf(system) !== null) {
+    return [];
+  }
   return [...dependenciesOf(system)]
     .filter(([name, { program, simulate }]) => isOutsideHost(name) && (program !== undefined || simulate === undefined))
     .map(([name]) => name);

@@ -39,7 +39,9 @@ export class TestedNode {
   /** Returns a dependency by name, such as the stub `api.stripe.com`. No fault is injected into these requests. Throws if there is none. */
   dependency(name: string): TestedNode {
     const { nodes = [] } = this.#access;
-    if (nodes.includes(name)) return new TestedNode(name, this.#access, this.#timeoutMs, this.#requests);
+    if (nodes.includes(name)) {
+      return new TestedNode(name, this.#access, this.#timeoutMs, this.#requests);
+    }
     throw new Error(`there is no dependency ${name}; choose among ${nodes.join(', ')}`);
   }
 
@@ -106,22 +108,32 @@ export class TestedNode {
     );
     if (!outcome.ok) {
       const { code, message } = outcome.error;
-      if (code !== 'connection-refused') throw outcome.error;
+      if (code !== 'connection-refused') {
+        throw outcome.error;
+      }
       logged.outcome = 'not-sent';
       throw new Refused(message, code);
     }
     const { status } = outcome.value;
     // A form that was accepted redirects with 302 or 303.
-    if (status < 500) logged.outcome = status < 300 || status === 302 || status === 303 ? 'succeeded' : 'rejected';
+    if (status < 500) {
+      logged.outcome = status < 300 || status === 302 || status === 303 ? 'succeeded' : 'rejected';
+    }
     return read(outcome.value, `${request.method} ${request.path}`, logged);
   }
 
   readonly #jsonOf = <Body>(response: ApiResponse, request: string, logged: LoggedRequest): Body => {
     const { status, headers, body, isRaw } = response;
-    if (status < 200 || status > 299) throw new ResponseError(request, status, body);
-    if (!isRaw || this.#requests === undefined) return body as Body;
+    if (status < 200 || status > 299) {
+      throw new ResponseError(request, status, body);
+    }
+    if (!isRaw || this.#requests === undefined) {
+      return body as Body;
+    }
     const claimsJson = /json/i.test(headers?.['content-type'] ?? '');
-    if (!claimsJson && /^(ok|created|accepted)?\s*$/i.test(String(body))) return body as Body;
+    if (!claimsJson && /^(ok|created|accepted)?\s*$/i.test(String(body))) {
+      return body as Body;
+    }
     logged.outcome = 'unknown';
     const start = JSON.stringify(String(body).slice(0, 60));
     throw new ChaosError(
@@ -148,18 +160,20 @@ function toHttpResponse<Body>({ status, headers = {}, body }: ApiResponse): Http
 }
 
 function toRequest(method: string, path: string, body: unknown, headers: ApiRequest['headers']): ApiRequest {
-  if (body instanceof URLSearchParams)
+  if (body instanceof URLSearchParams) {
     return {
       method,
       path,
       body: String(body),
       headers: { 'content-type': 'application/x-www-form-urlencoded', ...headers },
     };
+  }
   // These would be sent as `{}`. A simulated client has its own `FormData` class, so `instanceof` would miss it.
-  if (/FormData|Blob|File/.test(Object.prototype.toString.call(body)))
+  if (/FormData|Blob|File/.test(Object.prototype.toString.call(body))) {
     throw new Error(
       `${method} ${path}: cannot send ${body}; pass URLSearchParams or bytes, or use fetch with node.host and node.port`,
     );
+  }
   return { method, path, ...(body !== undefined && { body }), ...(headers && { headers }) };
 }
 

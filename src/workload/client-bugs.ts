@@ -7,11 +7,17 @@ export const clientBugCode = 'client-bug';
 /** Describes a programming error in a client, with its source line. Returns null for any other error, such as one of a driver or of `fetch`. */
 export function detectClientBug(thrown: unknown): OperationError | null {
   const { name, message = '', stack = '' } = (thrown ?? {}) as Partial<Error>;
-  if (name !== 'ReferenceError' && name !== 'TypeError') return null;
+  if (name !== 'ReferenceError' && name !== 'TypeError') {
+    return null;
+  }
   const [location] = parseStack(stack);
   // The workload itself calls the method that is missing from the client.
-  if (!isUserCode(location)) return / is not a function$/.test(message) ? { code: clientBugCode, message } : null;
-  if (location === undefined || location.includes('node_modules')) return null;
+  if (!isUserCode(location)) {
+    return / is not a function$/.test(message) ? { code: clientBugCode, message } : null;
+  }
+  if (location === undefined || location.includes('node_modules')) {
+    return null;
+  }
   // Strip the directory and column number from the error's location, so that the history is the same on every machine.
   return { code: clientBugCode, message: `${name}: ${message} (${location.replace(/^.*[/\\]|:\d+$/g, '')})` };
 }
@@ -23,8 +29,12 @@ const maxTypeErrors = 5;
 export function clientBugDetector(): (f: string, isOk: boolean, error: OperationError | undefined) => boolean {
   const errors = new Map<string, number>();
   return (f, isOk, error) => {
-    if (isOk) errors.set(f, Number.NEGATIVE_INFINITY);
-    if (error?.code !== clientBugCode) return false;
+    if (isOk) {
+      errors.set(f, Number.NEGATIVE_INFINITY);
+    }
+    if (error?.code !== clientBugCode) {
+      return false;
+    }
     const count = (errors.get(f) ?? 0) + 1;
     errors.set(f, count);
     return count >= maxTypeErrors || error.message.startsWith('ReferenceError');

@@ -14,7 +14,9 @@ import type { Workload } from './workload.ts';
 /** Defines a workload for `raft-chaos run --workload FILE`. Throws a UsageError that lists every problem in the definition. */
 export function defineWorkload<Client extends object>(workload: Workload<Client>): Workload<Client> {
   const problems = validateWorkload(workload);
-  if (problems.length === 0) return workload;
+  if (problems.length === 0) {
+    return workload;
+  }
   throw new UsageError('bad-workload', `invalid workload definition: ${problems.join('; ')}`, {
     remedy: 'See docs/reference/workloads.md for an example.',
   });
@@ -38,7 +40,9 @@ const fields: Readonly<Record<keyof Workload, FieldRule>> = {
 };
 
 function validateWorkload(workload: unknown): readonly string[] {
-  if (!isRecord(workload)) return [`expected an object, found ${foundText(workload)}`];
+  if (!isRecord(workload)) {
+    return [`expected an object, found ${foundText(workload)}`];
+  }
   const missing = ['name', 'summary', 'start', 'operations', 'checkers'].filter((name) => workload[name] === undefined);
   return [...missing.map((name) => `${name} is missing`), ...fieldProblems(workload, fields, '')];
 }

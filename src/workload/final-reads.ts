@@ -11,7 +11,9 @@ export async function finishWorkload(
   perform: Perform,
   deadline: Deadline,
 ): Promise<boolean> {
-  if (nodes.length === 0) return false;
+  if (nodes.length === 0) {
+    return false;
+  }
   await run.settle?.(perform, deadline, nodes);
   return readAll(run.finalReads?.(nodes) ?? [], clock, perform, deadline);
 }
@@ -22,9 +24,13 @@ export async function readAll(reads: readonly FinalRead[], clock: Clock, perform
   for (let remaining = reads; remaining.length > 0; await sleep(clock, retryDelayMs)) {
     const failed: FinalRead[] = [];
     for (const read of remaining) {
-      if (deadline.isExpired()) return false;
+      if (deadline.isExpired()) {
+        return false;
+      }
       const { type } = await perform(read.node, read.invocation);
-      if (type !== 'ok') failed.push(read);
+      if (type !== 'ok') {
+        failed.push(read);
+      }
     }
     remaining = failed;
   }

@@ -12,9 +12,13 @@ export function mix(
     while (remaining.length > 0) {
       const choice = pickWeighted(remaining, client);
       const result = choice[1](client);
-      if (result !== 'pending' && result !== 'done') return result;
+      if (result !== 'pending' && result !== 'done') {
+        return result;
+      }
       const others = remaining.filter((other) => other !== choice);
-      if (result === 'pending') return firstAvailable(others, client);
+      if (result === 'pending') {
+        return firstAvailable(others, client);
+      }
       remaining = others;
     }
     return 'done';
@@ -39,7 +43,9 @@ function pickWeighted(choices: readonly Weighted[], { random }: IdleClient): Wei
 function firstAvailable(choices: readonly Weighted[], client: IdleClient): ReturnType<OperationGenerator> {
   for (const [, generator] of choices) {
     const result = generator(client);
-    if (typeof result === 'object') return result;
+    if (typeof result === 'object') {
+      return result;
+    }
   }
   return 'pending';
 }
@@ -48,9 +54,13 @@ function firstAvailable(choices: readonly Weighted[], client: IdleClient): Retur
 export function limit(operations: number, generator: OperationGenerator): OperationGenerator {
   let remaining = operations;
   return (client) => {
-    if (remaining === 0) return 'done';
+    if (remaining === 0) {
+      return 'done';
+    }
     const result = generator(client);
-    if (typeof result === 'object') remaining--;
+    if (typeof result === 'object') {
+      remaining--;
+    }
     return result;
   };
 }
@@ -70,11 +80,15 @@ export function stagger(meanMs: number, generator: OperationGenerator): Operatio
   return (client) => {
     const { elapsedMs, random } = client;
     nextMs ??= elapsedMs;
-    if (elapsedMs < nextMs) return 'pending';
+    if (elapsedMs < nextMs) {
+      return 'pending';
+    }
     const result = generator(client);
     // Add the interval to the time at which this operation was due, not to the current time. Calls arrive slightly late, so the rate would otherwise
     // be too low. Never schedule in the past, though, or a pause in the load would be followed by a burst.
-    if (typeof result === 'object') nextMs = Math.max(nextMs + 2 * meanMs * random.fraction(), elapsedMs);
+    if (typeof result === 'object') {
+      nextMs = Math.max(nextMs + 2 * meanMs * random.fraction(), elapsedMs);
+    }
     return result;
   };
 }
@@ -85,10 +99,14 @@ export function phases(...generators: readonly OperationGenerator[]): OperationG
   let isDraining = false;
   return (client) => {
     for (;;) {
-      if (isDraining && client.busyClients > 0) return 'pending';
+      if (isDraining && client.busyClients > 0) {
+        return 'pending';
+      }
       isDraining = false;
       const result = generators[current]?.(client) ?? 'done';
-      if (result !== 'done' || current >= generators.length) return result;
+      if (result !== 'done' || current >= generators.length) {
+        return result;
+      }
       current++;
       isDraining = true;
     }

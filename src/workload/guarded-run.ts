@@ -23,7 +23,9 @@ export function guardedRun(
     return (client: IdleClient) => {
       try {
         const next = generator(client);
-        if (typeof next === 'string' || Object.hasOwn(operations, next.f)) return next;
+        if (typeof next === 'string' || Object.hasOwn(operations, next.f)) {
+          return next;
+        }
         throw new Error(
           `it generated ${JSON.stringify(next.f)}, but its operations are ${Object.keys(operations).join(', ')}`,
         );

@@ -35,8 +35,12 @@ export function perKey(
     // If one key has no operation for the client, another key may have one.
     for (const key of [name, ...keys.activeNames.filter((other) => other !== name)]) {
       const next = runFor(key)[method]?.(client) ?? 'pending';
-      if (typeof next === 'object') return withKey(next, key);
-      if (next === 'done') finishedKeys.add(key);
+      if (typeof next === 'object') {
+        return withKey(next, key);
+      }
+      if (next === 'done') {
+        finishedKeys.add(key);
+      }
     }
     return 'pending';
   };
@@ -57,7 +61,11 @@ export function perKey(
     finalReads: (nodes) => {
       const inUse = keys.activeNames;
       // The probes after a final restart get new keys, or they would overwrite the evidence of a lost write.
-      if (!readsAllNodes) for (const key of inUse) finishedKeys.add(key);
+      if (!readsAllNodes) {
+        for (const key of inUse) {
+          finishedKeys.add(key);
+        }
+      }
       return keys.names.flatMap((key, index) => {
         const pair = [index, index + 1].map((position) => present(nodes[position % nodes.length], 'a node'));
         const readNodes = readsAllNodes || inUse.includes(key) ? nodes : pair;

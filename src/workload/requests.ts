@@ -69,7 +69,9 @@ function groupWorkload(group: string, isIdempotent: boolean): KeyRun {
     nextRead: read,
     probe: request,
     completed: ({ value }) => {
-      if (repeatable !== null && repeatable.value === value) repeatable.isPending = false;
+      if (repeatable !== null && repeatable.value === value) {
+        repeatable.isPending = false;
+      }
     },
     finalReads: (nodes) => readAt(nodes, read()),
   };

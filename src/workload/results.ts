@@ -26,7 +26,9 @@ export const resultTypes = {
  * which a checker would report as a value that was never written.
  */
 export function expectResult<T>(method: string, value: T, [expected, isValid]: ResultType): T {
-  if (isValid(value)) return value;
+  if (isValid(value)) {
+    return value;
+  }
   const message = `the client's ${method} returned ${foundText(value)}, expected ${expected}`;
   throw new ChaosError(wrongResultCode, value === undefined ? `${message}; is a \`return\` missing?` : message);
 }
@@ -42,7 +44,9 @@ export function validateTransaction<T extends MicroOp>(
   const isValue = hasLists ? resultTypes.numbers[1] : isNumber;
   const isMicroOp = (microOp: unknown, index: number): boolean => {
     const [f, key] = request[index] ?? [];
-    if (!Array.isArray(microOp) || microOp[0] !== f || microOp[1] !== key) return false;
+    if (!Array.isArray(microOp) || microOp[0] !== f || microOp[1] !== key) {
+      return false;
+    }
     return f !== 'r' || microOp[2] == null || isValue(microOp[2]);
   };
   const matchesRequest = (value: unknown) =>

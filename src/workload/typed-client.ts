@@ -66,7 +66,9 @@ export function typedClient(
       );
       let timer: Timer | null = null;
       const settle = (completion: Completion, leaderHint?: string): void => {
-        if (timer === null) return;
+        if (timer === null) {
+          return;
+        }
         timer.cancel();
         timer = null;
         done(completion, leaderHint);
@@ -75,9 +77,15 @@ export function typedClient(
       const beginNs = clock.nowNs();
       const lostBeforeMs = lostMs();
       const timeoutError = (): OperationError => {
-        if (isSent) return { code: 'timeout', message: `${node} did not respond within ${timeoutMs} ms` };
-        if (isStarting()) return { code: notSentCode, message: `the client program for ${node} has not started yet` };
-        if (++connectTimeouts === maxConnectTimeouts) close();
+        if (isSent) {
+          return { code: 'timeout', message: `${node} did not respond within ${timeoutMs} ms` };
+        }
+        if (isStarting()) {
+          return { code: notSentCode, message: `the client program for ${node} has not started yet` };
+        }
+        if (++connectTimeouts === maxConnectTimeouts) {
+          close();
+        }
         return { code: 'timeout', message: `${node} did not accept a connection within ${timeoutMs} ms` };
       };
       const onTimeout = (): void => settle({ type: isSent ? 'info' : 'fail', error: timeoutError() });
@@ -85,8 +93,11 @@ export function typedClient(
         // Extend the time limit if this process was delayed, because the response may have arrived but not been read yet.
         const overdueMs = (clock.nowNs() - beginNs) / 1e6 + spentMs - timeoutMs;
         const extensionMs = Math.min(Math.max(overdueMs, lostMs() - lostBeforeMs), timeoutMs);
-        if (extensionMs > 0) timer = clock.setTimer(extensionMs, onTimeout);
-        else onTimeout();
+        if (extensionMs > 0) {
+          timer = clock.setTimer(extensionMs, onTimeout);
+        } else {
+          onTimeout();
+        }
       });
       // Create the promise through the clock, so that virtual time does not advance until the chained callbacks have run.
       clock
@@ -94,7 +105,9 @@ export function typedClient(
         .then(connect)
         .then(
           async (client) => {
-            if (timer === null) return;
+            if (timer === null) {
+              return;
+            }
             isSent = true;
             requests.length = 0;
             const target = { key: String(invocation.key), node };
@@ -119,9 +132,13 @@ async function toCompletion(
     return [value === undefined ? { type: 'ok' } : { type: 'ok', value }];
   } catch (thrown) {
     const error = toOperationError(thrown);
-    if (!isRefused(thrown)) return [{ type: 'info', error }];
+    if (!isRefused(thrown)) {
+      return [{ type: 'info', error }];
+    }
     const hint = leaderHintOf(thrown);
-    if (!mayHaveTakenEffect(requests, hint !== undefined)) return [{ type: 'fail', error }, hint];
+    if (!mayHaveTakenEffect(requests, hint !== undefined)) {
+      return [{ type: 'fail', error }, hint];
+    }
     const message = `${error.message}, but an earlier request of the same operation may have taken effect`;
     return [{ type: 'info', error: { ...error, message } }];
   }
@@ -136,7 +153,9 @@ function mayHaveTakenEffect(requests: readonly LoggedRequest[], isNotLeader: boo
   const hasWritten = requests
     .slice(0, -1)
     .some(({ method, outcome }) => !safeMethods.includes(method) && outcome === 'succeeded');
-  if (isNotLeader && hasWritten) return true;
+  if (isNotLeader && hasWritten) {
+    return true;
+  }
   const [last, ...earlier] = requests.map(({ outcome }) => outcome).reverse();
   return earlier.includes('unknown') || (last === 'not-sent' && earlier.includes('succeeded'));
 }
@@ -144,7 +163,9 @@ function mayHaveTakenEffect(requests: readonly LoggedRequest[], isNotLeader: boo
 /** Extracts an error's message and code. The code comes from the database driver, if it provides one. The report groups errors by this code. */
 function toOperationError(thrown: unknown): { readonly code: string; readonly message: string } {
   const bug = detectClientBug(thrown);
-  if (bug !== null) return bug;
+  if (bug !== null) {
+    return bug;
+  }
   const { message } = isRefused(thrown) ? thrown : asChaosError(thrown, 'client');
   const code = (thrown as { readonly code?: unknown } | null)?.code;
   return { code: typeof code === 'string' && code !== '' ? code : 'client-error', message };

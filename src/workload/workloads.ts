@@ -40,7 +40,9 @@ const workloadNames = workloads.map(({ name }) => name);
 /** Looks up a workload by name. Throws a UsageError if there is no such workload. */
 export function getWorkload(name: string): Workload {
   const workload = workloads.find((candidate) => candidate.name === name);
-  if (workload !== undefined) return workload;
+  if (workload !== undefined) {
+    return workload;
+  }
   throw unknownNameError('unknown-workload', 'workload', name, workloadNames);
 }
 
@@ -73,7 +75,9 @@ export function supportedWorkloads(system: SystemDefinition): readonly Workload[
 /** Returns a system's default workload. Throws a UsageError if the system has no client for any workload. */
 export function defaultWorkload(system: SystemDefinition): Workload {
   const [first] = supportedWorkloads(system);
-  if (first !== undefined) return first;
+  if (first !== undefined) {
+    return first;
+  }
   const names = Object.keys(system.clients);
   const suggestion = names.map((name) => didYouMean(name, workloadNames)).find((hint) => hint !== '') ?? '';
   throw new UsageError('bad-system', `there is no workload for the clients of ${system.name}: ${names.join(', ')}`, {

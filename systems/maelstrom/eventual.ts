@@ -51,7 +51,9 @@ function eventualWorkload({ empty, nextValue, ...fields }: DataType) {
       add: async (client, value: number) => void (await client.add(value)),
       read: async (client) => {
         const value = await client.read();
-        if (value === undefined) throw new Error('read_ok lacks the field with the result');
+        if (value === undefined) {
+          throw new Error('read_ok lacks the field with the result');
+        }
         return value ?? empty;
       },
     },

@@ -46,18 +46,28 @@ export function imageOf(options: Options): ImageSource {
 function inspect({ program = '', folder = '', packages = '' }: Options) {
   const refusal = (problem: string, remedy: string) =>
     new UsageError('bad-option', `--option program=${program}: ${problem}`, { remedy });
-  if (program === '') throw refusal('no program is given', 'Name your node: --option program=./my-node.');
+  if (program === '') {
+    throw refusal('no program is given', 'Name your node: --option program=./my-node.');
+  }
   const file = resolve(program);
   const stats = statSync(file, { throwIfNoEntry: false });
-  if (!stats?.isFile()) throw refusal(`there is no file ${file}`, 'The path is relative to the working directory.');
-  if (folder !== '' && !file.startsWith(resolve(folder) + sep))
+  if (!stats?.isFile()) {
+    throw refusal(`there is no file ${file}`, 'The path is relative to the working directory.');
+  }
+  if (folder !== '' && !file.startsWith(resolve(folder) + sep)) {
     throw refusal(`it is not in the folder ${folder}`, 'Correct --option folder.');
+  }
   const chosen = folder === '' ? undefined : resolve(folder);
-  if (file.endsWith('.jar')) return { file, launcher: ['java', '-jar'], folder: chosen };
-  if (process.platform !== 'win32' && (stats.mode & 0o100) === 0)
+  if (file.endsWith('.jar')) {
+    return { file, launcher: ['java', '-jar'], folder: chosen };
+  }
+  if (process.platform !== 'win32' && (stats.mode & 0o100) === 0) {
     throw refusal('it is not executable', `Run chmod +x ${program}.`);
+  }
   const head = readFileSync(file).toString('latin1', 0, 256);
-  if (head.startsWith('\x7fELF')) return { file, launcher: [], folder: chosen };
+  if (head.startsWith('\x7fELF')) {
+    return { file, launcher: [], folder: chosen };
+  }
   if (!head.startsWith('#!')) {
     throw refusal(
       'it is neither a Linux binary, nor a jar, nor a script that starts with #!',

@@ -34,7 +34,11 @@ class Session {
 
   /** Connects to the bridges that have no connection, such as those that were restarted. Each request calls this, so no timer outlives the run. */
   connectServices(): void {
-    for (const node of this.#nodes.values()) if (!this.#served.has(node.name)) this.#serve(node);
+    for (const node of this.#nodes.values()) {
+      if (!this.#served.has(node.name)) {
+        this.#serve(node);
+      }
+    }
   }
 
   /** Returns an unused client name. Any node may answer a client, so its number modulo the node count tells the bridges where it waits. */
@@ -65,7 +69,9 @@ class Session {
           .on('error', () => socket.destroy())
           .on('line', (line) => {
             // A killed bridge may leave half a line.
-            if (socket.readableEnded) return;
+            if (socket.readableEnded) {
+              return;
+            }
             const { src, dest, body } = JSON.parse(line) as { src: string; dest: string; body: Body };
             const response = { ...this.#services.handle(dest, body), in_reply_to: body['msg_id'] };
             socket.write(`${JSON.stringify({ src: dest, dest: src, body: response })}\n`);

@@ -41,7 +41,9 @@ describe('ByteWriter and ByteReader', () => {
     fc.assert(
       fc.property(fc.array(field), fc.integer({ min: 0, max: 300 }), (fields, capacity) => {
         const writer = new ByteWriter(capacity);
-        for (const each of fields) write(writer, each);
+        for (const each of fields) {
+          write(writer, each);
+        }
         const length = writer.length;
         const bytes = writer.finish();
         expect(bytes).toHaveLength(length);
@@ -56,7 +58,9 @@ describe('ByteWriter and ByteReader', () => {
     fc.assert(
       fc.property(fc.array(field, { minLength: 1 }), fc.nat(), (fields, cut) => {
         const writer = new ByteWriter();
-        for (const each of fields) write(writer, each);
+        for (const each of fields) {
+          write(writer, each);
+        }
         const whole = writer.finish();
         const reader = new ByteReader(whole.subarray(0, cut % whole.length));
         expect(codeOf(() => fields.map(({ kind }) => reader[kind]()))).toBe('malformed');
@@ -120,7 +124,9 @@ describe('ByteWriter and ByteReader', () => {
   });
 
   it('assert that integers are in range', () => {
-    for (const value of [-1, 256, 1.5, Number.NaN]) expect(() => new ByteWriter().u8(value)).toThrow('an integer from');
+    for (const value of [-1, 256, 1.5, Number.NaN]) {
+      expect(() => new ByteWriter().u8(value)).toThrow('an integer from');
+    }
     expect(() => new ByteWriter().u32(2 ** 32)).toThrow('an integer from');
     expect(() => new ByteWriter().u53(2 ** 53)).toThrow('an integer from');
   });

@@ -32,7 +32,9 @@ async function holder(directory: string): Promise<{ child: ChildProcess; said: s
 
 async function killed(child: ChildProcess): Promise<void> {
   children.delete(child);
-  if (child.exitCode !== null || child.signalCode !== null) return;
+  if (child.exitCode !== null || child.signalCode !== null) {
+    return;
+  }
   child.kill('SIGKILL');
   await once(child, 'exit');
 }
@@ -68,7 +70,9 @@ describe.each(directories)('a lock on the directory %s', (directory) => {
     await released(child);
     cpSync(join(root, directory), join(root, 'copy'), { recursive: true });
     expect(readdirSync(join(root, 'copy'))).toEqual(['lock-2']);
-    for (const each of [directory, 'copy']) expect((await holder(each)).said).toBe('locked');
+    for (const each of [directory, 'copy']) {
+      expect((await holder(each)).said).toBe('locked');
+    }
   });
 
   it.runIf(isLong)('goes to exactly one concurrent contender after release', async () => {

@@ -12,7 +12,9 @@ function fakeDns(...results: readonly (LookupResult | null)[]) {
   const answer = (host: string, _options: object, done: (...answer: LookupResult) => void): void => {
     const next = results[asked.length];
     asked.push(host);
-    if (next) setImmediate(done, ...next);
+    if (next) {
+      setImmediate(done, ...next);
+    }
   };
   Object.assign(dns, { lookup: answer });
   const cached = cachingLookup();

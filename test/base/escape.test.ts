@@ -6,7 +6,9 @@ it('escapes control characters, bidi overrides and line breaks only', () => {
   expect(escapeControl('\u001b[2J\u009b31m\u202egnp\u2028\r\n\u0007')).toBe(
     '\\u001b[2J\\u009b31m\\u202egnp\\u2028\\u000d\\u000a\\u0007',
   );
-  for (const text of ['tab\tand space', 'Größe 漢字 😀 ↩ “quoted”', '\\u001b']) expect(escapeControl(text)).toBe(text);
+  for (const text of ['tab\tand space', 'Größe 漢字 😀 ↩ “quoted”', '\\u001b']) {
+    expect(escapeControl(text)).toBe(text);
+  }
   expect(escapeControlLines('a\u0000\nb')).toBe('a\\u0000\nb');
 });
 

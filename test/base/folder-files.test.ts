@@ -48,7 +48,9 @@ describe('reading in a folder', () => {
     symlinkSync('../outside/secret', join(folder, 'file'));
     symlinkSync('../outside', join(folder, 'directory'));
     symlinkSync('.', join(folder, 'circle'));
-    for (const path of ['file', 'directory/secret']) expect(() => resolveFile(folder, path)).toThrow(isUnsafe);
+    for (const path of ['file', 'directory/secret']) {
+      expect(() => resolveFile(folder, path)).toThrow(isUnsafe);
+    }
     expect(() => listDirectory(folder, 'directory')).toThrow(isUnsafe);
     expect(listFilesRecursive(folder)).toHaveLength(1);
   });
@@ -85,8 +87,9 @@ describe('writing into a folder', () => {
     for (const target of ['../outside/secret', '../outside/new']) {
       const path = join(folder, 'report');
       symlinkSync(target, path);
-      for (const write of [replaceFile, writeOutput, checkOutput])
+      for (const write of [replaceFile, writeOutput, checkOutput]) {
         expect(() => write(path, ['evil'])).toThrow(isUnsafe);
+      }
       rmSync(path);
     }
     expect(readdirSync(outside)).toEqual(['secret']);

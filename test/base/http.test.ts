@@ -13,7 +13,9 @@ const clock = realClock();
 const HOST = '127.0.0.1';
 const atEnd: (() => void)[] = [];
 afterEach(() => {
-  for (const end of atEnd.splice(0)) end();
+  for (const end of atEnd.splice(0)) {
+    end();
+  }
 });
 
 /** A raw TCP server that calls `onRequest` for each chunk of a request. */
@@ -28,10 +30,14 @@ async function rawServer(onRequest: (socket: Socket, request: number) => void): 
   await new Promise<void>((resolve) => void server.listen(0, HOST, resolve));
   atEnd.push(() => {
     server.close();
-    for (const socket of sockets) socket.destroy();
+    for (const socket of sockets) {
+      socket.destroy();
+    }
   });
   const address = server.address();
-  if (address === null || typeof address === 'string') throw new Error('a TCP server has an address with a port');
+  if (address === null || typeof address === 'string') {
+    throw new Error('a TCP server has an address with a port');
+  }
   return { host: HOST, port: address.port };
 }
 
@@ -95,8 +101,11 @@ describe('httpRequestClient', () => {
 
   it('reports a reset on a reused connection as connection-lost', async () => {
     const address = await rawServer((socket, request) => {
-      if (request === 0) socket.write(jsonAnswer('1'));
-      else socket.resetAndDestroy();
+      if (request === 0) {
+        socket.write(jsonAnswer('1'));
+      } else {
+        socket.resetAndDestroy();
+      }
     });
     const call = client();
     expect(await call(address)).toMatchObject({ status: 200, body: 1 });
@@ -121,7 +130,9 @@ describe('httpRequestClient', () => {
       expire();
     });
     const ends: unknown[] = [await client(fakeClock)(address)];
-    while (ends.length < 2) await sleep(clock, 1);
+    while (ends.length < 2) {
+      await sleep(clock, 1);
+    }
     expect(ends).toEqual(['timeout', 'at the server']);
   });
 
@@ -129,7 +140,7 @@ describe('httpRequestClient', () => {
     const address = await rawServer((socket) => {
       socket.write(jsonAnswer('7'));
       const busyUntilMs = performance.now() + 200;
-      while (performance.now() < busyUntilMs);
+      while (performance.now() < busyUntilMs) {}
     });
     const requests = httpRequestClient(clock);
     atEnd.push(() => requests.close());
@@ -144,7 +155,9 @@ describe('httpRequestClient', () => {
       socket.write(jsonAnswer('1'));
     });
     const call = client();
-    for (let i = 0; i < 5; i++) await call(address);
+    for (let i = 0; i < 5; i++) {
+      await call(address);
+    }
     expect(sockets.size).toBe(1);
   });
 });
@@ -167,7 +180,9 @@ describe('httpRequestServer', () => {
       let text = '';
       socket.on('data', (chunk: Buffer) => {
         text += chunk.toString();
-        if (/\r\n\r\n./s.test(text)) resolve(text);
+        if (/\r\n\r\n./s.test(text)) {
+          resolve(text);
+        }
       });
       socket.on('close', () => resolve(text));
     });

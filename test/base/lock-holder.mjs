@@ -4,5 +4,7 @@ import { realDisk } from '../../dist/base/real/disk.js';
 const [root, directory] = process.argv.slice(2);
 realDisk(root).lock(directory, (outcome) => {
   process.stdout.write(`${outcome.ok ? 'locked' : outcome.error.code}\n`);
-  if (outcome.ok) process.stdin.resume().on('end', () => outcome.value.release(() => {}));
+  if (outcome.ok) {
+    process.stdin.resume().on('end', () => outcome.value.release(() => {}));
+  }
 });

@@ -25,11 +25,17 @@ it('draws uniform numbers that differ per interval, per stream and after reseedi
   const seen: number[] = [];
   for (const renewal of ['first', 'second']) {
     root.reseed(renewal);
-    for (nowNs = 0; nowNs < 1e9; nowNs += 10e6) for (const stream of streams) seen.push(...draws(stream, 10));
+    for (nowNs = 0; nowNs < 1e9; nowNs += 10e6) {
+      for (const stream of streams) {
+        seen.push(...draws(stream, 10));
+      }
+    }
   }
   const tenths = Array.from({ length: 10 }, (_, tenth) => seen.filter((value) => Math.floor(value / 100) === tenth));
   // 400 are expected in each; the bounds are at five standard deviations.
-  for (const { length } of tenths) expect(Math.abs(length - 400)).toBeLessThan(95);
+  for (const { length } of tenths) {
+    expect(Math.abs(length - 400)).toBeLessThan(95);
+  }
   // 4000 draws out of 1000 numbers leave 18 of them out on average.
   expect(new Set(seen).size).toBeGreaterThan(950);
   const prefixes = new Set(Array.from({ length: 400 }, (_, index) => seen.slice(10 * index, 10 * index + 10).join()));

@@ -84,7 +84,9 @@ test.each([
   [
     'that fails',
     (history: Iterable<Operation>): never => {
-      for (const { index } of history) throw new Error(`no memory for operation ${index}`);
+      for (const { index } of history) {
+        throw new Error(`no memory for operation ${index}`);
+      }
       throw new Error('no memory');
     },
   ],

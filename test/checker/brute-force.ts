@@ -31,7 +31,9 @@ export function bruteForce(history: readonly Operation[]): Expected {
   const broadcasts = invocations.filter(({ f }) => f === 'broadcast');
   const acked = broadcasts.flatMap((invocation) => {
     const completion = completionOf(invocation);
-    if (completion?.type !== 'ok') return [];
+    if (completion?.type !== 'ok') {
+      return [];
+    }
     const value = completion.value as BroadcastValue;
     return [{ message: invocation.value as string, value, completed: completion.index }];
   });
@@ -40,7 +42,9 @@ export function bruteForce(history: readonly Operation[]): Expected {
   );
   const reads = invocations.flatMap((invocation): Read[] => {
     const completion = completionOf(invocation);
-    if (invocation.f !== 'deliveries' || completion?.type !== 'ok') return [];
+    if (invocation.f !== 'deliveries' || completion?.type !== 'ok') {
+      return [];
+    }
     const { from, final } = invocation.value as { from?: number; final?: boolean };
     const value = completion.value as DeliveriesValue;
     const indices = { invoked: invocation.index, completed: completion.index };
@@ -60,7 +64,9 @@ export function bruteForce(history: readonly Operation[]): Expected {
     const holders = acks.filter((ack) => ack.position === position).length;
     const begins = contested(position) && !contested(position - 1);
     const splits = contested(position) ? Number(begins) : Math.max(0, holders - 1);
-    for (let i = 0; i < splits; i++) found.push(`split-brain ${position}`);
+    for (let i = 0; i < splits; i++) {
+      found.push(`split-brain ${position}`);
+    }
   }
   const premature = (message: string): boolean => {
     const broadcast = broadcasts.find(({ value }) => value === message);
@@ -68,19 +74,26 @@ export function bruteForce(history: readonly Operation[]): Expected {
   };
   for (const message of distinct(deliveries.map((each) => each.message))) {
     const broadcast = broadcasts.find(({ value }) => value === message);
-    if (premature(message)) found.push(`phantom ${message}`);
-    else if (broadcast !== undefined && completionOf(broadcast)?.type === 'fail') {
+    if (premature(message)) {
+      found.push(`phantom ${message}`);
+    } else if (broadcast !== undefined && completionOf(broadcast)?.type === 'fail') {
       found.push(`failed-but-delivered ${message}`);
     }
     const deliveredAt = delivered(message);
     const twice = deliveredAt.some((a) =>
       deliveredAt.some((b) => {
-        if (a.position === b.position) return false;
-        if (a.node === b.node && a.boot === b.boot) return true;
+        if (a.position === b.position) {
+          return false;
+        }
+        if (a.node === b.node && a.boot === b.boot) {
+          return true;
+        }
         return !contested(a.position) && !contested(b.position);
       }),
     );
-    if (twice) found.push(`duplicated ${message}`);
+    if (twice) {
+      found.push(`duplicated ${message}`);
+    }
   }
   for (const read of reads) {
     const { asked: targetNodes, from, messages } = read;
@@ -93,11 +106,16 @@ export function bruteForce(history: readonly Operation[]): Expected {
       found.push(`gap ${targetNodes}`);
     }
   }
-  for (const { message, value } of acked) if (value.message !== message) found.push(`wrong-ack ${message}`);
+  for (const { message, value } of acked) {
+    if (value.message !== message) {
+      found.push(`wrong-ack ${message}`);
+    }
+  }
   for (const { message, position } of acks) {
     const deliveredAt = delivered(message);
-    if (deliveredAt.length > 0 && deliveredAt.every((each) => each.position !== position))
+    if (deliveredAt.length > 0 && deliveredAt.every((each) => each.position !== position)) {
       found.push(`wrong-ack ${message}`);
+    }
   }
 
   let unchecked = 0;
@@ -113,9 +131,13 @@ export function bruteForce(history: readonly Operation[]): Expected {
         reads.filter((read) => read.node === node),
       ),
     );
-    if (outcomes.includes('lost')) found.push(`lost ${ack.message}`);
+    if (outcomes.includes('lost')) {
+      found.push(`lost ${ack.message}`);
+    }
     const isUnseen = outcomes.includes('restored') && delivered(ack.message).length === 0;
-    if (outcomes.includes('unknown') || isUnseen || nodes.length === 0) unchecked++;
+    if (outcomes.includes('unknown') || isUnseen || nodes.length === 0) {
+      unchecked++;
+    }
   }
 
   for (const { value, index } of broadcasts) {
@@ -125,7 +147,9 @@ export function bruteForce(history: readonly Operation[]): Expected {
       .filter((each) => each.message === message)
       .map((each) => each.position);
     const taken = [...agreed, ...acks].filter(({ completed }) => completed < index).map((each) => each.position);
-    if (premature(message) || !claimedPositions.some((position) => taken.some((other) => position <= other))) continue;
+    if (premature(message) || !claimedPositions.some((position) => taken.some((other) => position <= other))) {
+      continue;
+    }
     found.push(`realtime ${message}`);
   }
 
@@ -134,7 +158,9 @@ export function bruteForce(history: readonly Operation[]): Expected {
     const lasts = reads.flatMap((read) => deliveries.filter((each) => each.completed === read.completed).slice(-1));
     for (const { message, position, completed } of [...acks, ...lasts]) {
       const invokedCount = broadcasts.filter(({ index }) => index < completed).length;
-      if (position > invokedCount) found.push(`gap ${position} ${message}`);
+      if (position > invokedCount) {
+        found.push(`gap ${position} ${message}`);
+      }
     }
   }
   const unknown = acks.length === 0 || reads.length === 0 || unchecked > 0;
@@ -147,7 +173,9 @@ type DeliveryOutcome = 'delivered' | 'restored' | 'lost' | 'unknown';
 /** The messages received in a snapshot: either the read reports it, or it starts late after a restart. */
 function restoredBy(read: Read, reads: readonly Read[]): number {
   const { asked: targetNodes, from, node, boot, snapshot = 0 } = read;
-  if (typeof targetNodes !== 'number' || from <= targetNodes || boot === 1) return snapshot;
+  if (typeof targetNodes !== 'number' || from <= targetNodes || boot === 1) {
+    return snapshot;
+  }
   const others = reads.filter((other) => other.node === node && other.boot === boot && other.messages.length > 0);
   return others.every((other) => other.from >= from) ? Math.max(snapshot, from - 1) : snapshot;
 }
@@ -179,8 +207,12 @@ function deliveryOutcome(
       ack.completed < invoked &&
       (here === undefined || here.completed < invoked),
   );
-  if (endedBefore) return 'lost';
-  if (here === undefined) return ack.position <= restored ? 'restored' : 'unknown';
+  if (endedBefore) {
+    return 'lost';
+  }
+  if (here === undefined) {
+    return ack.position <= restored ? 'restored' : 'unknown';
+  }
   const positions = Array.from({ length: reach }, (_, at) => at + 1);
   return positions.some((position) => deliveryAt(position)?.message === ack.message) ? 'delivered' : 'lost';
 }
@@ -191,7 +223,9 @@ function reorderedBetween(reads: readonly Read[]): Set<string> {
     const view = views.get(`${boot} ${node}`) ?? new Map<string, number>();
     views.set(`${boot} ${node}`, view);
     messages.forEach((message, at) => {
-      if (!view.has(message)) view.set(message, from + at);
+      if (!view.has(message)) {
+        view.set(message, from + at);
+      }
     });
   }
   const reordered = new Set<string>();
@@ -201,8 +235,12 @@ function reorderedBetween(reads: readonly Read[]): Set<string> {
         for (const [b, later] of view) {
           const first = other.get(b);
           const second = other.get(a);
-          if (first === undefined || second === undefined) continue;
-          if (here < later && first < second) reordered.add(`reordered ${b} ${a}`);
+          if (first === undefined || second === undefined) {
+            continue;
+          }
+          if (here < later && first < second) {
+            reordered.add(`reordered ${b} ${a}`);
+          }
         }
       }
     }

@@ -49,7 +49,9 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
       checkMs += performance.now() - start;
       const expected = verdictOverrides[file] ?? valid;
       expect([file, results.valid]).toEqual([file, expected]);
-      if (expected === false) expect(results.anomalies.length).toBeGreaterThan(0);
+      if (expected === false) {
+        expect(results.anomalies.length).toBeGreaterThan(0);
+      }
       counts[model] = (counts[model] ?? 0) + 1;
     }
     const named = Object.entries(counts).map(([model, count]) => `${count} ${model}`);
@@ -66,6 +68,8 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
 
   it('knows every name of a checker in the corpus', () => {
     const names = [...modelNames, ...checkerNames].map(({ name }) => name);
-    for (const { model } of entries) expect(names).toContain(model);
+    for (const { model } of entries) {
+      expect(names).toContain(model);
+    }
   });
 });

@@ -55,16 +55,23 @@ export class CorrectSystem {
 
   run(choices: Choices, steps: number): void {
     for (let step = 0; step < steps; step++) {
-      if (choices.below(5) === 0) this.#nodeStep(choices);
-      else this.#clientStep(choices);
+      if (choices.below(5) === 0) {
+        this.#nodeStep(choices);
+      } else {
+        this.#clientStep(choices);
+      }
     }
   }
 
   /** Every node delivers everything and gets a final read from position 1. Some may have left by then. */
   finalReads(departed: readonly string[] = []): void {
-    for (const node of departed) this.record({ process: 'nemesis', type: 'info', f: 'leave', value: { node } });
+    for (const node of departed) {
+      this.record({ process: 'nemesis', type: 'info', f: 'leave', value: { node } });
+    }
     for (const node of this.nodes) {
-      if (departed.includes(node.name)) continue;
+      if (departed.includes(node.name)) {
+        continue;
+      }
       node.delivered = this.log.length;
       const process = 100 + this.history.length;
       const operation = { process, f: 'deliveries', node: node.name } as const;
@@ -113,7 +120,9 @@ export class CorrectSystem {
     if (outcome === 0) {
       this.record({ ...common, type: 'info', error: { code: 'timeout', message: 'no answer' } });
       // The request may still be in flight: it takes effect now or never.
-      if (isBroadcast && choices.below(2) === 0) this.#commit(underWay);
+      if (isBroadcast && choices.below(2) === 0) {
+        this.#commit(underWay);
+      }
       client.process += this.#clients.length;
     } else if (isBroadcast && !underWay.committed) {
       if (outcome > 1) {
@@ -144,7 +153,9 @@ export class CorrectSystem {
   }
 
   #commit(broadcast: { message: string; committed: boolean }): void {
-    if (broadcast.committed) return;
+    if (broadcast.committed) {
+      return;
+    }
     broadcast.committed = true;
     this.log.push(broadcast.message);
   }
@@ -164,7 +175,9 @@ export function mutate(history: readonly Operation[], choices: Choices): Operati
     choices.pick(mutated.filter((operation) => operation.f === f && operation.type === type));
   if (choices.below(3) === 0) {
     const ack = pick('broadcast', 'ok');
-    if (ack !== undefined) mutateAck(ack, choices);
+    if (ack !== undefined) {
+      mutateAck(ack, choices);
+    }
   } else if (choices.below(8) === 0) {
     const invocation = pick('deliveries', 'invoke');
     if (invocation !== undefined) {
@@ -173,7 +186,9 @@ export function mutate(history: readonly Operation[], choices: Choices): Operati
     }
   } else {
     const read = pick('deliveries', 'ok');
-    if (read !== undefined) read.value = mutateRead(read.value as DeliveriesValue, choices);
+    if (read !== undefined) {
+      read.value = mutateRead(read.value as DeliveriesValue, choices);
+    }
   }
   return mutated;
 }

@@ -136,7 +136,9 @@ describe('an overloaded machine excuses lack of progress', () => {
 
   test('an outage that the machine may explain stays unknown, whatever succeeded at other times', () => {
     const script = outage(starved).start('kill-2', { reach });
-    for (let second = 9; second < 15; second++) script.at(second).success();
+    for (let second = 9; second < 15; second++) {
+      script.at(second).success();
+    }
     const { valid, reason } = checkProgress(script.stop('kill-2').history, 3000, loadOf(script));
     expect(valid).toBe('unknown');
     expect(reason).toMatch(/^No broadcast succeeded for 8\.0 s, .*, but an overloaded host may be the cause$/);

@@ -16,6 +16,7 @@ test.each([
   const progress = { valid: true, reason: 'all is well', anomalies: [], stats: { attempted, answered } } as const;
   const result = requireMinSuccesses(progress, load);
   expect(result.valid).toBe(valid);
-  if (valid === 'unknown')
+  if (valid === 'unknown') {
     expect(result.reason).toContain(`only ${answered} of ${attempted} operations sent under load succeeded in `);
+  }
 });

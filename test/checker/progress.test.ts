@@ -8,7 +8,9 @@ const one = { reach: { hit: ['n1'], nodeCount: 5 } };
 
 /** Adds one operation per second in a time range, at a node that the fault does not affect. */
 function deniedFrom(script: NemesisScript, from: number, to: number, f = 'broadcast'): NemesisScript {
-  for (let second = from; second < to; second++) script.at(second).client(f, 'info', 'n2');
+  for (let second = from; second < to; second++) {
+    script.at(second).client(f, 'info', 'n2');
+  }
   return script;
 }
 
@@ -32,15 +34,18 @@ describe('no-progress', () => {
 
   test('one kind of operation does not excuse another', () => {
     const script = new NemesisScript().start('kill-1', one);
-    for (let second = 0; second < 8; second++)
+    for (let second = 0; second < 8; second++) {
       script.at(second).client('read', 'ok', 'n2').client('write', 'info', 'n2');
+    }
     const { anomalies } = checkProgress(script.stop('kill-1').history);
     expect(anomalies.map(({ details }) => details?.['f'])).toEqual(['write']);
   });
 
   test('operations that are pending until the fault ends count as failed', () => {
     const script = new NemesisScript().success().start('kill-1', one);
-    for (const node of ['n2', 'n3', 'n4']) script.begin('broadcast', node);
+    for (const node of ['n2', 'n3', 'n4']) {
+      script.begin('broadcast', node);
+    }
     expect(checkProgress(script.at(6).stop('kill-1').history).valid).toBe(false);
   });
 
@@ -62,8 +67,9 @@ describe('no-progress', () => {
     ['info', 'unknown'],
   ] as const)('a %s at a faulted node, to which a healthy one redirected, gives %s', (type, valid) => {
     const script = new NemesisScript().success().start('partition-1', one);
-    for (let second = 0; second < 8; second++)
+    for (let second = 0; second < 8; second++) {
       script.at(second).record({ process: script.begin('broadcast', 'n2'), type, f: 'broadcast', node: 'n1' });
+    }
     expect(checkProgress(script.stop('partition-1').success().history).valid).toBe(valid);
   });
 
@@ -75,8 +81,9 @@ describe('no-progress', () => {
 describe('an operation that was never sent', () => {
   const error = { code: 'not-sent', message: 'no client of n2 is open yet' };
   const unsent = (script: NemesisScript, from: number, to: number) => {
-    for (let second = from; second < to; second++)
+    for (let second = from; second < to; second++) {
       script.at(second).record({ process: script.begin('broadcast', 'n2'), type: 'fail', f: 'broadcast', error });
+    }
     return script;
   };
 
@@ -107,14 +114,18 @@ describe('a lock', () => {
   test('that one client holds for a long time is not an outage', () => {
     const script = new NemesisScript();
     request(script, 0, 'ok', 'k1');
-    for (let second = 1; second < 20; second++) request(script, second, 'info', 'k1');
+    for (let second = 1; second < 20; second++) {
+      request(script, second, 'info', 'k1');
+    }
     expect(checkProgress(script.history).valid).toBe(true);
   });
 
   test('that nobody holds must be granted', () => {
     const script = new NemesisScript();
     request(script, 0, 'ok', 'k0');
-    for (let second = 1; second < 20; second++) request(script, second, 'info', `k${second}`);
+    for (let second = 1; second < 20; second++) {
+      request(script, second, 'info', `k${second}`);
+    }
     expect(checkProgress(script.history).valid).toBe(false);
   });
 });
@@ -180,7 +191,9 @@ describe('progress is not required', () => {
       'of nodes that the fault hits',
       (script) => {
         script.start('p-1', one);
-        for (let second = 0; second < 9; second++) script.at(second).client('broadcast', 'info', 'n1');
+        for (let second = 0; second < 9; second++) {
+          script.at(second).client('broadcast', 'info', 'n1');
+        }
         script.stop('p-1');
       },
     ],
@@ -189,7 +202,9 @@ describe('progress is not required', () => {
       'of comparisons that find another value',
       (script) => {
         script.start('p-1', one);
-        for (let second = 0; second < 9; second++) script.at(second).client('cas', 'fail', 'n2');
+        for (let second = 0; second < 9; second++) {
+          script.at(second).client('cas', 'fail', 'n2');
+        }
         script.stop('p-1');
       },
     ],

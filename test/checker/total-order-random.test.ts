@@ -42,9 +42,13 @@ check('it agrees with brute force on histories of correct and of broken systems'
   const mutations = choices.below(4);
   const final = choices.below(2) === 0;
   system.run(choices, 10 + choices.below(60));
-  if (final) system.finalReads(choices.below(3) === 0 ? ['n3'] : []);
+  if (final) {
+    system.finalReads(choices.below(3) === 0 ? ['n3'] : []);
+  }
   let history: readonly Operation[] = system.history;
-  for (let i = 0; i < mutations; i++) history = mutate(history, choices);
+  for (let i = 0; i < mutations; i++) {
+    history = mutate(history, choices);
+  }
   const expected = bruteForce(history);
   const result = checkTotalOrder(history);
   expect(result.valid, result.reason).toBe(expected.valid);
@@ -58,17 +62,32 @@ function compare(
   reordered: ReadonlySet<string>,
 ): void {
   const counts = new Map<string, number>();
-  for (const { kind } of anomalies) counts.set(kind, (counts.get(kind) ?? 0) + 1);
-  for (const [kind, more] of Object.entries(unlisted)) counts.set(kind, (counts.get(kind) ?? 0) + more);
+  for (const { kind } of anomalies) {
+    counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  }
+  for (const [kind, more] of Object.entries(unlisted)) {
+    counts.set(kind, (counts.get(kind) ?? 0) + more);
+  }
   for (const kind of new Set([...expected.map(kindOf), ...counts.keys()])) {
-    if (kind === 'reordered') continue;
+    if (kind === 'reordered') {
+      continue;
+    }
     const all = expected.filter((name) => kindOf(name) === kind);
     expect(counts.get(kind) ?? 0, kind).toBe(all.length);
     const named = anomalies.filter((anomaly) => anomaly.kind === kind).map(nameOf);
-    if (unlisted[kind] === undefined) expect(named.sort()).toEqual(all);
-    else for (const name of named) expect(all).toContain(name);
+    if (unlisted[kind] === undefined) {
+      expect(named.sort()).toEqual(all);
+    } else {
+      for (const name of named) {
+        expect(all).toContain(name);
+      }
+    }
   }
-  for (const anomaly of anomalies) if (anomaly.kind === 'reordered') expect(reordered).toContain(nameOf(anomaly));
+  for (const anomaly of anomalies) {
+    if (anomaly.kind === 'reordered') {
+      expect(reordered).toContain(nameOf(anomaly));
+    }
+  }
 }
 
 function kindOf(name: string): string {
@@ -77,7 +96,11 @@ function kindOf(name: string): string {
 
 function nameOf({ kind, details = {} }: Anomaly): string {
   const { message, position, overtaken, from } = details;
-  if (kind === 'gap') return from === undefined ? `gap ${position} ${message}` : `gap ${position}`;
-  if (kind === 'reordered') return `reordered ${message} ${overtaken}`;
+  if (kind === 'gap') {
+    return from === undefined ? `gap ${position} ${message}` : `gap ${position}`;
+  }
+  if (kind === 'reordered') {
+    return `reordered ${message} ${overtaken}`;
+  }
   return `${kind} ${kind === 'split-brain' ? position : message}`;
 }

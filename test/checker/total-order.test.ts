@@ -64,7 +64,9 @@ describe('valid', () => {
 describe('lost', () => {
   test('no node delivered it', () => {
     const script = fourMessages();
-    for (const node of ['n1', 'n2', 'n3']) script.read(node, ['a', 'c', 'd']);
+    for (const node of ['n1', 'n2', 'n3']) {
+      script.read(node, ['a', 'c', 'd']);
+    }
     expect(anomaliesOf(script, 'lost')).toEqual([
       {
         kind: 'lost',

@@ -60,7 +60,9 @@ describe.runIf(isFull)('a release', () => {
         'CHANGELOG.md': github.git('show', 'main:CHANGELOG.md').replace('ased\n', 'ased\n\n- A fix.\n'),
       });
       // Both a repeated run of the workflow and a new one find the release commit, although the branch has moved on.
-      for (const start of [tested, 'main']) expect(await pushRelease(github, '0.1.0', start)).toBe(commit);
+      for (const start of [tested, 'main']) {
+        expect(await pushRelease(github, '0.1.0', start)).toBe(commit);
+      }
       succeeded(await finish(github, commit));
       expect(github.git('rev-parse', 'v0.1.0', 'v0')).toBe(`${commit}\n${commit}`);
 
@@ -112,7 +114,9 @@ describe.runIf(isFull)('a release', () => {
       const registry = await startRegistry(directory);
 
       const build = github.checkOut('main');
-      for (const name of ['Set the version', 'Make the packages']) succeeded(await github.step(name, build, version));
+      for (const name of ['Set the version', 'Make the packages']) {
+        succeeded(await github.step(name, build, version));
+      }
       const commit = await pushRelease(github, version);
       expect(JSON.parse(github.git('show', 'main:package-lock.json')).version).toBe(version);
 
@@ -175,9 +179,12 @@ async function startGitHub(directory: string, files: Files) {
   const state = { isDown: false, notes: [] as string[] };
   const server = createServer(async (request, response) => {
     const release = (await json(request)) as { tag_name: string; target_commitish: string; body: string };
-    if (state.isDown) return void response.writeHead(503).end();
-    if (request.url !== '/repos/owner/name/releases' || request.headers.authorization !== 'Bearer token')
+    if (state.isDown) {
+      return void response.writeHead(503).end();
+    }
+    if (request.url !== '/repos/owner/name/releases' || request.headers.authorization !== 'Bearer token') {
       return void response.writeHead(404).end();
+    }
     git(origin, 'tag', release.tag_name, release.target_commitish);
     state.notes.push(release.body);
     response.writeHead(201).end('{}');

@@ -65,7 +65,9 @@ export async function runScript(
   mkdirSync(files, { recursive: true });
   const program = `#!/bin/sh\nexec '${process.execPath}' '${root}/dist/cli/main.js' "$@"\n`;
   writeFileSync(join(files, 'raft-chaos'), program, { mode: 0o755 });
-  for (const name of ['outputs', 'summary']) writeFileSync(join(files, name), '');
+  for (const name of ['outputs', 'summary']) {
+    writeFileSync(join(files, name), '');
+  }
   const inherited = Object.entries(process.env).filter(([name]) => !/^(GITHUB|RAFT_CHAOS)_/.test(name));
   const child = spawn('bash', ['--noprofile', '--norc', '-eo', 'pipefail', '-c', script], {
     cwd: directory,
@@ -79,8 +81,9 @@ export async function runScript(
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const output: string[] = [];
-  for (const stream of [child.stdout, child.stderr])
+  for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk: Buffer) => output.push(chunk.toString()));
+  }
   const status = await new Promise<number | null>((resolve) => child.on('close', resolve));
   const lines = readFileSync(join(files, 'outputs'), 'utf8').split('\n').filter(Boolean);
   return {
@@ -99,12 +102,16 @@ export function runStep(
   environment: Readonly<Record<string, string>> = {},
 ): Promise<FinishedStep> {
   const { run, env = {} } = steps.find((step) => step.name === name) ?? {};
-  if (run === undefined) throw new Error(`no step with a script is named ${name}`);
+  if (run === undefined) {
+    throw new Error(`no step with a script is named ${name}`);
+  }
   const filled = Object.entries(env).map(([variable, text]) => {
     const value = text.replace(/\$\{\{ (.*?) \}\}/g, (_, expression: string) => {
       const input = action.inputs[expression.replace('inputs.', '')];
       const known = values[expression] ?? (input === undefined ? undefined : (input.default ?? ''));
-      if (known === undefined) throw new Error(`${name} needs a value for ${expression}`);
+      if (known === undefined) {
+        throw new Error(`${name} needs a value for ${expression}`);
+      }
       return known;
     });
     return [variable, value] as const;

@@ -59,7 +59,9 @@ const testedSteps = [
 
 describe('workflows', () => {
   it('pass actionlint, which rejects a typo', async () => {
-    for (const file of workflows) expect(await runLint(readRepoFile(file), file)).toEqual([]);
+    for (const file of workflows) {
+      expect(await runLint(readRepoFile(file), file)).toEqual([]);
+    }
     expect(await runLint(gitHubRecipe, 'recipe.yml')).toEqual([]);
     const misspelled = gitHubRecipe.replace('runs-on', 'run-on');
     expect(await runLint(misspelled, 'recipe.yml')).not.toEqual([]);
@@ -69,8 +71,9 @@ describe('workflows', () => {
     const recipeSteps = Object.values((parse(gitHubRecipe) as Workflow).jobs).flatMap((job) => job.steps ?? []);
     const uses = [...steps, ...recipeSteps].filter((step) => step.uses === './' || step.uses?.includes('/raft-chaos@'));
     expect(uses).toHaveLength(3);
-    for (const step of uses)
+    for (const step of uses) {
       expect(Object.keys(action.inputs)).toEqual(expect.arrayContaining(Object.keys(step.with ?? {})));
+    }
   });
 
   it('pin third-party actions by commit, and have no expressions in scripts', () => {
@@ -178,7 +181,9 @@ describe('a nightly run in CI', () => {
       writeFileSync(join(directory, 'raft-chaos.config.json'), settings);
       const { status, output } = await runScript(nightly.script.join('\n'), directory, {});
       expect(status, output).toBe(1);
-      for (const path of nightly.cache.paths) expect(readFileSync(join(directory, path), 'utf8')).toContain('lost-ack');
+      for (const path of nightly.cache.paths) {
+        expect(readFileSync(join(directory, path), 'utf8')).toContain('lost-ack');
+      }
     });
   });
 });

@@ -7,7 +7,9 @@ import { run, runInProcess } from './command-line.ts';
 it('backs up a running node, and recovers a new cluster from the backup', async () => {
   const [config] = (await configs(1)) as [RaftConfig];
   const [raft] = (await started([config])) as [Raft];
-  for (const text of ['one', 'two']) await raft.broadcast(bytes(text));
+  for (const text of ['one', 'two']) {
+    await raft.broadcast(bytes(text));
+  }
   const backup = join(newDirectory(), 'backup');
   const copied = await run(['raft', 'backup', config.path, backup]);
   expect(copied).toMatchObject({ status: 0, stderr: '' });

@@ -158,7 +158,9 @@ it('lists runs with their verdicts', async () => {
       mkdirSync(folder, { recursive: true });
       writeFileSync(join(folder, 'test.json'), JSON.stringify(record));
       const results = { ...analyzeHistory([], {}), valid, summary: `found in ${name}` };
-      if (valid !== null) writeFileSync(join(folder, 'results.json'), JSON.stringify(results));
+      if (valid !== null) {
+        writeFileSync(join(folder, 'results.json'), JSON.stringify(results));
+      }
     }
     const { stdout } = await runInProcess(['list', 'runs', '--runs-dir', runs]);
     expect(stdout.replaceAll(`${runs}/raft-broadcast/`, '').split('\n')).toEqual([
@@ -180,7 +182,9 @@ it('lists runs with their verdicts', async () => {
 
 it('lists the built-in names, as text and as JSON', async () => {
   const text = await runInProcess(['list']);
-  for (const name of ['partition', 'broadcast', 'total-order', 'lost-ack', 'raft']) expect(text.stdout).toContain(name);
+  for (const name of ['partition', 'broadcast', 'total-order', 'lost-ack', 'raft']) {
+    expect(text.stdout).toContain(name);
+  }
   const { stdout, status } = await runInProcess(['list', 'nemeses', '--json']);
   expect((JSON.parse(stdout) as { nemeses: { name: string }[] }).nemeses.map(({ name }) => name)).toContain(
     'partition',
@@ -246,7 +250,9 @@ it('checks and reports a run whose controller died, and does not overwrite exist
       junit: join(folder, 'junit.xml'),
       summary: join(folder, 'summary.md'),
     });
-    for (const path of Object.values(written)) expect(existsSync(path)).toBe(true);
+    for (const path of Object.values(written)) {
+      expect(existsSync(path)).toBe(true);
+    }
     for (const [text, problem] of [
       [
         '{"valid":true}',

@@ -43,7 +43,9 @@ export function start(
   });
   child.stderr.on('data', (chunk: Buffer) => {
     stderr += chunk.toString();
-    for (const listener of listeners) listener();
+    for (const listener of listeners) {
+      listener();
+    }
   });
   const finished = new Promise<CommandResult>((resolve) => {
     child.on('close', (status) => resolve({ status, stdout, stderr }));
@@ -54,7 +56,9 @@ export function start(
     waitForStderr: (text) =>
       new Promise((resolve, reject) => {
         const check = (): void => {
-          if (stderr.includes(text)) resolve();
+          if (stderr.includes(text)) {
+            resolve();
+          }
         };
         listeners.add(check);
         check();
@@ -88,7 +92,9 @@ export async function runInProcess(
       return true;
     }),
   );
-  for (const [name, value] of Object.entries({ ...unwrapped, ...environment })) vi.stubEnv(name, value);
+  for (const [name, value] of Object.entries({ ...unwrapped, ...environment })) {
+    vi.stubEnv(name, value);
+  }
   const handlers = process.listenerCount('SIGINT');
   try {
     const status = await runCommandLine(args);
@@ -96,7 +102,9 @@ export async function runInProcess(
     return { status, ...output };
   } finally {
     vi.unstubAllEnvs();
-    for (const spy of spies) spy.mockRestore();
+    for (const spy of spies) {
+      spy.mockRestore();
+    }
   }
 }
 

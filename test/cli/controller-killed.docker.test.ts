@@ -38,10 +38,14 @@ describe.skipIf(!(await needsDocker()))(`a controller killed with SIGKILL, ${kil
         await running.finished;
         const folder = folderIn(runs);
         // The folder is created first, so without it there is nothing to clean up.
-        if (folder === null) return;
+        if (folder === null) {
+          return;
+        }
         const { runId } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8')) as TestRecord;
         const deadline = Date.now() + cleanupTimeoutMs;
-        while (leftoversOf(runId).length > 0 && Date.now() < deadline) await sleep(100);
+        while (leftoversOf(runId).length > 0 && Date.now() < deadline) {
+          await sleep(100);
+        }
         expect(leftoversOf(runId)).toEqual([]);
         const { status, stdout, stderr } = await run(['check', folder, '--json']);
         const results = JSON.parse(stdout) as Results;

@@ -33,9 +33,12 @@ describe('crash-points', () => {
     const lines = readFileSync(join(folder, 'history.jsonl'), 'utf8').trim();
     const history = lines.split('\n').map((line) => JSON.parse(line) as Operation);
     const steps = history.flatMap(({ type, f, value }) => {
-      if (type === 'invoke' && f === 'start-power')
+      if (type === 'invoke' && f === 'start-power') {
         return [String((value as { target: { call: number } }).target.call)];
-      if (type === 'info' && f === 'stop-power') return ['.'];
+      }
+      if (type === 'info' && f === 'stop-power') {
+        return ['.'];
+      }
       return type === 'ok' && f === 'broadcast' ? ['w'] : [];
     });
     expect(steps.join('')).toMatch(/^w+1w*\.w+2w*\.w+3w*\.w+4w*\.w+$/);

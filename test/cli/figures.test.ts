@@ -14,8 +14,12 @@ function countFigures(history: readonly Operation[]) {
   const began = new Map<unknown, number>();
   const latencies: number[] = [];
   for (const { type, process, time = 0 } of events) {
-    if (type === 'invoke') began.set(process, time);
-    if (type === 'ok') latencies.push(time - (began.get(process) ?? 0));
+    if (type === 'invoke') {
+      began.set(process, time);
+    }
+    if (type === 'ok') {
+      latencies.push(time - (began.get(process) ?? 0));
+    }
   }
   latencies.sort((a, b) => a - b);
   const ofType = (type: string) => events.filter((event) => event.type === type);

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { brotliCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { describeStart } from '../../src/nightly/nightly.ts';
-import { mergeShards } from '../../src/nightly/result.ts';
-import type { ShardInput } from '../../src/nightly/kubernetes/shard.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { mergeAttempts, type StoredNightly } from '../../src/nightly/folder.ts';
-import type { BatchRecord } from '../../src/nightly/outcome.ts';
-import { BatchScheduler } from '../../src/nightly/scheduler.ts';
+import type { ShardInput } from '../../src/nightly/kubernetes/shard.ts';
 import { decodeShard, encodeShard } from '../../src/nightly/kubernetes/shard-log.ts';
+import { describeStart } from '../../src/nightly/nightly.ts';
+import type { BatchRecord } from '../../src/nightly/outcome.ts';
+import { mergeShards } from '../../src/nightly/result.ts';
+import { BatchScheduler } from '../../src/nightly/scheduler.ts';
 import { runInProcess, withDirectory, writeFiles } from './command-line.ts';
 
 const job = '--kubernetes ci/chaos --shards 2 --runner-image runner:1 --dry-run';
@@ -62,8 +62,11 @@ it.each([2, 401, 40_001])('the shards of a swarm run each of its %i seeds once',
   const all: number[] = [];
   for (const number of [1, 2]) {
     const scheduler = new BatchScheduler(tests, seed, seeds, { number, count: 2 });
-    for (let batch = scheduler.next('sim', Boolean); batch !== null; batch = scheduler.next('sim', Boolean))
-      for (let offset = 0; offset < batch.runs; offset++) all.push(batch.firstSeed + offset);
+    for (let batch = scheduler.next('sim', Boolean); batch !== null; batch = scheduler.next('sim', Boolean)) {
+      for (let offset = 0; offset < batch.runs; offset++) {
+        all.push(batch.firstSeed + offset);
+      }
+    }
   }
   expect(all.sort((a, b) => a - b).join()).toBe(Array.from({ length: seeds }, (_, index) => 7 + index).join());
 });
@@ -119,8 +122,9 @@ describe("a shard's log", () => {
     const failed = await shardOf('', 1, { valid: 150, invalid: 1 });
     const stopped = { ...failed, manifest: { ...failed.manifest, isFinished: false } };
     const retry = await shardOf('', 1, { valid: 100 });
-    for (const merged of [mergeAttempts(stopped, retry), mergeAttempts(retry, stopped)])
+    for (const merged of [mergeAttempts(stopped, retry), mergeAttempts(retry, stopped)]) {
       expect(merged).toMatchObject({ manifest: { isFinished: true }, batches: [{ valid: 150, invalid: 1 }] });
+    }
   });
 
   it('has the folders that fit, and lists the other failures without one', () =>
@@ -145,8 +149,9 @@ describe("a shard's log", () => {
         logOf(await shardOf(folder, 2)),
         logOf({ ...shard, manifest: { ...shard.manifest, id: '../x' } }),
         `raft-chaos-run ${outside}\n${logOf(shard)}`,
-      ])
+      ]) {
         expect(() => decode(log)).toThrow('its log has no results');
+      }
       expect(readdirSync(folder)).toEqual([]);
     }));
 });

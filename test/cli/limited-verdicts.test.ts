@@ -46,7 +46,9 @@ describe('a crash during the first start', () => {
     const racing = `environment: ({ name }) => (name === 'n2' ? { CRASH: 'at-start' } : {})`;
     const { status, stdout } = await runSystem(racing);
     expect([status, stdout]).toEqual([1, expect.stringMatching(/node-crash.*n2 lost a race/)]);
-    if (isLong) expect((await runSystem(racing, '--seeds 2 --shrink 0')).status).toBe(1);
+    if (isLong) {
+      expect((await runSystem(racing, '--seeds 2 --shrink 0')).status).toBe(1);
+    }
   });
 
   it('is bad usage if no node starts', async () => {
@@ -133,8 +135,12 @@ describe('a swarm', () => {
           options: { workload: { name: workload }, seed: 1, system: {} },
           reachedStates: [],
         } as unknown as SwarmRun);
-      for (let count = 0; count < valid; count++) add('set', true);
-      for (const workload of unknown) add(workload, 'unknown');
+      for (let count = 0; count < valid; count++) {
+        add('set', true);
+      }
+      for (const workload of unknown) {
+        add(workload, 'unknown');
+      }
       return tally.status(false);
     };
     expect(statusOf(98, ['set', 'bank'])).toBe(0);

@@ -36,7 +36,9 @@ const optionsIn = (help: string): string[] => captured(help, /^ {2}(--[a-z-]+)/g
 it('prints help for every command', async () => {
   const commands = commandsIn(await helpOf());
   expect(commands.map(([name]) => name)).toEqual(expect.arrayContaining(['run', 'check', 'model', 'complete']));
-  for (const [name] of commands) expect(await helpOf(name)).toMatch(new RegExp(`^Usage: raft-chaos ${name} `));
+  for (const [name] of commands) {
+    expect(await helpOf(name)).toMatch(new RegExp(`^Usage: raft-chaos ${name} `));
+  }
 });
 
 it('completes a command line in a shell', async () => {
@@ -46,10 +48,14 @@ it('completes a command line in a shell', async () => {
 
 it('supports every command and option that the docs use', async () => {
   const known = new Map<string, string[]>();
-  for (const [name] of await allCommands()) known.set(name, ['--help', ...optionsIn(await helpOf(...name.split(' ')))]);
+  for (const [name] of await allCommands()) {
+    known.set(name, ['--help', ...optionsIn(await helpOf(...name.split(' ')))]);
+  }
   const isKnown = (line: string): boolean => {
     const [, name, args = ''] = /^(?:npx )?(?:raft-chaos|node dist\/cli\/main\.js) (\w[a-z-]*)([^#]*)/.exec(line) ?? [];
-    if (name === undefined) return true;
+    if (name === undefined) {
+      return true;
+    }
     const options = known.get(`${name} ${args.split(' ')[1]}`) ?? known.get(name);
     return options !== undefined && captured(args, / (--[a-z-]+)/g).every((option) => options.includes(option));
   };
@@ -82,13 +88,16 @@ it('merges --option with the configured options, and does not apply a configured
     const { folder } = JSON.parse(run.stdout);
     const { options } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8'));
     expect(options.system.options).toMatchObject({ heartbeat: '50ms', 'snapshot-every': '100' });
-    for (const path of [folder, join(folder, 'history.jsonl')]) expect((await cli('check', path)).status).toBe(0);
+    for (const path of [folder, join(folder, 'history.jsonl')]) {
+      expect((await cli('check', path)).status).toBe(0);
+    }
     for (const args of [
       ['check', folder, '--workload', 'set'],
       ['replay', folder, '--workload', 'set'],
       ['replay', folder, '--nemesis', 'kill'],
       ['shrink', join(folder, 'history.jsonl'), '--system', './none.ts'],
-    ])
+    ]) {
       expect(await cli(...args)).toMatchObject({ status: 254, stderr: expect.stringContaining(args[2] ?? '') });
+    }
   });
 });

@@ -24,7 +24,9 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       );
       expect(status).toBe(0);
       expect(results.faults.map(({ nemesis }) => nemesis)).toEqual(['partition', 'pause', 'kill']);
-      for (const fault of results.faults) expect(fault.effective, fault.evidence.join('; ')).toBe(true);
+      for (const fault of results.faults) {
+        expect(fault.effective, fault.evidence.join('; ')).toBe(true);
+      }
       expect(results.faults[0]?.evidence.join(' ')).toMatch(
         /probes: all \d+ cut links are blocked.*packet counters: [1-9]/,
       );
@@ -71,10 +73,14 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       expect(results.valid, `${results.summary}\n${stderr}`).toBe(true);
       expect(status).toBe(0);
       expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(2);
-      for (const fault of results.faults) expect(fault.effective, fault.evidence.join('; ')).toBe(true);
+      for (const fault of results.faults) {
+        expect(fault.effective, fault.evidence.join('; ')).toBe(true);
+      }
       expect(results.checkers['logs']?.reason).toMatch(/^no error patterns in \d+ lines of 10 logs$/);
       const history = readFileSync(join(runs, 'latest', 'history.jsonl'), 'utf8');
-      for (const f of ['read', 'write', 'cas']) expect(history).toMatch(new RegExp(`"type":"ok".*"f":"${f}"`));
+      for (const f of ['read', 'write', 'cas']) {
+        expect(history).toMatch(new RegExp(`"type":"ok".*"f":"${f}"`));
+      }
       expect(leftoversIn(results.folder)).toEqual([]);
     });
   });

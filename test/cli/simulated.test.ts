@@ -5,9 +5,9 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import { describeCounts } from '../../src/cli/print-progress.ts';
-import type { RunSize } from '../../src/search/shrink/trial.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
+import type { RunSize } from '../../src/search/shrink/trial.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';
 import { run, runInProcess, start, withDirectory } from './command-line.ts';
@@ -90,7 +90,9 @@ describe('raft-chaos run without an engine', () => {
         for (const { name } of nodeNemesisKinds) {
           const faults = results.faults.filter((fault) => fault.nemesis === name);
           expect(faults.length, name).toBeGreaterThan(0);
-          for (const { evidence } of faults) expect(evidence.length, name).toBeGreaterThan(0);
+          for (const { evidence } of faults) {
+            expect(evidence.length, name).toBeGreaterThan(0);
+          }
         }
         const { command } = JSON.parse(readFileSync(join(results.folder, 'test.json'), 'utf8')) as TestRecord;
         const rerun = await runInProcess([...command.split(' ').slice(1), '--runs-dir', runs, '--json']);

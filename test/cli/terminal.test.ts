@@ -35,10 +35,13 @@ it('prints each finding and check once, the figures, and last the report', async
     );
     const text = stdout.replaceAll(/\s+/g, ' ');
     expect(text).toMatch(/^INVALID .* example: lost: .* cause: .* faults: partition .* latency: p50 /);
-    for (const { title } of findings) expect(text.split(title)).toHaveLength(2);
+    for (const { title } of findings) {
+      expect(text.split(title)).toHaveLength(2);
+    }
     const marks = { true: '✓', false: '✗', unknown: '?' };
-    for (const [name, { valid }] of Object.entries(checkers))
+    for (const [name, { valid }] of Object.entries(checkers)) {
       expect(stdout).toContain(`\n  ${marks[`${valid}`]} ${name} `);
+    }
     expect(text).toContain(`operations: ${stats.operations} (${stats.ok} ok, ${stats.fail} failed,`);
     expect(widerThan(70, stdout)).toEqual([]);
     expect(stdout).toMatch(/\n {2}reproduce: +raft-chaos run .* --rate 30\n {2}report: +\S+report\.html\n$/);

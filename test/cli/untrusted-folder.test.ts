@@ -53,7 +53,9 @@ function replaceWithSymlink(name: string, target: string): void {
 
 describe('symbolic links', () => {
   it('are not followed on write, including temporary files', async () => {
-    for (const name of ['report.html.part', 'junit.xml.part', 'results.json.part']) replaceWithSymlink(name, userFile);
+    for (const name of ['report.html.part', 'junit.xml.part', 'results.json.part']) {
+      replaceWithSymlink(name, userFile);
+    }
     expect((await runInProcess(['report', folder])).status).toBe(0);
     for (const name of ['report.html', 'summary.md']) {
       replaceWithSymlink(name, userFile);

@@ -54,7 +54,7 @@ test('measures late timers and slow writes', async () => {
   meter.takeSample();
   await sleep(100);
   const busyUntilMs = performance.now() + 300;
-  while (performance.now() < busyUntilMs);
+  while (performance.now() < busyUntilMs) {}
   const { timersLateMs, diskWriteMs } = meter.takeSample();
   expect(timersLateMs).toBeGreaterThan(200);
   expect(diskWriteMs).toBeGreaterThan(0);

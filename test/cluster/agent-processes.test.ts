@@ -106,8 +106,12 @@ describe('process discovery by the agent', () => {
     const signalled: number[] = [];
     const count = await nodeProcesses(proc, (pid) => {
       signalled.push(pid);
-      if (pid === 40) add(42, { parent: 40 });
-      if (pid !== 41) add(pid, { state: 'T' });
+      if (pid === 40) {
+        add(42, { parent: 40 });
+      }
+      if (pid !== 41) {
+        add(pid, { state: 'T' });
+      }
     }).signal('SIGSTOP');
     expect(signalled).toEqual([40, 41, 42]);
     expect(count).toBe(3);

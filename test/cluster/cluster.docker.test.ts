@@ -45,7 +45,9 @@ const allBut = (...cut: string[]) => names(links).filter((name) => !cut.includes
 /** A failed build leaves its steps behind as dangling images. */
 async function removeWithDescendants(docker: Docker, id: string): Promise<void> {
   const all = await docker.listImages({ all: true });
-  for (const { Id } of all.filter(({ ParentId }) => ParentId === id)) await removeWithDescendants(docker, Id);
+  for (const { Id } of all.filter(({ ParentId }) => ParentId === id)) {
+    await removeWithDescendants(docker, Id);
+  }
   // Removing the last image also removes its unnamed parents.
   await docker
     .getImage(id)
@@ -138,7 +140,9 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
       const leaderOf = async (asked: readonly string[]) => {
         for (const node of asked) {
           const status = (await call(cluster, node, { method: 'GET', path: '/status' })).body as StatusResponse;
-          if (status.role === 'leader') return node;
+          if (status.role === 'leader') {
+            return node;
+          }
         }
         return null;
       };
@@ -283,7 +287,9 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
       } finally {
         await rm(directory, { recursive: true });
         const broken = said.map((line) => /^building the image (\S+)/.exec(line)?.[1] ?? '');
-        for (const reference of broken) await docker.getImage(reference).remove({ force: true });
+        for (const reference of broken) {
+          await docker.getImage(reference).remove({ force: true });
+        }
       }
     });
 

@@ -63,7 +63,9 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     await composeUp();
   }, 180_000);
   afterAll(async () => {
-    for (const { Id } of await containersOf()) await docker.getContainer(Id).remove({ force: true, v: true });
+    for (const { Id } of await containersOf()) {
+      await docker.getContainer(Id).remove({ force: true, v: true });
+    }
     await docker.getNetwork(project).remove();
   });
 
@@ -100,7 +102,9 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     const after = await containersOf();
     expect(after.map(({ Id }) => Id).sort()).toEqual(before);
     expect(after.map(({ State }) => State)).toEqual(services.map(() => 'running'));
-    for (const runId of runIds) expect(await leftovers(docker, runId)).toEqual([]);
+    for (const runId of runIds) {
+      expect(await leftovers(docker, runId)).toEqual([]);
+    }
     const again = attached(newRunId());
     await again.start();
     // No packet filter rule is left, and no process is stopped.
@@ -109,7 +113,9 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
         (await again.partitions.probe()).length === 20 ? 20 : null,
       ),
     ).toBe(20);
-    for (const node of services) expect(await again.observe(node)).toMatchObject({ state: 'running' });
+    for (const node of services) {
+      expect(await again.observe(node)).toMatchObject({ state: 'running' });
+    }
     await again.stop();
   });
 
@@ -148,7 +154,9 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     await Promise.all([link?.attach(), link?.request('probe', { round: 1, peers: [], waitMs: 1 }), link?.attach()]);
     expect(await docker.listContainers({ filters: { label: [`${labelNames.run}=${runId}`] } })).toHaveLength(1);
     await link?.close();
-    for (const watch of watches) watch.close();
+    for (const watch of watches) {
+      watch.close();
+    }
     await restoreServices(docker, runId, []);
   });
 

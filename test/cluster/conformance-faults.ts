@@ -39,7 +39,9 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
     it(title, (context) => {
       const cluster = subject();
       const faults = cluster[part];
-      if (faults === null) return context.skip(`the backend ${cluster.backend} has no ${part}`);
+      if (faults === null) {
+        return context.skip(`the backend ${cluster.backend} has no ${part}`);
+      }
       return cluster.drive(body(faults as NonNullable<Cluster[P]>, cluster));
     });
   };
@@ -147,10 +149,14 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
       expect(await codeOf(callNode(cluster, node, status, 500))).toBe('timeout');
       await power.cut(node);
       await Promise.all(nodes.map((each) => cluster.restart(each)));
-      for (const each of nodes) await untilResponds(cluster, each);
+      for (const each of nodes) {
+        await untilResponds(cluster, each);
+      }
       expect((await cluster.observe(node)).startCount).toBe(starts + 1);
       await untilBroadcast(cluster, other, 'after it came back');
-      for (const each of nodes) await untilDelivered(cluster, each, ['before the power went', 'after it came back']);
+      for (const each of nodes) {
+        await untilDelivered(cluster, each, ['before the power went', 'after it came back']);
+      }
       await until(cluster, 'all links are open', async () => (await cluster.partitions.probe()).length === 20);
     });
 
@@ -160,8 +166,9 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
       for (const call of [1, 2]) {
         const stopped = power.cutBeforeCall(node, call, 5000);
         // A node may store a message with a single system call.
-        for (let number = 1; number <= call; number++)
+        for (let number = 1; number <= call; number++) {
           await untilBroadcast(cluster, other, `${number} at call ${call}`);
+        }
         cut.push(await stopped);
         expect(await cluster.observe(node)).toMatchObject({ state: 'dead', detail: 'power off' });
         await cluster.restart(node);
@@ -169,7 +176,9 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
         await untilDelivered(cluster, node, [`1 at call ${call}`]);
       }
       // After a restart a node also records the boots of its peers in its identity file.
-      for (const call of cut) expect(call).toMatch(/^(write|fdatasync|rename) of .*(log-|identity|durable|data$)/);
+      for (const call of cut) {
+        expect(call).toMatch(/^(write|fdatasync|rename) of .*(log-|identity|durable|data$)/);
+      }
       expect(await power.cutBeforeCall(node, 1_000_000, 10)).toBeNull();
       await cluster.restart(node);
       await untilResponds(cluster, node);
@@ -211,7 +220,9 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
         await untilBroadcast(cluster, other, `while the disk is ${impairment.kind}`);
         await until(cluster, 'the node ends', async () => (await cluster.observe(node)).state === 'dead');
         expect(await cluster.lastOutput(node)).toMatch(impairment.kind === 'full' ? /ENOSPC/ : /EIO/);
-        if (cluster.backend === 'docker') expect(await cluster.lastOutput(node, /is ready/)).toMatch(/^.* is ready.*$/);
+        if (cluster.backend === 'docker') {
+          expect(await cluster.lastOutput(node, /is ready/)).toMatch(/^.* is ready.*$/);
+        }
         expect(await refusals()).toBeGreaterThan(before);
         await disks.heal('broken');
         await cluster.restart(node);

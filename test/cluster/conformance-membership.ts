@@ -57,7 +57,9 @@ export function membershipConformance(subject: () => Cluster): void {
     await untilDelivered(cluster, three, ['by two of five']);
     await Promise.all([four, five].map((node) => cluster.restart(node)));
     await restores(cluster);
-    for (const node of [four, five]) await untilDelivered(cluster, node, ['by two of five']);
+    for (const node of [four, five]) {
+      await untilDelivered(cluster, node, ['by two of five']);
+    }
   });
 
   scenario('replaces one node with another in a single change', async (cluster) => {

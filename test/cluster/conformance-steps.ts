@@ -16,7 +16,9 @@ export function callNode(cluster: Cluster, node: string, request: ApiRequest, ti
 export async function until(cluster: Cluster, what: string, reached: () => Promise<boolean>): Promise<void> {
   const deadlineNs = cluster.clock.nowNs() + timeoutMs * 1e6;
   while (!(await reached())) {
-    if (cluster.clock.nowNs() > deadlineNs) throw new Error(`timed out after ${timeoutMs} ms: ${what}`);
+    if (cluster.clock.nowNs() > deadlineNs) {
+      throw new Error(`timed out after ${timeoutMs} ms: ${what}`);
+    }
     await sleep(cluster.clock, 20);
   }
 }
@@ -30,7 +32,9 @@ export async function sampleUntil<T>(
 ): Promise<T> {
   let sample = await measure();
   await until(cluster, what, async () => {
-    if (!isUsable(sample)) sample = await measure();
+    if (!isUsable(sample)) {
+      sample = await measure();
+    }
     return isUsable(sample);
   });
   return sample;

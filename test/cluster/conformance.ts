@@ -50,9 +50,13 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
     /** Expects that the process with this start count has exited. */
     const expectExited = async (node: string, startCount: number, detail = /./): Promise<void> => {
       const observed = await cluster.observe(node);
-      if (cluster.restartsNodes && observed.startCount === startCount + 1) return;
+      if (cluster.restartsNodes && observed.startCount === startCount + 1) {
+        return;
+      }
       expect(observed).toMatchObject({ state: 'dead', pid: null, startCount, detail: expect.stringMatching(detail) });
-      if (!cluster.restartsNodes) expect(observed.connection).toBe(subject.isAttached ? 'timeout' : 'refused');
+      if (!cluster.restartsNodes) {
+        expect(observed.connection).toBe(subject.isAttached ? 'timeout' : 'refused');
+      }
     };
     /** A scenario in which a dead node must stay dead until `restart`. */
     const unsupervisedScenario = (title: string, body: () => Promise<void>): void => {
@@ -70,15 +74,21 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
     afterAll(() => cluster.drive(cluster.stop()));
     // Otherwise one failure would also break the retry and all later scenarios.
     afterEach(async ({ task }) => {
-      if (task.result?.state !== 'fail') return;
+      if (task.result?.state !== 'fail') {
+        return;
+      }
       await cluster.drive(cluster.healAll()).catch(() => undefined);
       crashes.length = 0;
     });
 
     scenario('starts nodes that respond with their own names', async () => {
       expect(facts).toBeTypeOf('object');
-      if (cluster.unreachableNodes) expect(await cluster.unreachableNodes()).toEqual([]);
-      for (const node of nodes) expect(await nodeStatus(cluster, node, 2_000)).toMatchObject({ node, boot: 1 });
+      if (cluster.unreachableNodes) {
+        expect(await cluster.unreachableNodes()).toEqual([]);
+      }
+      for (const node of nodes) {
+        expect(await nodeStatus(cluster, node, 2_000)).toMatchObject({ node, boot: 1 });
+      }
     });
 
     scenario('reports every node as running after the start', async () => {
@@ -103,7 +113,9 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       );
       const dropped = await cluster.partitions.dropped();
       expect(namesOf(dropped)).toEqual(namesOf(between(a, b)));
-      for (const { packets } of dropped) expect(packets).toBeGreaterThan(0);
+      for (const { packets } of dropped) {
+        expect(packets).toBeGreaterThan(0);
+      }
       await cluster.partitions.heal('both ways');
       expect(namesOf(await cluster.partitions.probe())).toEqual(namesOf(allLinks(nodes)));
       expect(await cluster.partitions.dropped()).toEqual([]);
@@ -178,14 +190,17 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       const before = await cluster.observe(node);
       await cluster.kill(node);
       await expectExited(node, before.startCount);
-      if (!cluster.restartsNodes)
+      if (!cluster.restartsNodes) {
         expect(await codeOf(callNode(cluster, node, status, 2_000))).toMatch(/^connection-(refused|lost)$/);
+      }
       await untilBroadcast(cluster, other, 'written without it');
       await cluster.restart(node);
       const after = await cluster.observe(node);
       expect(after).toMatchObject({ state: 'running', startCount: before.startCount + 1 });
       // In a container of its own, the process always has PID 1.
-      if (!subject.isAttached) expect(after.pid).not.toEqual(before.pid);
+      if (!subject.isAttached) {
+        expect(after.pid).not.toEqual(before.pid);
+      }
       expect(await untilResponds(cluster, node)).toMatchObject({ boot: before.startCount + 1 });
       await untilDelivered(cluster, node, [message, 'written without it']);
     });
@@ -209,7 +224,9 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
     });
 
     scenario('keeps the data of an upgraded node, alive or dead', async () => {
-      if (subject.isAttached) return;
+      if (subject.isAttached) {
+        return;
+      }
       const [alive, dead] = named(nodes);
       const message = 'written before the upgrade';
       await untilBroadcast(cluster, alive, message);
@@ -235,7 +252,9 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       });
       await cluster.kill(node);
       await cluster.kill(node);
-      for (const method of pauseMethods) await cluster.pause(node, method);
+      for (const method of pauseMethods) {
+        await cluster.pause(node, method);
+      }
       await cluster.resume(node);
       expect(await cluster.observe(node)).toMatchObject({ state: 'dead', startCount: before.startCount });
       await cluster.restart(node);
@@ -268,7 +287,9 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
         state: 'running',
         startCount: (before[1]?.startCount ?? 0) + 1,
       });
-      for (const each of [node, other]) await untilResponds(cluster, each);
+      for (const each of [node, other]) {
+        await untilResponds(cluster, each);
+      }
     });
 
     scenario('keeps acknowledged writes when all nodes are killed and restarted', async () => {
@@ -278,9 +299,13 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       await Promise.all(nodes.map((node) => cluster.kill(node)));
       await Promise.all([...starts].map(([node, count]) => expectExited(node, count)));
       await Promise.all(nodes.map((node) => cluster.restart(node)));
-      for (const node of nodes) await untilResponds(cluster, node);
+      for (const node of nodes) {
+        await untilResponds(cluster, node);
+      }
       await untilBroadcast(cluster, nodes[1]!, 'after all died');
-      for (const node of nodes) await untilDelivered(cluster, node, [message, 'after all died']);
+      for (const node of nodes) {
+        await untilDelivered(cluster, node, [message, 'after all died']);
+      }
     });
 
     scenario('reports only unexpected exits as crashes, once each', async () => {
@@ -294,7 +319,9 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       await subject.crash(third);
       await until(cluster, 'the second crash is told of', async () => crashes.length > 1);
       await cluster.healAll();
-      for (const each of [node, other, third]) await untilResponds(cluster, each);
+      for (const each of [node, other, third]) {
+        await untilResponds(cluster, each);
+      }
       await sleep(cluster.clock, 500);
       expect(crashes.map((crash) => crash.node)).toEqual([node, third]);
       for (const { exitCode, output } of crashes) {
@@ -323,7 +350,9 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       await cluster.healAll();
       expect(new Set(await states())).toEqual(new Set(['running']));
       expect(await cluster.partitions.dropped()).toEqual([]);
-      for (const node of nodes) await untilResponds(cluster, node);
+      for (const node of nodes) {
+        await untilResponds(cluster, node);
+      }
       expect(namesOf(await cluster.partitions.probe())).toEqual(namesOf(allLinks(nodes)));
       await untilBroadcast(cluster, cut, 'whole again');
       await cluster.healAll();

@@ -109,7 +109,9 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
     const { child, runId, started } = startController();
     await started;
     const [watchdog] = processesOf(runId).filter(({ command }) => command.includes('watchdog'));
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.kill(watchdog?.pid as number, signal);
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+      process.kill(watchdog?.pid as number, signal);
+    }
     child.kill('SIGKILL');
     await expectGone(runId, 'watchdog signalled');
   });
@@ -146,7 +148,9 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
     try {
       for (const { runId, child } of [idle, busy]) {
         const ended = new Promise((resolve) => child.once('exit', resolve));
-        for (const { pid } of processesOf(runId)) process.kill(pid, 'SIGKILL');
+        for (const { pid } of processesOf(runId)) {
+          process.kill(pid, 'SIGKILL');
+        }
         await ended;
       }
       // A frozen process outlives its namespace. All others exit with their agent.

@@ -28,7 +28,9 @@ describe.skipIf(process.platform !== 'linux' || !needsProgram('tar', '--version'
       writeFileSync(join(directory, 'in', name), content);
       const archive = execFileSync('tar', ['-c', '-C', join(directory, 'in'), name], { maxBuffer: 1e9 });
       const chunks: Buffer[] = [];
-      for (let at = 0; at < archive.length; at += 65_536) chunks.push(archive.subarray(at, at + 65_536));
+      for (let at = 0; at < archive.length; at += 65_536) {
+        chunks.push(archive.subarray(at, at + 65_536));
+      }
       return Readable.from(chunks);
     }
 

@@ -13,8 +13,12 @@ export function newRunId(): string {
 export async function until<T>(what: string, limitMs: number, probe: () => Promise<T | null>): Promise<T> {
   for (const deadline = Date.now() + limitMs; ; await new Promise((resolve) => setTimeout(resolve, 50))) {
     const found = await probe().catch(() => null);
-    if (found !== null) return found;
-    if (Date.now() > deadline) throw new Error(`not within ${limitMs} ms: ${what}`);
+    if (found !== null) {
+      return found;
+    }
+    if (Date.now() > deadline) {
+      throw new Error(`not within ${limitMs} ms: ${what}`);
+    }
   }
 }
 
@@ -34,7 +38,9 @@ export async function leftovers(docker: Docker, runId?: string): Promise<string[
 /** The processes on this machine that have the run's id in their arguments. */
 export function processesOf(runId: string): { pid: number; command: string }[] {
   return readdirSync('/proc').flatMap((name) => {
-    if (!/^\d+$/.test(name) || Number(name) === process.pid) return [];
+    if (!/^\d+$/.test(name) || Number(name) === process.pid) {
+      return [];
+    }
     try {
       // A zombie process has no arguments. It has exited, but its parent has not reaped it yet.
       const command = readFileSync(`/proc/${name}/cmdline`, 'utf8').replaceAll('\0', ' ').trim();
@@ -49,7 +55,9 @@ export async function containerOf(runId: string, node: string, role: 'node' | 'a
   const { docker } = await connectEngine();
   const label = [`${labelNames.run}=${runId}`, `${labelNames.node}=${node}`, `${labelNames.role}=${role}`];
   const [found] = await docker.listContainers({ all: true, filters: { label } });
-  if (found === undefined) throw new Error(`no ${role} container of ${node}`);
+  if (found === undefined) {
+    throw new Error(`no ${role} container of ${node}`);
+  }
   return docker.getContainer(found.Id);
 }
 

@@ -18,7 +18,9 @@ describe.skipIf(!canAssemble)('the machine code for containers', () => {
     execFileSync(`${folder}/assemble.sh`, [made]);
     const names = readdirSync(folder).filter((name) => name.endsWith('.bin'));
     expect(names).toEqual(readdirSync(made));
-    for (const name of names) expect(readFileSync(join(folder, name)), name).toEqual(readFileSync(join(made, name)));
+    for (const name of names) {
+      expect(readFileSync(join(folder, name)), name).toEqual(readFileSync(join(made, name)));
+    }
   });
 
   it.skipIf(!needsProgram('qemu-aarch64', '--version'))('shifts clocks on arm64, as an emulator runs it', () => {

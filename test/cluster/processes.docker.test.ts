@@ -93,8 +93,11 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
       await Promise.all([container.kill({ signal: 'SIGTERM' }).catch(() => undefined), cluster.kill('n1')]);
       const { detail } = await cluster.observe('n1');
       // Only the absence of a report needs a fixed wait.
-      if (detail === 'exited with 137') await sleep(cluster.clock, 300);
-      else await crashOf('n1');
+      if (detail === 'exited with 137') {
+        await sleep(cluster.clock, 300);
+      } else {
+        await crashOf('n1');
+      }
       expect(crashes.map(({ exitCode }) => `exited with ${exitCode}`)).toEqual(
         detail === 'exited with 137' ? [] : [detail],
       );

@@ -7,7 +7,9 @@ test('retries a request that failed without effect', async () => {
   await retryUntil(
     async () => {
       const refusal = answers.shift();
-      if (typeof refusal === 'string') throw new Error(refusal);
+      if (typeof refusal === 'string') {
+        throw new Error(refusal);
+      }
       frozen = true;
     },
     async () => frozen,

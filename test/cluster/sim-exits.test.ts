@@ -217,9 +217,13 @@ describe('an uncaught exception', () => {
       await drive(async () => {
         await node.start();
         const [{ clock, disk, network }] = ports as [HostPorts];
-        if (where === 'a callback of the disk') disk.list('.', bug);
-        else if (where === 'a listener') network.listen({ host: 'n1', port: 5 }, bug, () => {});
-        else clock.setTimer(10, bug);
+        if (where === 'a callback of the disk') {
+          disk.list('.', bug);
+        } else if (where === 'a listener') {
+          network.listen({ host: 'n1', port: 5 }, bug, () => {});
+        } else {
+          clock.setTimer(10, bug);
+        }
         if (where.includes('paused')) {
           host.pause();
           await advance(20);

@@ -22,8 +22,12 @@ it.each(isLong ? ['killed', 'paused', 'running'] : ['running'])(
         await sleep(cluster.clock, 100);
         const before = await disks.counters('n1');
         expect([before.lostWrites, before.tornWrites]).toEqual([0, 0]);
-        if (state === 'killed') await cluster.kill('n1');
-        if (state === 'paused') await cluster.pause('n1', 'signal');
+        if (state === 'killed') {
+          await cluster.kill('n1');
+        }
+        if (state === 'paused') {
+          await cluster.pause('n1', 'signal');
+        }
         await power.cut('n1');
         const { lostWrites, tornWrites } = await disks.counters('n1');
         lost += lostWrites + tornWrites;

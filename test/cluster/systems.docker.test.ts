@@ -191,8 +191,9 @@ async function serveImage(name: string, tag: string) {
   const http = createServer(({ url = '', method }, response) => {
     const body = answers.get(url);
     response.statusCode = body === undefined ? 404 : 200;
-    if (body === manifest)
+    if (body === manifest) {
       response.setHeader('content-type', type).setHeader('docker-content-digest', digestOf(manifest));
+    }
     response.setHeader('content-length', body?.length ?? 0);
     response.end(method === 'HEAD' ? undefined : body);
   });

@@ -73,8 +73,11 @@ describe('an unsupported option is rejected, and the error lists checkers that s
     const request = { checker: name, format: 'jsonl', logs: [] } as const;
     for (const [option, given] of Object.entries(options)) {
       const check = () => checkHistory(history, { ...request, ...given });
-      if (supportedOptions[name]?.includes(option as never)) expect(check).not.toThrow();
-      else expect(check, option).toThrow(/ does not support --/);
+      if (supportedOptions[name]?.includes(option as never)) {
+        expect(check).not.toThrow();
+      } else {
+        expect(check, option).toThrow(/ does not support --/);
+      }
     }
   });
 
@@ -217,7 +220,9 @@ describe('--initial also works if the checker is chosen automatically', () => {
     ],
   ])('%s from %j: %j is %s', (name, initial, calls, valid) => {
     expect(verdict(name, historyOf(...calls), { initial })).toBe(valid);
-    if (valid) expect(verdict(name, historyOf(...calls), {})).toBe(false);
+    if (valid) {
+      expect(verdict(name, historyOf(...calls), {})).toBe(false);
+    }
   });
 
   it.each<[string, readonly Call[], unknown]>([

@@ -88,8 +88,12 @@ const mixed: Outcome = ({ value }) => {
   const number = Number(value);
   const error = { code: 'timeout', message: 'no answer' };
   const afterMs = 1 + ((number * 37) % 90);
-  if (number % 3 === 0) return { afterMs, completion: { type: 'info', error } };
-  if (number % 5 === 0) return { afterMs, completion: { type: 'fail', error } };
+  if (number % 3 === 0) {
+    return { afterMs, completion: { type: 'info', error } };
+  }
+  if (number % 5 === 0) {
+    return { afterMs, completion: { type: 'fail', error } };
+  }
   return { afterMs, completion: { type: 'ok', value: -number } };
 };
 
@@ -106,8 +110,12 @@ describe('process numbers', () => {
       const info = operations.findIndex(({ type }) => type === 'info');
       // A process ends with an `info`. Without one it is used until the end.
       expect(info === -1 || info === operations.length - 1, `process ${process}`).toBe(true);
-      if (info === -1) expect(used.has(process + 5), `process ${process}`).toBe(false);
-      if (process >= 5) expect(processes.get(process - 5)?.at(-1)?.type, `process ${process}`).toBe('info');
+      if (info === -1) {
+        expect(used.has(process + 5), `process ${process}`).toBe(false);
+      }
+      if (process >= 5) {
+        expect(processes.get(process - 5)?.at(-1)?.type, `process ${process}`).toBe('info');
+      }
     }
     for (const type of ['ok', 'fail'] as const) {
       const gone = [...processes.values()].filter((operations) => operations.at(-1)?.type === type);
@@ -135,7 +143,9 @@ describe('process numbers', () => {
     for (const [process, operations] of byProcess(load.recorded)) {
       for (const [place, { type, f, value, node }] of operations.entries()) {
         expect(type === 'invoke', `process ${process}, operation ${place}`).toBe(place % 2 === 0);
-        if (type === 'invoke') continue;
+        if (type === 'invoke') {
+          continue;
+        }
         const invoked = present(operations[place - 1], 'an invocation before it');
         expect({ f, node }).toEqual({ f: invoked.f, node: invoked.node });
         // A completion without its own value has the value of the invocation.
@@ -155,8 +165,11 @@ describe('a cleanup operation', () => {
     return new Load(settings, ({ f }) => ({ afterMs: 5, completion: f === 'give' ? returned : { type: 'ok' } }), 0, {
       next: ({ number }) => cleanups(number) ?? { f: 'take', value: number },
       completed: ({ f }, { type }, client) => {
-        if (f !== 'give') taken.add(client);
-        else if (type !== 'fail') taken.delete(client);
+        if (f !== 'give') {
+          taken.add(client);
+        } else if (type !== 'fail') {
+          taken.delete(client);
+        }
       },
       pendingCleanup: cleanups,
     });
@@ -174,7 +187,9 @@ describe('a cleanup operation', () => {
       expect(invoked.length % 2).toBe(0);
       for (const [place, { f, node }] of invoked.entries()) {
         expect(f === 'give').toBe(place % 2 === 1);
-        if (f === 'give') expect(node).toBe(invoked[place - 1]?.node);
+        if (f === 'give') {
+          expect(node).toBe(invoked[place - 1]?.node);
+        }
       }
     }
     expect(new Set(each.recorded.map(({ node }) => node)).size).toBe(3);
@@ -205,7 +220,9 @@ describe('the load', () => {
     expect(invoked.length).toBeLessThan(10_300);
     const gaps = invoked.slice(1).map(({ atNs }, place) => (atNs - (invoked[place]?.atNs ?? 0)) / 1e6);
     expect(Math.max(...gaps)).toBeLessThanOrEqual(20 + lateMs + 0.001);
-    if (lateMs === 0) expect(gaps.filter((gap) => gap < 5).length / gaps.length).toBeCloseTo(0.25, 1);
+    if (lateMs === 0) {
+      expect(gaps.filter((gap) => gap < 5).length / gaps.length).toBeCloseTo(0.25, 1);
+    }
   });
 
   it('waits if all workers are busy, without a burst afterwards', async () => {

@@ -63,7 +63,9 @@ describe.each([
   it.runIf(isChosen)('does not wait for a system that has already converged', async () => {
     const { valid, summary } = await run(workload, 'prompt', guarantee);
     expect(valid, summary).toBe(true);
-    if (workload !== 'queue') expect(summary).toContain('converged by the first final reads');
+    if (workload !== 'queue') {
+      expect(summary).toContain('converged by the first final reads');
+    }
   });
 
   it.runIf(isChosen)('reports lost work', async () => {
@@ -73,7 +75,9 @@ describe.each([
   it.runIf(isChosen && stale !== null)('names the node that never converges', async () => {
     const { anomalies } = await run(workload, 'frozen', guarantee);
     expect(anomalies.length).toBeGreaterThan(0);
-    for (const anomaly of anomalies) expect(anomaly).toMatchObject({ kind: 'not-converged', nodes: ['n3'] });
+    for (const anomaly of anomalies) {
+      expect(anomaly).toMatchObject({ kind: 'not-converged', nodes: ['n3'] });
+    }
   });
 
   it.runIf(isChosen && stale !== null)('reports late work as stale if the system is linearizable', async () => {

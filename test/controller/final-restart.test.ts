@@ -83,8 +83,9 @@ describe('what a run did not try', () => {
       value: { node, role: 'leader', term: index + 1 },
     }));
     const observe = watchSnapshots((operation) => void history.push({ ...operation, index: history.length }));
-    for (const [node = '', last, snapshot] of polls.split(',').map((poll) => poll.split(' ')))
+    for (const [node = '', last, snapshot] of polls.split(',').map((poll) => poll.split(' '))) {
       observe(node, last === undefined ? null : { lastIndex: Number(last), snapshotIndex: Number(snapshot) });
+    }
     const others = ['power cut', 'leadership transfer', 'membership change', 'final restart'];
     expect(notTried([], history, 'none').map((line) => line.split(':')[0])).toEqual([...expected, ...others]);
   });

@@ -97,7 +97,9 @@ describe('a run in memory', () => {
     expect(results.valid, results.summary).toBe(true);
     const effective = results.faults.filter((fault) => fault.effective);
     expect(effective.length).toBeGreaterThan(0);
-    for (const { evidence } of effective) expect(evidence.length).toBeGreaterThan(0);
+    for (const { evidence } of effective) {
+      expect(evidence.length).toBeGreaterThan(0);
+    }
   });
 
   it.each(plantedBugs.filter(({ name }) => isLong || quicklyFound.includes(name)))(

@@ -20,9 +20,15 @@ function cluster(...behaviours: Behaviour[]) {
       const add = async () => {
         asked.push(node);
         const behaviour = behaviours[nodes.indexOf(node)];
-        if (behaviour === 'hangs') await new Promise(() => {});
-        if (behaviour === 'leads') return;
-        if (behaviour !== 'posts') throw behaviour;
+        if (behaviour === 'hangs') {
+          await new Promise(() => {});
+        }
+        if (behaviour === 'leads') {
+          return;
+        }
+        if (behaviour !== 'posts') {
+          throw behaviour;
+        }
         requests.push({ method: 'POST', outcome: 'succeeded' }, { method: 'POST', outcome: 'rejected' });
         throw new NotLeader();
       };

@@ -21,7 +21,9 @@ async function findsAnomaly(systemOptions: SystemOptions, rate: number, seeds: n
   } as const;
   for (let seed = 1; seed <= seeds; seed++) {
     const { results } = await simulateRun(specOf(request, seed));
-    if (results.valid !== true) return true;
+    if (results.valid !== true) {
+      return true;
+    }
   }
   return false;
 }

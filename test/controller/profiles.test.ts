@@ -52,13 +52,15 @@ it('follows the pauses and partitions of a replicated system with faults that ai
   expect(onlyPartitions[2]).toEqual(['partition:shape=diverge:every=5:for=4:from=0']);
   expect(onlyPartitions[4]).toHaveLength(2);
   expect(series({ timeLimitMs: 240_000 }, led).map(nemesesIn)[2]?.[1]).toMatch(/from=120$/);
-  for (const overrides of [{ timeLimitMs: 60_000 }, { nodeCount: 2 }])
+  for (const overrides of [{ timeLimitMs: 60_000 }, { nodeCount: 2 }]) {
     expect(series(overrides, led).map(nemesesIn)[2]).toEqual(['pause:target=leader:every=8:for=6']);
+  }
 });
 
 it('has no profile if the user names the faults, or for the built-in system', () => {
-  for (const options of series({ nemeses: ['kill'] }))
+  for (const options of series({ nemeses: ['kill'] })) {
     expect(options).toMatchObject({ rate: 100, opTimeoutMs: [2000, 2000] });
+  }
   expect(specOf({ backend: 'docker' }, 2)).not.toHaveProperty('profile');
 });
 
@@ -66,7 +68,9 @@ it.each([100, 5000, 33_333, 600_000])('respects user overrides, and fits its fau
   const overrides = { timeLimitMs, rate: 7, opTimeoutMs: [3, 3], quietTimeMs: 0 } as const;
   const workload = { module: null, definition: getWorkload('append'), options: { writes: 9 } };
   const all = series({ ...overrides, workload });
-  for (const options of all) expect(options).toMatchObject({ ...overrides, workload: { options: { writes: 9 } } });
+  for (const options of all) {
+    expect(options).toMatchObject({ ...overrides, workload: { options: { writes: 9 } } });
+  }
   expect(all[1]?.workload.options).toEqual({ keys: 6, writes: 9 });
 });
 

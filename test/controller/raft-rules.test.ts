@@ -30,8 +30,11 @@ describe('rules from status', () => {
     let timeNs = 0;
     for (const phase of phases) {
       for (let poll = 0; phase.some(([times]) => poll < times); poll++, timeNs += 5e8) {
-        for (const [times, node, role, term, commitIndex = 0, boot = 1] of phase)
-          if (poll < times) rules.add({ node, isLeader: role === 'leads', term, commitIndex }, `${boot}`, timeNs);
+        for (const [times, node, role, term, commitIndex = 0, boot = 1] of phase) {
+          if (poll < times) {
+            rules.add({ node, isLeader: role === 'leads', term, commitIndex }, `${boot}`, timeNs);
+          }
+        }
       }
     }
     return sentences;

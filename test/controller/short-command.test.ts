@@ -83,14 +83,21 @@ it('resolves to the same spec, whatever the swarm, the profile and the configura
     const command = shortCommandOf(spec, definitionsOf(request), configured);
     expect(await specOf(command, configured), command).toEqual(spec);
     expect(restoreCommand(spec, command)).toBe(command);
-    if (Object.keys(configured).length === 0) expect(command).not.toContain('--config');
+    if (Object.keys(configured).length === 0) {
+      expect(command).not.toContain('--config');
+    }
   }
 });
 
 it('does not trust a stored command', async () => {
   const spec = resolveSpec(await requestOf({}), 1);
-  for (const stored of ['', 'raft-chaos run --backend sim --seed 1; id', 'raft-chaos run --system ./evil.ts --seed 1'])
+  for (const stored of [
+    '',
+    'raft-chaos run --backend sim --seed 1; id',
+    'raft-chaos run --system ./evil.ts --seed 1',
+  ]) {
     expect(restoreCommand(spec, stored)).toBe(commandOf(spec));
+  }
 });
 
 it.runIf(isLong)('ignores the configuration file of a folder only if that would change the run', async () => {

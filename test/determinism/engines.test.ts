@@ -37,7 +37,9 @@ let localHashes: Promise<readonly (string | undefined)[]> | null = null;
 const localHistories = () =>
   withDirectory(async (runs) => {
     let printed = '';
-    for (const args of toArgs(runs)) printed += (await runInProcess(args)).stdout;
+    for (const args of toArgs(runs)) {
+      printed += (await runInProcess(args)).stdout;
+    }
     return historiesIn(printed, '');
   });
 
@@ -45,7 +47,9 @@ describe.runIf(isLong).each(['22', '24'])('Node %s', (version) => {
   const other = needsNode(version);
 
   it.skipIf(other === false)('produces a byte-identical history for the same seed', async () => {
-    if (other === false) return;
+    if (other === false) {
+      return;
+    }
     await withDirectory(async (runs) => {
       const args = ['--input-type=module', '--eval', script, JSON.stringify(toArgs(runs))];
       const { stdout, stderr } = spawnSync(other, args, { encoding: 'utf8', maxBuffer: 1 << 28 });

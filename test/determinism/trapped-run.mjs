@@ -22,7 +22,9 @@ function trap(owner, ...names) {
   for (const name of names) {
     const real = owner[name];
     const value = (...args) => {
-      if (!isDriven) return real.apply(owner, args);
+      if (!isDriven) {
+        return real.apply(owner, args);
+      }
       caught.add(name);
       throw new Error(`${name} is trapped`);
     };
@@ -45,7 +47,9 @@ trap(net, 'connect', 'createServer', 'createConnection');
 globalThis.Date = new Proxy(Date, {
   apply: () => new Date(),
   construct: (target, args) => {
-    if (args.length === 0 && isDriven) caught.add('Date');
+    if (args.length === 0 && isDriven) {
+      caught.add('Date');
+    }
     return new target(...args);
   },
 });
@@ -77,7 +81,9 @@ for (const { seed, nemeses, timeLimitMs, leak } of JSON.parse(process.argv[2])) 
         drive(scenario).finally(() => {
           isDriven = false;
         });
-      if (leak !== undefined) plant(cluster, leak);
+      if (leak !== undefined) {
+        plant(cluster, leak);
+      }
     },
   });
   process.stdout.write(`${JSON.stringify({ historySha256, caught: [...caught] })}\n`);

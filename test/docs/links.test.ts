@@ -28,7 +28,9 @@ function anchorsIn(text: string): string[] {
 function isAlive(link: string, page: string): boolean {
   const [file = '', anchor] = decodeURI(link).split('#');
   const target = file === '' ? page : join(dirname(page), file);
-  if (target.startsWith('..') || !existsSync(join(root, target))) return false;
+  if (target.startsWith('..') || !existsSync(join(root, target))) {
+    return false;
+  }
   return anchor === undefined || (target.endsWith('.md') && anchorsIn(pageAt(target)).includes(anchor));
 }
 

@@ -29,10 +29,11 @@ export async function runStep({ script, sample }: Step, cwd: string, extra = {})
   const closed = new Promise<number | null>((resolve) => child.on('close', resolve));
   const [stdout, stderr, status] = await Promise.all([text(child.stdout), text(child.stderr), closed]);
   const masked = (output: string): string => output.replaceAll(/\d([\d,.]*\d)?/g, '0').replaceAll(/\s+/g, ' ');
-  for (const entry of sample.split(/\n(?= {0,2}\S)/))
+  for (const entry of sample.split(/\n(?= {0,2}\S)/)) {
     expect(masked(stdout), `if the output has changed, run \`npm run pictures\`\n${stderr}`).toContain(
       masked(entry).trim(),
     );
+  }
   return { status, stdout, stderr };
 }
 

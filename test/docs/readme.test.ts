@@ -18,7 +18,9 @@ describe('the README', () => {
 
   it('names the systems with new bugs', () => {
     const systems = rowsOf(pageAt('docs/found.md'), '| system |').map(([cell = '']) => cell.split(',')[0]?.trim());
-    for (const system of systems) expect(pageAt('README.md')).toContain(`**${system}**`);
+    for (const system of systems) {
+      expect(pageAt('README.md')).toContain(`**${system}**`);
+    }
   });
 });
 
@@ -56,8 +58,9 @@ describe.runIf(isFull)('the commands of the README', () => {
       const installed = await runStep({ ...install, script: install.script.replace('/path/to/clone', root) }, project);
       expect(installed.status, installed.stderr).toBe(0);
       const verdicts = [];
-      for (const step of stepsOf('docs/tutorials/find-the-cause.md'))
+      for (const step of stepsOf('docs/tutorials/find-the-cause.md')) {
         verdicts.push(/^(IN)?VALID/m.exec((await runStep(step, project)).stdout)?.[0]);
+      }
       expect(verdicts).toEqual(['INVALID', 'INVALID', 'INVALID', 'VALID']);
     });
   });

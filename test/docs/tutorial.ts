@@ -33,18 +33,27 @@ interface Edit {
 export function parseTutorial(page: string): Tutorial {
   const { files, steps }: Tutorial = { files: {}, steps: [] };
   const blocks = [...page.matchAll(/(?:`([\w./-]+\.\w+)`:\n\n)?^```(.*)\n([\s\S]*?)^```$/gm)];
-  if (page.match(/^[ >]*(```|~~~)/gm)?.length !== 2 * blocks.length) throw new Error('a code block is not recognized');
+  if (page.match(/^[ >]*(```|~~~)/gm)?.length !== 2 * blocks.length) {
+    throw new Error('a code block is not recognized');
+  }
   for (const [index, [block, file, language, code = '']] of blocks.entries()) {
     const previous = steps.at(-1);
     const isUsed = (path: string) =>
       path.endsWith('.ts') ||
       blocks.some((other, otherIndex) => otherIndex !== index && other[3]?.includes(path.replace(/\/.*/, '')));
-    if (language === 'sh') steps.push({ script: code });
-    else if (language === 'text' && previous && 'script' in previous && !previous.output) previous.output = code;
-    else if (language === 'diff' && file) steps.push({ file, diff: code });
-    else if (file && !(file in files) && isUsed(file)) files[file] = code;
-    else if (language === 'ts' && !file) files[`fields-${index}.ts`] = `({\n${code}}) satisfies ${definitionFields};\n`;
-    else throw new Error(`this block is neither run nor type-checked:\n${block}`);
+    if (language === 'sh') {
+      steps.push({ script: code });
+    } else if (language === 'text' && previous && 'script' in previous && !previous.output) {
+      previous.output = code;
+    } else if (language === 'diff' && file) {
+      steps.push({ file, diff: code });
+    } else if (file && !(file in files) && isUsed(file)) {
+      files[file] = code;
+    } else if (language === 'ts' && !file) {
+      files[`fields-${index}.ts`] = `({\n${code}}) satisfies ${definitionFields};\n`;
+    } else {
+      throw new Error(`this block is neither run nor type-checked:\n${block}`);
+    }
   }
   return { files, steps };
 }
@@ -69,20 +78,25 @@ export async function followTutorial(name: string, { environment, substitutions 
     await run({ script: `npm pack --silent --pack-destination '${downloads}'` }, root);
     const replacements = Object.entries({ '/path/to': downloads, ...substitutions });
     const scripts = steps.map((step) => ('script' in step ? step.script : '')).join('');
-    for (const [original] of replacements) expect(scripts).toContain(original);
+    for (const [original] of replacements) {
+      expect(scripts).toContain(original);
+    }
 
     const project = join(downloads, 'project');
     mkdirSync(project);
     writeFiles(project, files);
     for (const step of steps) {
-      if ('diff' in step) edit(step, project);
-      else {
+      if ('diff' in step) {
+        edit(step, project);
+      } else {
         const script = replacements.reduce((text, [from, to]) => text.replaceAll(from, to), step.script);
         await run({ ...step, script }, project, environment);
       }
     }
     const modules = Object.keys(files).filter((file) => file.endsWith('.ts'));
-    if (modules.length > 0) await run({ script: `${typeCheck} ${modules.join(' ')}` }, project);
+    if (modules.length > 0) {
+      await run({ script: `${typeCheck} ${modules.join(' ')}` }, project);
+    }
   });
 }
 
@@ -104,7 +118,9 @@ async function run({ script, output = '' }: Commands, cwd: string, environment =
   const env = { ...process.env, ...npmSettings, NO_COLOR: '1', ...environment };
   const shell = spawn('sh', ['-c', commands], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
   let printed = '';
-  for (const stream of [shell.stdout, shell.stderr]) stream.setEncoding('utf8').on('data', (text) => (printed += text));
+  for (const stream of [shell.stdout, shell.stderr]) {
+    stream.setEncoding('utf8').on('data', (text) => (printed += text));
+  }
   const [status] = await once(shell, 'close');
   expect(status, `${commands}\n${printed}`).toBe(output.startsWith('INVALID') ? 1 : 0);
   expect(missingFrom(printed, output), printed).toEqual([]);
@@ -116,7 +132,9 @@ export function missingFrom(printed: string, quoted: string): string[] {
   let rest = normalize(printed);
   return quoted.split(/…|\n/).filter((part) => {
     const index = rest.indexOf(normalize(part).trim());
-    if (index >= 0) rest = rest.slice(index + normalize(part).trim().length);
+    if (index >= 0) {
+      rest = rest.slice(index + normalize(part).trim().length);
+    }
     return index < 0;
   });
 }

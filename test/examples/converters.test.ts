@@ -8,9 +8,13 @@ import { dist } from './redis-nodes.ts';
 function convert(converter: string, input: string, ...args: string[]) {
   const program = join(dist, 'examples/converters', `${converter}.js`);
   const { status, stdout, stderr } = spawnSync(process.execPath, [program, ...args], { input, encoding: 'utf8' });
-  if (status !== 0) return { status, stderr, operations: [] };
+  if (status !== 0) {
+    return { status, stderr, operations: [] };
+  }
   const parser = new JsonlParser('converted');
-  for (const line of stdout.trimEnd().split('\n')) parser.line(line);
+  for (const line of stdout.trimEnd().split('\n')) {
+    parser.line(line);
+  }
   return { status, stderr, operations: parser.end().operations };
 }
 

@@ -14,5 +14,7 @@ it('docs/raft/core.md shows what the example prints', () => {
 it('the code of docs/raft/core.md is that of the example', () => {
   const excerpts = captured(page, /```ts\n(.*?)```/gs);
   expect(excerpts).not.toHaveLength(0);
-  for (const excerpt of excerpts) expect(unindented(pageAt('examples/core.ts'))).toContain(unindented(excerpt));
+  for (const excerpt of excerpts) {
+    expect(unindented(pageAt('examples/core.ts'))).toContain(unindented(excerpt));
+  }
 });

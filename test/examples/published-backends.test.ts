@@ -12,7 +12,9 @@ it.runIf(isFull && Number.parseInt(process.versions.node, 10) >= 22).each(['vend
     withDirectory(async (runs) => {
       const cwd = join(import.meta.dirname, '../../examples', name);
       const install = ['install', '--ignore-scripts', '--no-package-lock', '--no-engine-strict'];
-      if (!existsSync(join(cwd, 'node_modules'))) execFileSync('npm', install, { cwd });
+      if (!existsSync(join(cwd, 'node_modules'))) {
+        execFileSync('npm', install, { cwd });
+      }
       const flags = '--backend sim --seed 1 --rate 10 --time-limit 15'.split(' ');
       const simulate = () => run(['run', '--system', `${cwd}.ts`, '--runs-dir', runs, ...flags]);
       const { status, stdout, stderr } = await simulate();

@@ -84,7 +84,9 @@ describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchma
     await sleep(301);
     expect(await everywhere('GET', 'short')).toEqual(['', '', '']);
     const keys = async () => (await nodes.cli('n3', 'INFO', 'keyspace')).match(/keys=(\d+)/)?.[1];
-    while (Number(await keys()) !== size + 1) await sleep(50);
+    while (Number(await keys()) !== size + 1) {
+      await sleep(50);
+    }
     expect(await nodes.cli('n3', 'PERSIST', 'long')).toBe('1');
     expect(await everywhere('TTL', 'long')).toEqual(['-1', '-1', '-1']);
   });
@@ -97,7 +99,9 @@ describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchma
     ] as const) {
       const args = ['-n', `${requests}`, '-P', pipelined, '-t', 'ping,set,get,incr,mset', '--csv'];
       const printed = await nodes.benchmark(name, ...args);
-      for (const test of ['SET', 'GET', 'INCR', 'MSET (10 keys)']) expect(printed).toContain(`"${test}"`);
+      for (const test of ['SET', 'GET', 'INCR', 'MSET (10 keys)']) {
+        expect(printed).toContain(`"${test}"`);
+      }
     }
     expect(await everywhere('GET', 'counter:__rand_int__')).toEqual(Array(3).fill(`${3 * requests}`));
     expect(new Set(await everywhere('DBSIZE')).size).toBe(1);
@@ -114,8 +118,11 @@ describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchma
     const count = async (name: Name, times: number) => {
       for (let time = 0; time < times; time++) {
         const reply = await nodes.cli(name, 'INCR', 'survivor');
-        if (/^\d+$/.test(reply)) done++;
-        else if (!reply.startsWith('CLUSTERDOWN')) unknown++;
+        if (/^\d+$/.test(reply)) {
+          done++;
+        } else if (!reply.startsWith('CLUSTERDOWN')) {
+          unknown++;
+        }
       }
     };
     await count(one, 10);

@@ -51,7 +51,9 @@ export class RedisNodes {
       let output = '';
       child.stdout?.on('data', (chunk: Buffer) => {
         output += chunk;
-        if (output.includes('is ready')) resolve();
+        if (output.includes('is ready')) {
+          resolve();
+        }
       });
       child.on('exit', () => reject(new Error(`${name} ended: ${output}`)));
     });
@@ -59,7 +61,9 @@ export class RedisNodes {
 
   async kill(name: Name, signal: NodeJS.Signals): Promise<number | null> {
     const child = this.#processes.get(name);
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return null;
+    if (child === undefined || child.exitCode !== null || child.signalCode !== null) {
+      return null;
+    }
     child.kill(signal);
     return new Promise((resolve) => child.on('exit', resolve));
   }
@@ -89,7 +93,9 @@ export class RedisNodes {
       });
       socket.setEncoding('latin1').on('data', (text: string) => {
         reply += text;
-        if (reply.length >= replyBytes) socket.end();
+        if (reply.length >= replyBytes) {
+          socket.end();
+        }
       });
       socket.on('close', () => resolve(reply));
       socket.on('error', reject);
@@ -100,7 +106,9 @@ export class RedisNodes {
     for (;;) {
       for (const name of names) {
         const info = await this.cli(name, 'INFO', 'raft').catch(() => '');
-        if (info.includes('raft_role:leader')) return name;
+        if (info.includes('raft_role:leader')) {
+          return name;
+        }
       }
       await sleep(50);
     }
@@ -115,8 +123,11 @@ export class RedisNodes {
 function runTool(program: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile(program, args, (error, stdout, stderr) => {
-      if (error === null) resolve(stdout.trimEnd());
-      else reject(new Error(`${program} ${args.join(' ')}: ${stderr || error.message}`));
+      if (error === null) {
+        resolve(stdout.trimEnd());
+      } else {
+        reject(new Error(`${program} ${args.join(' ')}: ${stderr || error.message}`));
+      }
     });
   });
 }

@@ -14,7 +14,9 @@ function parse(stream: string, cuts: readonly number[] = []): ParseResult {
   for (const [index, offset] of offsets.entries()) {
     const result = parser.parse(bytes.subarray(offset, offsets[index + 1] ?? bytes.length));
     commands.push(...result.commands);
-    if (result.error !== null) return { commands, error: result.error };
+    if (result.error !== null) {
+      return { commands, error: result.error };
+    }
   }
   return { commands, error: null };
 }

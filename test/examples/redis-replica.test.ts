@@ -11,13 +11,17 @@ class LoneRaft {
   applied = 0;
 
   async apply(payload: Uint8Array): Promise<AppliedMessage<string>> {
-    if (this.error !== null) throw this.error;
+    if (this.error !== null) {
+      throw this.error;
+    }
     const position = ++this.applied;
     return { position, result: this.machine.apply({ position, payload }) };
   }
 
   async read(): Promise<number> {
-    if (this.error !== null) throw this.error;
+    if (this.error !== null) {
+      throw this.error;
+    }
     return this.applied;
   }
 
@@ -56,7 +60,9 @@ describe('Replica', () => {
 
   it('expires an overdue key before serving a read', async () => {
     await replica.write([['SET', 'short', 'x', 'PX', '20']]);
-    while (Date.now() < raft.machine.store.timeMs + 20) await passes(1);
+    while (Date.now() < raft.machine.store.timeMs + 20) {
+      await passes(1);
+    }
     expect(raft.machine.store.size).toBe(1);
     expect(await replica.read([{ type: 'get', key: 'short' }])).toBe('$-1\r\n');
     expect(raft.machine.store.size).toBe(0);
@@ -67,7 +73,9 @@ describe('Replica', () => {
     await passes(50);
     expect(raft.applied).toBe(1);
     raft.role = 'leader';
-    while (raft.machine.store.size > 0) await passes(5);
+    while (raft.machine.store.size > 0) {
+      await passes(5);
+    }
     const { applied } = raft;
     await passes(50);
     expect(raft.applied).toBe(applied);

@@ -9,8 +9,12 @@ import { Store } from '../../examples/redis-kv/store.ts';
 function execute(store: Store, line: string, timeMs = 0): string {
   store.advance(timeMs);
   const command = parseCommand(line.split(' '));
-  if (command.kind === 'write') return store.execute(command.write).slice(0, -2);
-  if (command.kind === 'read') return store.query(command.read, timeMs).slice(0, -2);
+  if (command.kind === 'write') {
+    return store.execute(command.write).slice(0, -2);
+  }
+  if (command.kind === 'read') {
+    return store.query(command.read, timeMs).slice(0, -2);
+  }
   return command.kind === 'reply' ? command.reply.slice(0, -2) : command.kind;
 }
 
@@ -149,7 +153,9 @@ describe('TTLs', () => {
   it('are cleared by SET without KEEPTTL, but kept by counters', () => {
     const store = new Store();
     execute(store, 'MSET a 1 b 1 c 1', 1000);
-    for (const key of ['a', 'b', 'c']) expect(execute(store, `EXPIRE ${key} 10`)).toBe(':1');
+    for (const key of ['a', 'b', 'c']) {
+      expect(execute(store, `EXPIRE ${key} 10`)).toBe(':1');
+    }
     execute(store, 'SET a 2');
     execute(store, 'SET b 2 KEEPTTL');
     execute(store, 'INCR c');
@@ -206,7 +212,11 @@ describe('the state machine', () => {
         let nowMs = 0;
         for (const { line, passedMs } of all) {
           nowMs += passedMs;
-          for (const [name, { deadlineMs }] of model) if (deadlineMs <= nowMs) model.delete(name);
+          for (const [name, { deadlineMs }] of model) {
+            if (deadlineMs <= nowMs) {
+              model.delete(name);
+            }
+          }
           execute(store, line, nowMs);
           applyToModel(model, line, nowMs);
           const actual = Object.fromEntries([...store.entries()].map(([name, text, ms]) => [name, [text, ms]]));
@@ -231,12 +241,18 @@ describe('the state machine', () => {
         const restored = new StoreMachine();
         let wallMs = 0;
         for (const [index, { line, passedMs }] of all.entries()) {
-          if (index === cut) restored.restore(original.snapshot());
+          if (index === cut) {
+            restored.restore(original.snapshot());
+          }
           wallMs += passedMs;
           const replies = apply(original, index + 1, line, wallMs);
-          if (index >= cut) expect(apply(restored, index + 1, line, wallMs)).toBe(replies);
+          if (index >= cut) {
+            expect(apply(restored, index + 1, line, wallMs)).toBe(replies);
+          }
         }
-        if (cut >= all.length) restored.restore(original.snapshot());
+        if (cut >= all.length) {
+          restored.restore(original.snapshot());
+        }
         expect([...restored.store.entries()]).toEqual([...original.store.entries()]);
         expect(restored.store.timeMs).toBe(original.store.timeMs);
         expect(Buffer.from(restored.snapshot())).toEqual(Buffer.from(original.snapshot()));
@@ -249,18 +265,41 @@ function applyToModel(model: Map<string, { value: string; deadlineMs: number }>,
   const [name = '', key = '', text = '', option = '', time = ''] = line.split(' ');
   const found = model.get(key);
   const put = (value: string, deadlineMs: number) => {
-    if (deadlineMs <= nowMs) model.delete(key);
-    else model.set(key, { value, deadlineMs });
+    if (deadlineMs <= nowMs) {
+      model.delete(key);
+    } else {
+      model.set(key, { value, deadlineMs });
+    }
   };
-  if (name === 'DEL') model.delete(key);
-  if (name === 'INCR') put(String(Number(found?.value ?? 0) + 1), found?.deadlineMs ?? Infinity);
-  if (name === 'PEXPIRE' && found !== undefined) put(found.value, nowMs + Number(text));
-  if (name === 'PERSIST' && found !== undefined) put(found.value, Infinity);
-  if (name !== 'SET') return;
-  if (option === 'NX' && found !== undefined) return;
-  if (option === 'XX' && found === undefined) return;
-  if (option === 'IFEQ' && found?.value !== time) return;
-  if (option === 'KEEPTTL') put(text, found?.deadlineMs ?? Infinity);
-  else if (option === 'PX') put(text, nowMs + Number(time));
-  else put(text, option === 'PXAT' ? Number(time) : Infinity);
+  if (name === 'DEL') {
+    model.delete(key);
+  }
+  if (name === 'INCR') {
+    put(String(Number(found?.value ?? 0) + 1), found?.deadlineMs ?? Infinity);
+  }
+  if (name === 'PEXPIRE' && found !== undefined) {
+    put(found.value, nowMs + Number(text));
+  }
+  if (name === 'PERSIST' && found !== undefined) {
+    put(found.value, Infinity);
+  }
+  if (name !== 'SET') {
+    return;
+  }
+  if (option === 'NX' && found !== undefined) {
+    return;
+  }
+  if (option === 'XX' && found === undefined) {
+    return;
+  }
+  if (option === 'IFEQ' && found?.value !== time) {
+    return;
+  }
+  if (option === 'KEEPTTL') {
+    put(text, found?.deadlineMs ?? Infinity);
+  } else if (option === 'PX') {
+    put(text, nowMs + Number(time));
+  } else {
+    put(text, option === 'PXAT' ? Number(time) : Infinity);
+  }
 }

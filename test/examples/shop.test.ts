@@ -18,7 +18,9 @@ function swarm(mistake: string, seeds: number) {
 
 describe.runIf(isFull && Number.parseInt(process.versions.node, 10) >= 22)('the shop', { timeout: timeoutMs }, () => {
   beforeAll(() => {
-    if (!existsSync(join(shop, 'node_modules'))) execFileSync('npm', ['ci', '--no-engine-strict'], { cwd: shop });
+    if (!existsSync(join(shop, 'node_modules'))) {
+      execFileSync('npm', ['ci', '--no-engine-strict'], { cwd: shop });
+    }
   }, timeoutMs);
 
   it.each([

@@ -7,7 +7,9 @@ type Line = Readonly<Record<string, unknown>>;
 function parserOf(lines: readonly Line[], renaming: Readonly<Record<string, string>> = {}) {
   const parser = new JsonlParser('history.jsonl');
   parser.history.aliasDetector.renaming = new Map(Object.entries(renaming));
-  for (const line of lines) parser.line(JSON.stringify(line));
+  for (const line of lines) {
+    parser.line(JSON.stringify(line));
+  }
   return parser;
 }
 

@@ -66,11 +66,15 @@ describe('clock skew', () => {
       );
       const ofTransactions = checkRwRegister(transactions, { consistencyModels: ['strict-serializable'] }).valid;
       expect([seed, isLinearizable(read(calls, errorMs))]).toEqual([seed, expected]);
-      if (ofTransactions !== 'unknown') expect([seed, ofTransactions]).toEqual([seed, expected]);
+      if (ofTransactions !== 'unknown') {
+        expect([seed, ofTransactions]).toEqual([seed, expected]);
+      }
       const counted = `${hasOrder(calls, 0)} ${expected}`;
       verdicts.set(counted, (verdicts.get(counted) ?? 0) + 1);
     }
-    for (const each of ['true true', 'false true', 'false false']) expect(verdicts.get(each)).toBeGreaterThan(3);
+    for (const each of ['true true', 'false true', 'false false']) {
+      expect(verdicts.get(each)).toBeGreaterThan(3);
+    }
   });
 });
 
@@ -102,7 +106,9 @@ function hasOrder(left: readonly Call[], errorMs: number, value: number | null =
     left.length === 0 ||
     left.some((call) => {
       const others = left.filter((other) => other !== call);
-      if (others.some((other) => isBefore(other, call)) || (call.f === 'read' && call.value !== value)) return false;
+      if (others.some((other) => isBefore(other, call)) || (call.f === 'read' && call.value !== value)) {
+        return false;
+      }
       return hasOrder(others, errorMs, call.value);
     })
   );

@@ -7,7 +7,9 @@ import { EdnError, type EdnValue } from '../../src/history/formats/edn-values.ts
 function forms(text: string, pieceLength = Number.POSITIVE_INFINITY, what: 'elements' | 'whole forms' = 'whole forms') {
   const found: EdnValue[] = [];
   const reader = new EdnReader((form) => found.push(form), what);
-  for (let at = 0; at < text.length; at += pieceLength) reader.push(text.slice(at, at + pieceLength));
+  for (let at = 0; at < text.length; at += pieceLength) {
+    reader.push(text.slice(at, at + pieceLength));
+  }
   return { found, open: reader.end() };
 }
 
@@ -54,15 +56,25 @@ describe('values', () => {
     const text = '#a.B{:k [1 "x\\"y" \\newline 9007199254740993] #_ no :z #{nil}} ; end\n(-1.5e3 :q) "" sym';
     const { found } = forms(text);
     expect(found).toHaveLength(4);
-    for (let length = 1; length < text.length; length++) expect(forms(text, length).found).toEqual(found);
+    for (let length = 1; length < text.length; length++) {
+      expect(forms(text, length).found).toEqual(found);
+    }
   });
 
   it('round-trip', () => {
     const write = (value: unknown): string => {
-      if (value === null) return 'nil';
-      if (typeof value === 'string') return JSON.stringify(value);
-      if (Array.isArray(value)) return `[${value.map(write).join(' ')}]`;
-      if (typeof value !== 'object') return String(value);
+      if (value === null) {
+        return 'nil';
+      }
+      if (typeof value === 'string') {
+        return JSON.stringify(value);
+      }
+      if (Array.isArray(value)) {
+        return `[${value.map(write).join(' ')}]`;
+      }
+      if (typeof value !== 'object') {
+        return String(value);
+      }
       return `{${Object.entries(value)
         .map(([key, field]) => `${JSON.stringify(key)} ${write(field)}`)
         .join(', ')}}`;

@@ -51,7 +51,9 @@ describe('the writer', () => {
   test('time never goes backwards', () => {
     const sink = { append: () => undefined, close: () => undefined };
     const writer = new HistoryWriter(sink, clockAt([990, 1010, 1005]), 1000);
-    for (let process = 0; process < 3; process++) writer.append(invocation(process, 'a'));
+    for (let process = 0; process < 3; process++) {
+      writer.append(invocation(process, 'a'));
+    }
     expect(writer.operations.map(({ time }) => time)).toEqual([0, 10, 10]);
   });
 });
@@ -175,7 +177,9 @@ describe('reading', () => {
     const taken: Operation[] = [];
     const take = () =>
       streamHistory(path, 'auto', vi.fn(), (history) => {
-        for (const operation of history.operations) taken.push(operation);
+        for (const operation of history.operations) {
+          taken.push(operation);
+        }
       });
     expect(take).toThrow(`${path}, line 30001: type: expected`);
     expect(taken.length).toBeGreaterThan(10_000);

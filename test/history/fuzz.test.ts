@@ -69,7 +69,9 @@ function read(bytes: Uint8Array, format: HistoryFormat | 'auto'): HistoryFile | 
   try {
     return readHistory(path, format);
   } catch (thrown) {
-    if (!(thrown instanceof UsageError)) throw thrown;
+    if (!(thrown instanceof UsageError)) {
+      throw thrown;
+    }
     expect(thrown.message).toContain(path);
     expect(thrown.remedy).toBeTruthy();
     return thrown;
@@ -94,7 +96,9 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
     const all = (read(whole, format) as HistoryFile).operations;
     property(fc.nat(whole.length), (length) => {
       const found = read(whole.subarray(0, length), format);
-      if (found instanceof UsageError) return;
+      if (found instanceof UsageError) {
+        return;
+      }
       expect(found.operations).toEqual(all.slice(0, found.operations.length));
       // Every complete line is read. A truncated one gives a warning, unless only its line break is missing.
       const lines = whole.subarray(0, length).toString('latin1').split('\n').length - 1;
@@ -106,10 +110,14 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
   it('with flipped bits, is parsed or rejected with a location', () => {
     property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(7)), { minLength: 1, maxLength: 4 }), (flips) => {
       const damaged = Buffer.from(whole);
-      for (const [at, bit] of flips) damaged[at] = damaged[at]! ^ (1 << bit);
+      for (const [at, bit] of flips) {
+        damaged[at] = damaged[at]! ^ (1 << bit);
+      }
       for (const requestedFormat of [format, 'auto'] as const) {
         const found = read(damaged, requestedFormat);
-        if (found instanceof UsageError) continue;
+        if (found instanceof UsageError) {
+          continue;
+        }
         expect(found.operations.length).toBeGreaterThan(0);
         expect(found.operations.map(({ index }) => index)).toEqual(found.operations.map((_, at) => at));
       }

@@ -5,7 +5,9 @@ import type { ParsedHistory } from '../../src/history/history-builder.ts';
 
 function parse(...lines: readonly string[]): ParsedHistory {
   const parser = new JsonlParser('history.jsonl');
-  for (const line of lines) parser.line(line);
+  for (const line of lines) {
+    parser.line(line);
+  }
   return parser.end();
 }
 

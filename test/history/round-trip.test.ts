@@ -58,12 +58,19 @@ function historyOf(
   for (const [process, { f, value: asked, answer, completion: type, late }] of steps.entries()) {
     const common = { process, f, node: 'n1', ...(keyed ? { key: process % 2 === 0 ? 'x' : 7 } : {}) };
     record({ type: 'invoke', ...common, value: keyed ? [asked] : { asked } });
-    for (const close of open.splice(0)) close();
-    if (type === null) continue;
+    for (const close of open.splice(0)) {
+      close();
+    }
+    if (type === null) {
+      continue;
+    }
     const error = type === 'ok' ? {} : { error: { code: 'timeout', message: 'no answer\n"in time"' } };
     const close = (): void => record({ type, ...common, value: keyed ? [answer] : { answer }, ...error });
-    if (late) open.push(close);
-    else close();
+    if (late) {
+      open.push(close);
+    } else {
+      close();
+    }
   }
   return history;
 }

@@ -10,7 +10,9 @@ type Line = Readonly<Record<string, unknown>>;
 
 function read(lines: readonly Line[]) {
   const parser = new JsonlParser('log');
-  for (const line of lines) parser.line(JSON.stringify(line));
+  for (const line of lines) {
+    parser.line(JSON.stringify(line));
+  }
   return { ...parser.end(), lineOf: (index: number) => parser.history.lines.get(index) };
 }
 
@@ -46,7 +48,9 @@ function registerHistory(choices: Choices): Operation[] {
   const register: Shared = {
     next: () => (choices.below(2) === 0 ? { f: 'read' } : { f: 'write', value: choices.below(4) }),
     apply: ({ f, value: given }) => {
-      if (f === 'write') value = given;
+      if (f === 'write') {
+        value = given;
+      }
       return value;
     },
   };
@@ -70,7 +74,9 @@ describe('line order does not matter if the operations have timestamps', () => {
       const isRestored = lines.some(
         ({ time }, at) => time === undefined || Number(time) < Number(lines[at - 1]?.['time']),
       );
-      if (isRestored && verdictOn(history.map(withoutIndex)) !== false) expect(verdictOn(lines)).not.toBe(false);
+      if (isRestored && verdictOn(history.map(withoutIndex)) !== false) {
+        expect(verdictOn(lines)).not.toBe(false);
+      }
     });
   }
 });

@@ -30,8 +30,12 @@ async function interrupt(
     command.pid,
     ...children.filter((pid) => readOrEmpty(`/proc/${pid}/cmdline`).includes('subprocess')).map(Number),
   ];
-  for (const pid of pids) process.kill(pid, signal);
-  if (signal === 'SIGSTOP') onTestFinished(() => pids.forEach((pid) => void process.kill(pid, 'SIGKILL')));
+  for (const pid of pids) {
+    process.kill(pid, signal);
+  }
+  if (signal === 'SIGSTOP') {
+    onTestFinished(() => pids.forEach((pid) => void process.kill(pid, 'SIGKILL')));
+  }
   // An agent that is still starting cannot be seen yet, so an earlier look would prove nothing.
   await sleep(cleanupTimeoutMs);
 }

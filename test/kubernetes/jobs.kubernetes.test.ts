@@ -80,8 +80,9 @@ beforeAll(async () => {
 afterEach(async () => {
   // Only a Job from --dry-run has this name. The commands must delete all others.
   await kubectl('delete job raft-chaos --ignore-not-found');
-  for (const name of ['nightly-runs', 'raft-chaos.failures.json'])
+  for (const name of ['nightly-runs', 'raft-chaos.failures.json']) {
     rmSync(join(project, name), { recursive: true, force: true });
+  }
   await expect.poll(() => kubectl('get jobs,pods --output=name'), { ...patiently, timeout: 90_000 }).toBe('');
 });
 

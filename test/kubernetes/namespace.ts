@@ -25,8 +25,9 @@ export class TestNamespace {
     await admin.run(['create', 'namespace', name]);
     await admin.run(['create', '--filename=kubernetes/role.yaml']);
     await admin.run(['create', 'serviceaccount', 'tester']);
-    for (const role of roles)
+    for (const role of roles) {
       await admin.run(['create', 'rolebinding', role, `--role=${role}`, `--serviceaccount=${name}:tester`]);
+    }
     const token = (await admin.run(['create', 'token', 'tester', '--duration=6h'])).trim();
     const config = await admin.json<{ users: object[] }>(['config', 'view', '--flatten', '--minify']);
     const users = config.users.map((user) => ({ ...user, user: { token } }));
@@ -92,7 +93,9 @@ function rulesOf(pid: number | undefined): string {
       stdio: 'pipe',
     });
   } catch (error) {
-    if (readOrEmpty(`/proc/${pid}/cmdline`) !== '') throw error;
+    if (readOrEmpty(`/proc/${pid}/cmdline`) !== '') {
+      throw error;
+    }
     return '';
   }
 }
@@ -100,6 +103,10 @@ function rulesOf(pid: number | undefined): string {
 /** Signals a pod's first container from outside Kubernetes. */
 export function signalContainer(pod: PodObject | undefined, signal: NodeJS.Signals): void {
   const id = pod?.status.containerStatuses?.[0]?.containerID?.replace(/.*\//, '');
-  if (id === undefined) throw new Error('the pod has no container');
-  for (const pid of pidsIn(id)) process.kill(pid, signal);
+  if (id === undefined) {
+    throw new Error('the pod has no container');
+  }
+  for (const pid of pidsIn(id)) {
+    process.kill(pid, signal);
+  }
 }

@@ -7,7 +7,9 @@ import { join } from 'node:path';
 import { packageVersion } from '../../dist/controller/versions.js';
 
 const registry = process.env.RAFT_CHAOS_REGISTRY;
-if (!registry) throw new Error('RAFT_CHAOS_REGISTRY is not set. Start a cluster with test/kubernetes/cluster.sh');
+if (!registry) {
+  throw new Error('RAFT_CHAOS_REGISTRY is not set. Start a cluster with test/kubernetes/cluster.sh');
+}
 const options = { cwd: join(import.meta.dirname, '../..'), encoding: 'utf8', stdio: 'pipe' };
 const run = (command, ...args) => execFileSync(command, args, options).trim();
 const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));

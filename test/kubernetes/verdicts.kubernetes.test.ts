@@ -19,8 +19,9 @@ async function runIn({ target, environment, name }: TestNamespace, args: readonl
 
 function expectAllEffective(runs: readonly Results[]): void {
   const effective = runs.flatMap((results) => results.faults).filter((fault) => fault.effective);
-  for (const name of faults)
+  for (const name of faults) {
     expect(effective.filter(({ nemesis }) => nemesis === name).length, name).toBeGreaterThanOrEqual(seeds.length);
+  }
 }
 
 describe('the built-in nodes', () => {

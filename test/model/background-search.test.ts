@@ -34,7 +34,9 @@ function steppedClock(): { clock: Clock; run(): number } {
   };
   const run = (): number => {
     let slices = 0;
-    for (let fire = due.shift(); fire !== undefined; fire = due.shift(), slices++) fire();
+    for (let fire = due.shift(); fire !== undefined; fire = due.shift(), slices++) {
+      fire();
+    }
     return slices;
   };
   return { clock, run };
@@ -116,7 +118,9 @@ describe('background search', () => {
     const small: typeof model = {
       ...model,
       next: (state, action) => {
-        if (state.passes === 3) throw new ChaosError('model-too-large', 'the model is too large');
+        if (state.passes === 3) {
+          throw new ChaosError('model-too-large', 'the model is too large');
+        }
         return model.next(state, action);
       },
     };

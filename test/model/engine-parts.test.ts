@@ -75,7 +75,9 @@ describe('the visited set', () => {
     let added = 0;
     for (let i = 0; i < count; i++) {
       hashPlain(i, key);
-      if (set.insert(key, i, -i)) added++;
+      if (set.insert(key, i, -i)) {
+        added++;
+      }
       if (set.isFull) {
         set.grow();
         max = Math.max(max, set.bytes / (i + 1));
@@ -113,11 +115,15 @@ describe('the frontier', () => {
       depth: i + 1,
       pending: i % 256,
     }));
-    for (const entry of entries) writer.push(entry);
+    for (const entry of entries) {
+      writer.push(entry);
+    }
     writer.flush();
     const read = blocks.flatMap((block) => {
       const found = [];
-      for (const reader = new FrontierReader(block); !reader.done; ) found.push(reader.next());
+      for (const reader = new FrontierReader(block); !reader.done; ) {
+        found.push(reader.next());
+      }
       return found;
     });
     expect(blocks.length).toBeGreaterThan(1);
@@ -139,8 +145,12 @@ describe('the component store and pair table', () => {
 
   it('retain all pairs after resizing', () => {
     const table = new PairTable();
-    for (let i = 1; i <= 50_000; i++) table.add(i, -i, i);
-    for (let i = 1; i <= 50_000; i += 7) expect(table.get(i, -i)).toBe(i);
+    for (let i = 1; i <= 50_000; i++) {
+      table.add(i, -i, i);
+    }
+    for (let i = 1; i <= 50_000; i += 7) {
+      expect(table.get(i, -i)).toBe(i);
+    }
     expect(table.get(1, 1)).toBe(0);
     expect(table.size).toBe(50_000);
   });

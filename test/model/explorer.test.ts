@@ -31,8 +31,9 @@ function walk<State, Action>(model: Model<State, Action>, ...descriptions: strin
   let response = getStateResponse(model, []);
   for (const description of descriptions) {
     const action = response.actions.find((candidate) => candidate.description === description);
-    if (action === undefined)
+    if (action === undefined) {
       throw new Error(`no ${description} among ${response.actions.map((other) => other.description)}`);
+    }
     response = getStateResponse(model, [...response.path.map((step) => step.fingerprint), action.fingerprint]);
   }
   return response;
@@ -206,7 +207,9 @@ describe('the server', () => {
 
   it('is read-only', async () => {
     const { url } = await serve(ballGame());
-    for (const method of ['POST', 'PUT', 'DELETE', 'OPTIONS']) expect((await get(url, {}, method)).status).toBe(405);
+    for (const method of ['POST', 'PUT', 'DELETE', 'OPTIONS']) {
+      expect((await get(url, {}, method)).status).toBe(405);
+    }
   });
 
   it('reports a port that is in use', async () => {

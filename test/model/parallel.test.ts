@@ -53,7 +53,9 @@ describe('a search on several threads', () => {
     );
     expect(unique).toBeGreaterThan(10_000);
     expect(path?.steps.length).toBe(singleThreaded?.path?.steps.length);
-    if (path) expect(fingerprintsOf(model, path)).toHaveLength(path.steps.length + 1);
+    if (path) {
+      expect(fingerprintsOf(model, path)).toHaveLength(path.steps.length + 1);
+    }
   });
 
   it('runs random walks on all threads', async () => {

@@ -76,7 +76,9 @@ describe('the search finds each mutant by a shortest path, which the driver can 
       const violated = result.findings.filter((finding) => outcomeOf(result, finding) === 'violated');
       expect(violated.map(({ property, path }) => [property.name, path?.steps.length])).toContainEqual(found[name]);
       for (const { path } of violated) {
-        if (path !== null) await replayOnDrivers(model, mutant.scope, mutant.protocol, path);
+        if (path !== null) {
+          await replayOnDrivers(model, mutant.scope, mutant.protocol, path);
+        }
       }
     },
   );

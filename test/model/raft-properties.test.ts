@@ -87,7 +87,9 @@ describe('client guarantees', () => {
   it('are violated if a broadcast is committed twice', () => {
     const twice: Step = (state, event) => {
       const next = step(state, event);
-      if (event.type !== 'receive' || event.message.kind !== 'forward') return next;
+      if (event.type !== 'receive' || event.message.kind !== 'forward') {
+        return next;
+      }
       const again = step(next.state, event);
       return { state: again.state, effects: [...next.effects, ...again.effects] };
     };

@@ -18,7 +18,9 @@ const minWalks = isLong ? 30 : 3;
 function randomPath(model: RaftModel, seed: number, length: number): Path<SystemState, ActorAction> {
   const random = seededRandom(seed);
   const [initial] = model.initialStates();
-  if (initial === undefined) throw new Error('there is an initial state');
+  if (initial === undefined) {
+    throw new Error('there is an initial state');
+  }
   const steps: PathStep<SystemState, ActorAction>[] = [];
   let state = initial;
   while (steps.length < length) {
@@ -28,7 +30,9 @@ function randomPath(model: RaftModel, seed: number, length: number): Path<System
     const step = (isFaultFree ? [...any.filter(isQuiet), ...any] : any)
       .map((action) => ({ action, state: model.next(state, action) }))
       .find((candidate) => candidate.state !== null);
-    if (step === undefined || step.state === null) break;
+    if (step === undefined || step.state === null) {
+      break;
+    }
     steps.push({ action: step.action, state: step.state });
     state = step.state;
   }
@@ -82,7 +86,9 @@ describe("the library's driver reaches the same states as the model", () => {
       const path = randomPath(model, seed, 100);
       await replayOnDrivers(model, scope, { step, recover }, path);
       for (const { name, expectation, holds } of model.properties) {
-        if (expectation === 'sometimes' && path.steps.some(({ state }) => holds(state))) seen.add(name);
+        if (expectation === 'sometimes' && path.steps.some(({ state }) => holds(state))) {
+          seen.add(name);
+        }
       }
     }
     // Otherwise the test would be vacuous.

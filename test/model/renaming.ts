@@ -26,22 +26,38 @@ export function inverse(permutation: Permutation): Permutation {
 /** `key` is the property that holds the value. If `requests` is true, request IDs and payloads are one-based node IDs. */
 export function renamed(value: unknown, permutation: Permutation, requests: boolean, key = ''): unknown {
   const node = (id: number): number => permutation[id]!;
-  if (typeof value === 'string') return value.replace(/\bn([1-9])\b/g, (_, id) => `n${node(Number(id) - 1) + 1}`);
+  if (typeof value === 'string') {
+    return value.replace(/\bn([1-9])\b/g, (_, id) => `n${node(Number(id) - 1) + 1}`);
+  }
   if (typeof value === 'number') {
-    if (['id', 'node', 'from', 'to'].includes(key)) return node(value);
+    if (['id', 'node', 'from', 'to'].includes(key)) {
+      return node(value);
+    }
     return requests && ['requestId', 'forwarded', 'delivered'].includes(key) ? node(value - 1) + 1 : value;
   }
-  if (value instanceof Uint8Array) return requests ? value.map((byte) => node(byte - 1) + 1) : value;
+  if (value instanceof Uint8Array) {
+    return requests ? value.map((byte) => node(byte - 1) + 1) : value;
+  }
   // Session IDs are not node IDs.
-  if (key === 'sessions') return value;
+  if (key === 'sessions') {
+    return value;
+  }
   if (Array.isArray(value)) {
     const items = value.map((item) => renamed(item, permutation, requests, key));
-    if (key === 'progress') return value.map((_, id) => items[permutation.indexOf(id)]);
-    if (key === 'votes') return items.sort();
-    if (items.every(isMember)) return items.sort((a, b) => (a.id < b.id ? -1 : 1));
+    if (key === 'progress') {
+      return value.map((_, id) => items[permutation.indexOf(id)]);
+    }
+    if (key === 'votes') {
+      return items.sort();
+    }
+    if (items.every(isMember)) {
+      return items.sort((a, b) => (a.id < b.id ? -1 : 1));
+    }
     return key === 'heldEffects' ? items.sort(byReceiver) : items;
   }
-  if (typeof value !== 'object' || value === null) return value;
+  if (typeof value !== 'object' || value === null) {
+    return value;
+  }
   return Object.fromEntries(
     Object.entries(value).map(([name, part]) => [name, renamed(part, permutation, requests, name)]),
   );
@@ -72,7 +88,9 @@ export function renamedBy<L, M, I, P>(
   permutation: Permutation,
 ): unknown {
   const value = part as { history: P } | { from: number; to: number; message: M } | { id: number; local: L };
-  if ('history' in value) return { history: symmetry.history(value.history, permutation) };
+  if ('history' in value) {
+    return { history: symmetry.history(value.history, permutation) };
+  }
   if ('message' in value) {
     return {
       from: permutation[value.from],
@@ -113,7 +131,9 @@ export class Renamer {
     const words = [state[stateLayout.crashes]!, this.#inputs(state[stateLayout.inputs]!, permutation)];
     const parts = this.partsOf(state).map((part) => this.#part(part, order));
     words.push(parts[0]!);
-    for (let id = 0; id < this.#nodes; id++) words.push(parts[1 + permutation.indexOf(id)]!);
+    for (let id = 0; id < this.#nodes; id++) {
+      words.push(parts[1 + permutation.indexOf(id)]!);
+    }
     return [...words, ...this.#sortMessages(parts.slice(1 + this.#nodes))];
   }
 
@@ -127,7 +147,9 @@ export class Renamer {
 
   #part(part: number, order: number): number {
     const cached = this.#cache.get(part);
-    if (cached !== undefined) return cached[order]!;
+    if (cached !== undefined) {
+      return cached[order]!;
+    }
     const value = this.value(part);
     const ids = permutations.map((permutation) => this.#store.idOf(renamed(value, permutation, this.#requests)));
     this.#cache.set(part, ids);
@@ -136,14 +158,18 @@ export class Renamer {
 
   /** If each node has its own input, node `id` has input `id`. */
   #inputs(delivered: number, permutation: Permutation): number {
-    if (!this.#requests) return delivered;
+    if (!this.#requests) {
+      return delivered;
+    }
     return permutation.reduce((bits, to, from) => ((delivered & (1 << from)) === 0 ? bits : bits | (1 << to)), 0);
   }
 
   /** Sorts messages as the network does: by ID, or by channel and then send order. */
   #sortMessages(messages: readonly number[]): number[] {
     const sortKey = (message: number): number => {
-      if (!this.#ordered) return message;
+      if (!this.#ordered) {
+        return message;
+      }
       const { from, to } = this.value(message) as { from: number; to: number };
       return from * this.#nodes + to;
     };

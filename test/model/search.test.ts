@@ -17,7 +17,9 @@ describe('eventually', () => {
   const outcome = (edges: Record<number, number[]>, target: number) => {
     const result = searchBreadthFirst(graph(edges, [reaches(target)]));
     const [finding] = result.findings;
-    if (finding === undefined) throw new Error('there is a property');
+    if (finding === undefined) {
+      throw new Error('there is a property');
+    }
     return { outcome: outcomeOf(result, finding), path: finding.path?.steps.map(({ state }) => state) };
   };
 
@@ -77,7 +79,9 @@ describe('paths', () => {
   it('can be replayed from their fingerprints', () => {
     const model = hanoi(4);
     const path = searchBreadthFirst(model).findings[0]?.path;
-    if (!path) throw new Error('there is a path');
+    if (!path) {
+      throw new Error('there is a path');
+    }
     const fingerprints = fingerprintsOf(model, path);
     expect(fingerprints).toHaveLength(16);
     expect(stateFingerprint(model, path.initial)).toBe(fingerprints[0]);

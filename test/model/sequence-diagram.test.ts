@@ -8,11 +8,15 @@ const model = ballGame({ maxPasses: 9 });
 
 function pathOf(...actions: BallAction[]): Path<BallState, BallAction> {
   const [initial] = model.initialStates();
-  if (initial === undefined) throw new Error('there is one');
+  if (initial === undefined) {
+    throw new Error('there is one');
+  }
   let state = initial;
   const steps = actions.map((action) => {
     const next = model.next(state, action);
-    if (next === null) throw new Error(`${action} changes nothing`);
+    if (next === null) {
+      throw new Error(`${action} changes nothing`);
+    }
     state = next;
     return { action, state };
   });
@@ -85,9 +89,13 @@ describe('the layout of a sequence diagram', () => {
       expect(anchor === 'start' ? x : x - own).toBeGreaterThanOrEqual(0);
       expect(y).toBeLessThan(height);
     }
-    for (const { toX, toY } of arrows) expect(toX <= width && toY <= height).toBe(true);
+    for (const { toX, toY } of arrows) {
+      expect(toX <= width && toY <= height).toBe(true);
+    }
     const baselines = labels.map(({ y }) => y).sort((a, b) => a - b);
-    for (const [at, y] of baselines.entries()) expect(y - (baselines[at - 1] ?? 0)).toBeGreaterThanOrEqual(12);
+    for (const [at, y] of baselines.entries()) {
+      expect(y - (baselines[at - 1] ?? 0)).toBeGreaterThanOrEqual(12);
+    }
   });
 });
 

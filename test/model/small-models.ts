@@ -40,7 +40,9 @@ export function slidingPuzzle(width: number, height: number) {
       const hole = state.indexOf(0);
       const from = hole + by;
       const wraps = Math.abs(by) === 1 && Math.floor(hole / width) !== Math.floor(from / width);
-      if (from < 0 || from >= cells || wraps) return null;
+      if (from < 0 || from >= cells || wraps) {
+        return null;
+      }
       return state.with(hole, state[from]!).with(from, 0);
     },
   });
@@ -87,8 +89,12 @@ export function increment(threads: number, symmetry: boolean) {
     actions: (state) => [...state.threads.keys()],
     next: ({ counter, threads: all }, index) => {
       const thread = all[index];
-      if (thread === undefined || thread.at === 3) return null;
-      if (thread.at === 1) return { counter, threads: all.with(index, { at: 2, read: counter }) };
+      if (thread === undefined || thread.at === 3) {
+        return null;
+      }
+      if (thread.at === 1) {
+        return { counter, threads: all.with(index, { at: 2, read: counter }) };
+      }
       return { counter: thread.read + 1, threads: all.with(index, { ...thread, at: 3 }) };
     },
     ...(symmetry ? { representative: sorted } : {}),
@@ -112,10 +118,18 @@ export function dieHard() {
     initialStates: () => [{ small: 0, big: 0 }],
     actions: () => moves,
     next: ({ small, big }, move) => {
-      if (move === 'fill-small') return { small: 3, big };
-      if (move === 'fill-big') return { small, big: 5 };
-      if (move === 'empty-small') return { small: 0, big };
-      if (move === 'empty-big') return { small, big: 0 };
+      if (move === 'fill-small') {
+        return { small: 3, big };
+      }
+      if (move === 'fill-big') {
+        return { small, big: 5 };
+      }
+      if (move === 'empty-small') {
+        return { small: 0, big };
+      }
+      if (move === 'empty-big') {
+        return { small, big: 0 };
+      }
       const poured = move === 'small-to-big' ? Math.min(small, 5 - big) : -Math.min(big, 3 - small);
       return { small: small - poured, big: big + poured };
     },

@@ -33,19 +33,25 @@ function kinds<State>(plain: Model<State, unknown>, kind: (state: State) => stri
   let level: State[] = [];
   const reach = (state: State): void => {
     const key = stateFingerprint(plain, state);
-    if (seen.has(key)) return;
+    if (seen.has(key)) {
+      return;
+    }
     seen.add(key);
     found.add(kind(state));
     level.push(state);
   };
-  for (const state of plain.initialStates()) reach(state);
+  for (const state of plain.initialStates()) {
+    reach(state);
+  }
   for (let at = 1; at < depth; at++) {
     const before = level;
     level = [];
     for (const state of before) {
       for (const action of plain.actions(state)) {
         const next = plain.next(state, action);
-        if (next !== null) reach(next);
+        if (next !== null) {
+          reach(next);
+        }
       }
     }
   }
@@ -64,7 +70,9 @@ function sampleStates(model: RaftModel, steps: number): SystemState[] {
     for (let step = 0; step < steps; step++) {
       states.push(state);
       const next = successors(model, state);
-      if (next.length === 0) break;
+      if (next.length === 0) {
+        break;
+      }
       state = random.pick(next);
     }
   }
@@ -202,7 +210,9 @@ describe('a reduced search has the same outcome for each property', () => {
   ];
   it.each(quick.filter(isSelected))('%s', (name) => {
     const mutant = mutants.find((known) => known.name === name);
-    if (mutant === undefined) throw new Error(`no mutant ${name}`);
+    if (mutant === undefined) {
+      throw new Error(`no mutant ${name}`);
+    }
     const outcomes = (symmetry: boolean) => {
       const result = searchBreadthFirst(raftModel({ ...mutant.scope, symmetry }, mutant.protocol));
       return result.findings.map((finding) => [outcomeOf(result, finding), finding.path?.steps.length]);

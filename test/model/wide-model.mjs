@@ -11,7 +11,9 @@ export function wideModel({ initial, parents, width, failsAt }) {
     actions: (state) => (state < parents ? Array.from({ length: width }, (_, branch) => branch) : []),
     next: (state, branch) => {
       const next = initial + state * width + branch;
-      if (next >= failsAt) throw Object.assign(new Error('the model is too large'), { code: 'model-too-large' });
+      if (next >= failsAt) {
+        throw Object.assign(new Error('the model is too large'), { code: 'model-too-large' });
+      }
       return next;
     },
     withinBoundary: () => true,

@@ -67,7 +67,9 @@ describe('a model that grows too large', () => {
     const result = await searchInParallel(searched, source, { strategy, workers, seed: 1, walks: 1000 });
     expect(result.stopReason).toBe('too-large');
     expect(result.findings[1]?.path).toBeNull();
-    if (strategy === 'simulation') return;
+    if (strategy === 'simulation') {
+      return;
+    }
     expect(result.unique).toBeGreaterThanOrEqual(110_000);
     expect(result.findings[0]?.path?.steps).toEqual([]);
   });

@@ -22,7 +22,9 @@ async function healEvidence(
     expect(await inject('fault')).toMatchObject({ effective: false });
     await untilBroadcast(simulation, 'n2', 'during');
     await sleep(simulation.clock, 3000);
-    for (const message of ['a', 'b', 'c', 'd', 'e', 'f']) await untilBroadcast(simulation, 'n2', message);
+    for (const message of ['a', 'b', 'c', 'd', 'e', 'f']) {
+      await untilBroadcast(simulation, 'n2', message);
+    }
     await sleep(simulation.clock, 3000);
     return heal('fault');
   };

@@ -15,8 +15,12 @@ async function faultTimes(servedAfterMs: number, partitionPeriod = '', killPerio
   const trial = createFailoverTest(clock, 10_000);
   const faults: { [f: string]: number } = {};
   const record: FaultDeps['record'] = ({ type, f }) => {
-    if (type === 'invoke') faults[f] ??= (clock.nowNs() - beginNs) / 1e9;
-    if (type !== 'info' || f !== 'start-partition') return;
+    if (type === 'invoke') {
+      faults[f] ??= (clock.nowNs() - beginNs) / 1e9;
+    }
+    if (type !== 'info' || f !== 'start-partition') {
+      return;
+    }
     // One client succeeds regularly. Another always fails, but only uses the node that the fault hits.
     const request = (): void => {
       const isServed = clock.nowNs() - beginNs > servedAfterMs * 1e6;
@@ -24,7 +28,9 @@ async function faultTimes(servedAfterMs: number, partitionPeriod = '', killPerio
         trial.observe({ process, type: 'invoke', f: 'write', node });
         trial.observe({ process, type: isServed && node === 'n2' ? 'ok' : 'info', f: 'write', node });
       }
-      if (!trial.isDone) clock.setTimer(200, request);
+      if (!trial.isDone) {
+        clock.setTimer(200, request);
+      }
     };
     request();
   };

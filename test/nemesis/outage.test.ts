@@ -17,7 +17,9 @@ async function withCluster(
   await cluster.drive(cluster.start());
   await cluster.drive(scenario(fault));
   await cluster.drive(cluster.healAll());
-  for (const node of cluster.nodes) await cluster.drive(untilResponds(cluster, node));
+  for (const node of cluster.nodes) {
+    await cluster.drive(untilResponds(cluster, node));
+  }
 }
 
 interface BoundFault {

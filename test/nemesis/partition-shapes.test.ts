@@ -89,7 +89,9 @@ it('lets every node of a ring reach a different majority', () => {
     const majorities = ring.map((to) =>
       ring.filter((from) => !cut.some((link) => link.from === from && link.to === to)),
     );
-    for (const node of majorities) expect(node.length).toBeGreaterThan(count / 2);
+    for (const node of majorities) {
+      expect(node.length).toBeGreaterThan(count / 2);
+    }
     expect(new Set(majorities.map((node) => node.join(' '))).size).toBe(count);
   }
 });

@@ -16,7 +16,9 @@ it('reads the faults with their targets and times from a history', async () => {
   const plan = extractFaultPlan(operations);
   expect(plan.map(({ nemesis }) => nemesis)).toEqual(results.faults.map(({ nemesis }) => nemesis));
   expect(plan.map(({ startNs }) => startNs)).toEqual(results.faults.map(({ startTime }) => startTime));
-  for (const { startNs, stopNs } of plan) expect(stopNs).toBeGreaterThan(startNs);
+  for (const { startNs, stopNs } of plan) {
+    expect(stopNs).toBeGreaterThan(startNs);
+  }
 });
 
 it.runIf(isLong)('replays the same faults on the same nodes at the same times', async () => {

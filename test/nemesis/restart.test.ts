@@ -28,7 +28,9 @@ it('restarts the leader last, every second time at new addresses', () =>
     const nemesis = createNemesis(parseNemesis('restart'), { random: seededRandom(1), nodes: cluster.nodes });
     const targets = [(await nemesis.choose(cluster)).target, (await nemesis.choose(cluster)).target];
     expect(targets.map(({ addresses }) => addresses).sort()).toEqual(['new', 'same']);
-    for (const { nodes } of targets) expect((nodes as string[]).at(-1)).toBe(await findLeader(cluster, 1000));
+    for (const { nodes } of targets) {
+      expect((nodes as string[]).at(-1)).toBe(await findLeader(cluster, 1000));
+    }
   }));
 
 it.runIf(isLong)(
@@ -53,7 +55,9 @@ it.runIf(isLong)(
           `round ${round}`,
         );
         expect([effective, evidence.length]).toEqual([true, 3]);
-        for (const sentence of evidence) expect(sentence).toMatch(/connection accepted, ready, at \S+ instead of/);
+        for (const sentence of evidence) {
+          expect(sentence).toMatch(/connection accepted, ready, at \S+ instead of/);
+        }
       }
       expect(cluster.plan.nodes.map(({ host }) => host)).not.toEqual(nodes);
       expect(new Set(cluster.plan.nodes.map(({ host }) => host)).size).toBe(3);
@@ -88,7 +92,9 @@ it('refuses new addresses if the backend does not support them', () =>
       true,
     ]);
     const nemesis = createNemesis(parseNemesis('restart'), { random: seededRandom(1), nodes: cluster.nodes });
-    for (const _ of [1, 2]) expect((await nemesis.choose(fixed)).target).toMatchObject({ addresses: 'same' });
+    for (const _ of [1, 2]) {
+      expect((await nemesis.choose(fixed)).target).toMatchObject({ addresses: 'same' });
+    }
     expect(() =>
       getNemesisKind('restart').createFault({ nodes: ['n1'], addresses: 'new', signal: 'kill' }, fixed),
     ).toThrow(UsageError);

@@ -30,7 +30,9 @@ it('scheduled faults start on time, may overlap, and resolve the leader when the
   expect(oneWay).toMatchObject({ description: 'n1 ↛ n2 n3 n4 n5', effective: true });
   expect(results.faults.map(({ startTime }) => Math.round(startTime / 1e9))).toEqual([2, 4, 7]);
   const durationsMs = results.faults.map(({ injectedTime = 0, stopTime = 0 }) => (stopTime - injectedTime) / 1e6);
-  for (const [index, duration] of [3000, 1500, 1000].entries()) expect(durationsMs[index]).toBeCloseTo(duration);
+  for (const [index, duration] of [3000, 1500, 1000].entries()) {
+    expect(durationsMs[index]).toBeCloseTo(duration);
+  }
 });
 
 it.each([

@@ -25,7 +25,9 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
   cluster.onStep?.((step) => void steps.push({ ...step, atNs: clock.nowNs() }));
   const record: FaultDeps['record'] = ({ type, f, value }) => {
     const { hit: [node = ''] = [] } = value as { readonly hit?: readonly string[] };
-    if (type === 'invoke' && f === 'start-kill') faults.push({ node, atNs: clock.nowNs() });
+    if (type === 'invoke' && f === 'start-kill') {
+      faults.push({ node, atNs: clock.nowNs() });
+    }
   };
   const runNemesis = (spec: string) => {
     const context = { random: seededRandom(1), nodes: cluster.nodes };
@@ -72,11 +74,15 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
 const causes: Readonly<Record<StepKind, (cluster: SimCluster) => Promise<unknown>>> = {
   candidacy: async (cluster) => cluster.kill((await findLeader(cluster, 1000)) ?? ''),
   snapshot: async (cluster) => {
-    for (let message = 0; message < 40; message++) await untilBroadcast(cluster, 'n1', `m${message}`);
+    for (let message = 0; message < 40; message++) {
+      await untilBroadcast(cluster, 'n1', `m${message}`);
+    }
   },
   'catch-up': async (cluster) => {
     await cluster.kill('n3');
-    for (let message = 0; message < 60; message++) await untilBroadcast(cluster, 'n1', `m${message}`);
+    for (let message = 0; message < 60; message++) {
+      await untilBroadcast(cluster, 'n1', `m${message}`);
+    }
     await cluster.restart('n3');
   },
   start: async (cluster) => {

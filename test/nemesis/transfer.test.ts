@@ -59,8 +59,9 @@ it('never chooses the current leader', () =>
     const nemesis = createNemesis(parseNemesis('transfer:hops=20'), { random: seededRandom(1), nodes: cluster.nodes });
     const transferees = (await nemesis.choose(cluster)).target['nodes'] as string[];
     expect(transferees).toHaveLength(20);
-    for (const [index, transferee] of transferees.entries())
+    for (const [index, transferee] of transferees.entries()) {
       expect(transferee).not.toBe(transferees[index - 1] ?? leader);
+    }
   }));
 
 it.each(['hops=0', 'hops=x'])('refuses %s', (option) => {

@@ -78,7 +78,9 @@ describe('the batch scheduler', () => {
     const first = [1, 2, 3, 4, 5].flatMap(() => scheduler.next('docker', () => true) ?? []);
     const resumed = new BatchScheduler(tests, 7, 4, singleShard);
     // The last batch had not ended when the machine stopped.
-    for (const batch of first.slice(0, 4)) resumed.recordResult(recordOf(batch));
+    for (const batch of first.slice(0, 4)) {
+      resumed.recordResult(recordOf(batch));
+    }
     const rest = allBatches(resumed);
     expect(rest.length).toBe(12 - 4 + 1);
     expect(rest[0]).toContain(`${first[4]?.test.name} ${first[4]?.index}:`);

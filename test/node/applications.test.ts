@@ -24,14 +24,22 @@ it.each(applications)(
     withNodes(3, { application, paddingBytes: 5000, compaction }, async (nodes) => {
       const { world, names } = nodes;
       await add(nodes, 'n1', 1, 12);
-      for (const node of names) expect(await elementsAt(nodes, node)).toEqual(upTo(12));
+      for (const node of names) {
+        expect(await elementsAt(nodes, node)).toEqual(upTo(12));
+      }
       // All nodes lose their unsynced database writes and replay them from the log.
-      for (const node of names) world.host(node).powerLoss();
+      for (const node of names) {
+        world.host(node).powerLoss();
+      }
       const stops = await Promise.all(names.map((node) => nodes.start(node)));
       // These connections are from before the power cut.
-      for (const node of names) await elementsAt(nodes, node).catch(() => null);
+      for (const node of names) {
+        await elementsAt(nodes, node).catch(() => null);
+      }
       await add(nodes, 'n2', 13, 14);
-      for (const node of names) expect(await elementsAt(nodes, node)).toEqual(upTo(14));
+      for (const node of names) {
+        expect(await elementsAt(nodes, node)).toEqual(upTo(14));
+      }
       await Promise.all(stops.map((stop) => stop()));
       const refused = await nodes.post('n1', '/broadcast', { message: 'too late' });
       expect(refused.body).toMatchObject({ error: { code: 'stopped', definite: true } });

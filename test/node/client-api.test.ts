@@ -30,14 +30,18 @@ it('a read on any node returns the last written value', () =>
     expect((await nodes.post('n1', '/write', { key: 'x', value: 1 })).body).toEqual({ key: 'x' });
     expect((await nodes.post('n2', '/cas', { key: 'x', from: 1, to: 2 })).body).toEqual({ key: 'x' });
     expect(errorOf(await nodes.post('n3', '/cas', { key: 'x', from: 1, to: 3 }))).toEqual([409, 'cas-mismatch', true]);
-    for (const node of nodes.names) expect((await nodes.get(node, '/read?key=x')).body).toEqual({ key: 'x', value: 2 });
+    for (const node of nodes.names) {
+      expect((await nodes.get(node, '/read?key=x')).body).toEqual({ key: 'x', value: 2 });
+    }
     expect((await nodes.get('n1', '/read?key=y')).body).toEqual({ key: 'y', value: null });
   }));
 
 it('a request waits for a leader, and then fails definitely', () =>
   withNodes(3, {}, async (nodes) => {
     await nodes.post('n1', '/write', { key: 'x', value: 1 });
-    for (const other of ['n2', 'n3']) nodes.world.host(other).crash();
+    for (const other of ['n2', 'n3']) {
+      nodes.world.host(other).crash();
+    }
     // The leader notices from missing heartbeat responses that it has lost its quorum.
     await nodes.get('n1', '/read?key=x');
     expect(errorOf(await nodes.post('n1', '/write', { key: 'x', value: 2 }))).toEqual([503, 'no-leader', true]);
@@ -49,7 +53,9 @@ it('a request waits for a leader, and then fails definitely', () =>
 
 it('a restarted node recovers its state from the snapshot and the log', () =>
   withNodes(1, { compaction: { snapshotEvery: 5, keptEntries: 0 } }, async (nodes) => {
-    for (let value = 1; value <= 12; value++) await nodes.post('n1', '/write', { key: 'x', value });
+    for (let value = 1; value <= 12; value++) {
+      await nodes.post('n1', '/write', { key: 'x', value });
+    }
     await nodes.post('n1', '/txn', { operations: [['append', 'y', 1]] });
     const before = await nodes.get('n1', '/deliveries?from=1');
     nodes.world.host('n1').crash();

@@ -40,7 +40,9 @@ describe('a bit flipped anywhere in a log', () => {
     const paths = new Set<string>();
     for (let fraction = 0; fraction <= 100; fraction++) {
       const location = logCorruption.chooseByte(disk, fraction / 100);
-      if (location === null) return expect.unreachable();
+      if (location === null) {
+        return expect.unreachable();
+      }
       paths.add(location.path);
       const flip = { ...location, bit: fraction % 8 };
       disk.flipBit(flip.path, flip.byte, flip.bit);
@@ -63,7 +65,9 @@ describe('a bit flipped anywhere in a log', () => {
     const { disk, refusal: startupError } = await deadNode();
     const location = logCorruption.chooseByte(disk, 0.3);
     const other = logCorruption.chooseByte(disk, 0.8);
-    if (location === null || other === null) return expect.unreachable();
+    if (location === null || other === null) {
+      return expect.unreachable();
+    }
     const flip = { ...location, bit: 1 };
     disk.flipBit(flip.path, flip.byte, flip.bit);
     const error = await startupError();

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { ProtocolRule, RuleViolation } from '../../src/checker/protocol.ts';
-import { ProtocolMonitor } from '../../src/raft-rules/rules/protocol-monitor.ts';
-import type { LogView } from '../../src/raft-rules/rules/rules.ts';
 import type { Effect, Event, Step } from '../../src/raft/protocol/events.ts';
 import type { Message } from '../../src/raft/protocol/messages.ts';
 import type { DurableState, State } from '../../src/raft/protocol/state.ts';
 import { recover, step, stepBatch } from '../../src/raft/protocol/step.ts';
+import { ProtocolMonitor } from '../../src/raft-rules/rules/protocol-monitor.ts';
+import type { LogView } from '../../src/raft-rules/rules/rules.ts';
 import { mutants } from '../raft/protocol/mutants.ts';
 import { Player, schedules } from '../raft/protocol/schedules.ts';
 import { members, smallConfig } from '../raft/protocol/setup.ts';
@@ -17,12 +17,16 @@ function firstViolation(maxSchedules: number, step?: Step): RuleViolation | unde
   for (const { config, events: faults } of fc.sample(schedules, { numRuns: maxSchedules, seed: 7 })) {
     const player = new Player(config, { ...(step && { step }), goesOn: true });
     try {
-      for (const fault of faults) player.play(fault);
+      for (const fault of faults) {
+        player.play(fault);
+      }
     } catch {
       // A violated client guarantee is thrown as an exception.
     }
     const [violations] = player.cluster.violations;
-    if (violations !== undefined) return violations;
+    if (violations !== undefined) {
+      return violations;
+    }
   }
   return undefined;
 }
@@ -230,7 +234,9 @@ it('allows a leader to commit with the new configuration and step down in the sa
   const rulesViolatedBy = (isDeposed: boolean): readonly string[] => {
     const reported: RuleViolation[] = [];
     const monitor = new ProtocolMonitor((violations) => reported.push(violations));
-    for (const id of ['n2', 'n3']) monitoredNode(monitor, { term: 1, entries }, id)(role);
+    for (const id of ['n2', 'n3']) {
+      monitoredNode(monitor, { term: 1, entries }, id)(role);
+    }
     const alone = recover(
       { ...smallConfig, id: 'n1', initial: members('n1') },
       { ...empty, term: 1, entries },

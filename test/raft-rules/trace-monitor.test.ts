@@ -2,12 +2,12 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import type { ProtocolRule, RuleViolation } from '../../src/checker/protocol.ts';
-import { parseTraceLine } from '../../src/raft-rules/parse-trace.ts';
 import { Tracer } from '../../src/node/program/tracer.ts';
-import { TraceMonitor } from '../../src/raft-rules/rules/trace-monitor.ts';
-import type { TraceEvent } from '../../src/raft-rules/trace.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
 import type { NodeId } from '../../src/raft/protocol/messages.ts';
+import { parseTraceLine } from '../../src/raft-rules/parse-trace.ts';
+import { TraceMonitor } from '../../src/raft-rules/rules/trace-monitor.ts';
+import type { TraceEvent } from '../../src/raft-rules/trace.ts';
 import { mutants } from '../raft/protocol/mutants.ts';
 import { Player, type Schedule, schedules } from '../raft/protocol/schedules.ts';
 import { isLong } from '../support/long.ts';
@@ -31,7 +31,9 @@ class Traces {
     const boot = this.#boots.filter((other) => other.node === node).length;
     const append = (line: string): void => {
       const event = parseTraceLine(line);
-      if (event === null) throw new Error(`no line of a trace: ${line}`);
+      if (event === null) {
+        throw new Error(`no line of a trace: ${line}`);
+      }
       events.push(event);
     };
     return new Tracer({ nowNs: () => ++this.#now, append }, node, boot, (payload) => new TextDecoder().decode(payload));
@@ -58,7 +60,9 @@ class Traces {
 function violationsIn(events: readonly TraceEvent[]): RuleViolation[] {
   const reported: RuleViolation[] = [];
   const monitor = new TraceMonitor((violations) => reported.push(violations));
-  for (const event of events) monitor.addEvent(event);
+  for (const event of events) {
+    monitor.addEvent(event);
+  }
   return reported;
 }
 
@@ -66,7 +70,9 @@ function played({ config, events: faults }: Schedule, random: Random, step?: Ste
   const traces = new Traces();
   const player = new Player(config, { ...(step && { step }), traceOf: (node) => traces.traceOf(node), goesOn: true });
   try {
-    for (const fault of faults) player.play(fault);
+    for (const fault of faults) {
+      player.play(fault);
+    }
   } catch {
     // A violated client guarantee is thrown as an exception.
   }
@@ -79,8 +85,9 @@ function played({ config, events: faults }: Schedule, random: Random, step?: Ste
 
 it('accepts the traces of correct nodes, despite faults, wrong clocks and missing last lines', () => {
   const random = seededRandom(7);
-  for (const schedule of fc.sample(schedules, { numRuns: isLong ? 3000 : 40, seed: 7 }))
+  for (const schedule of fc.sample(schedules, { numRuns: isLong ? 3000 : 40, seed: 7 })) {
     expect(played(schedule, random)).toEqual({ seen: [], whole: [], real: [] });
+  }
 });
 
 /** Rules about stable facts, which can be checked in traces. The others need the states of several nodes at the same time. */
@@ -127,7 +134,9 @@ it.each<[string, ProtocolRule, RegExp]>([
   let violations: RuleViolation | undefined;
   for (const schedule of fc.sample(schedules, { numRuns: 300, seed: 7 })) {
     violations = played(schedule, random, step).real.find((found) => found.rule === rule);
-    if (violations !== undefined) break;
+    if (violations !== undefined) {
+      break;
+    }
   }
   expect(violations?.sentence).toMatch(sentence);
 });

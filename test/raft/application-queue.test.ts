@@ -58,12 +58,16 @@ it('lets other work run after 10 ms, however few messages the application has ta
   const queue = new ApplicationQueue(application, slow, (action) => action());
   const turn = () => {
     turns.push([]);
-    if (queue.paused) clock.soon(turn);
+    if (queue.paused) {
+      clock.soon(turn);
+    }
   };
   clock.soon(turn);
   queue.deliver(deliveries(1, 6));
   // These wait together, and must not take a slice each.
-  for (const position of [7, 8, 9, 10, 11]) queue.deliver(deliveries(position, position));
+  for (const position of [7, 8, 9, 10, 11]) {
+    queue.deliver(deliveries(position, position));
+  }
   await clock.run();
   expect(turns.filter(({ length }) => length > 0)).toEqual([
     [1, 2, 3, 4],
@@ -85,7 +89,9 @@ it('delivers nothing after the node has stopped', async () => {
     restore: () => {},
   };
   const queue = new ApplicationQueue(application, clock, (action) => {
-    if (!stopped) action();
+    if (!stopped) {
+      action();
+    }
   });
   queue.deliver(deliveries(1, 5000));
   stopped = true;

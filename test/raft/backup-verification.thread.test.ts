@@ -27,7 +27,9 @@ beforeAll(async () => {
   const raft = new Raft({ ...alone, path: 'data', stateMachine: recorder().machine, compaction }, ports);
   const work = async () => {
     await raft.start();
-    while (!raft.status().snapshotIndex) await raft.broadcast(bytes('m'));
+    while (!raft.status().snapshotIndex) {
+      await raft.broadcast(bytes('m'));
+    }
     await sleep(ports.clock, 100);
     await raft.broadcast(bytes('last'));
     await raft.backup('backup');
@@ -76,7 +78,9 @@ describe('recoverCluster', () => {
 
   it('rejects every file at every shorter length, names it, and writes nothing', async () => {
     for (const [name, content] of backup) {
-      for (let length = 0; length < content.length; length++) await expectRefusal(name, content.subarray(0, length));
+      for (let length = 0; length < content.length; length++) {
+        await expectRefusal(name, content.subarray(0, length));
+      }
     }
   });
 
@@ -93,7 +97,9 @@ describe('recoverCluster', () => {
       await expectRefusal(name, null);
       await expectRefusal(name, Uint8Array.from([...content, 0]));
     }
-    for (const name of ['log-00000002.wal', 'snapshot-99.snap', 'notes.txt']) await expectRefusal(name, bytes('x'));
+    for (const name of ['log-00000002.wal', 'snapshot-99.snap', 'notes.txt']) {
+      await expectRefusal(name, bytes('x'));
+    }
   });
 
   it('rejects the directory of a node whose log was truncated or deleted, and writes nothing', async () => {

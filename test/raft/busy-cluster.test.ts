@@ -13,13 +13,17 @@ it.each(seeds)('Raft keeps its guarantees under faults (seed %i)', async (seed) 
 
 const endlessLeases: Step = (state, event) => {
   const { role } = state;
-  if (event.type !== 'read' || role.name !== 'leader' || role.leaseUntilMs === null) return step(state, event);
+  if (event.type !== 'read' || role.name !== 'leader' || role.leaseUntilMs === null) {
+    return step(state, event);
+  }
   return step({ ...state, role: { ...role, leaseUntilMs: Number.MAX_VALUE } }, event);
 };
 
 function planted(name: string): Step {
   const bug = plantedBug(name);
-  if (bug.target !== 'protocol') throw new Error(`${name} is no bug of the protocol`);
+  if (bug.target !== 'protocol') {
+    throw new Error(`${name} is no bug of the protocol`);
+  }
   return bug.plant(step);
 }
 
@@ -30,7 +34,9 @@ it.runIf(isLong).each([
 ])('a violation is detected if %s', async (_, faulty, found) => {
   const broken = new Set<string>();
   for (let seed = 4; seed <= 24 && ![...broken].some((promise) => found.test(promise)); seed++) {
-    for (const promise of await violatedGuarantees(seed, faulty)) broken.add(promise);
+    for (const promise of await violatedGuarantees(seed, faulty)) {
+      broken.add(promise);
+    }
   }
   expect([...broken]).toContainEqual(expect.stringMatching(found));
 });

@@ -101,9 +101,14 @@ class BusyCluster {
         this.#acknowledge(text, position);
         this.#expect(result === `result of ${text}`, `${text} was answered with the ${result}`);
       } catch (error) {
-        if (!(error instanceof RaftError) || error.code === 'stopped') throw error;
-        if (error.position !== null) this.#acknowledge(text, error.position);
-        else if (error.definite) this.#outcomes.set(text, 'refused');
+        if (!(error instanceof RaftError) || error.code === 'stopped') {
+          throw error;
+        }
+        if (error.position !== null) {
+          this.#acknowledge(text, error.position);
+        } else if (error.definite) {
+          this.#outcomes.set(text, 'refused');
+        }
       }
       await sleep(clock, this.#random.integer(0, 50));
     }
@@ -161,8 +166,11 @@ class BusyCluster {
     switch (fault) {
       case 'kill':
       case 'power':
-        if (fault === 'kill') host.crash();
-        else host.powerLoss();
+        if (fault === 'kill') {
+          host.crash();
+        } else {
+          host.powerLoss();
+        }
         await sleep(clock, lastMs);
         return await this.#start(name);
       case 'pause':
@@ -173,12 +181,16 @@ class BusyCluster {
       case 'cut one way':
         for (const other of others) {
           network.cut(name, other);
-          if (fault === 'cut') network.cut(other, name);
+          if (fault === 'cut') {
+            network.cut(other, name);
+          }
         }
         await sleep(clock, lastMs);
         for (const other of others) {
           network.heal(name, other);
-          if (fault === 'cut') network.heal(other, name);
+          if (fault === 'cut') {
+            network.heal(other, name);
+          }
         }
         return;
       case 'transfer':
@@ -213,18 +225,25 @@ class BusyCluster {
 
   #analyze(): void {
     const [log = [], ...others] = [...this.#states.values()];
-    for (const state of others) this.#expect(state.join() === log.join(), 'the nodes have different states');
+    for (const state of others) {
+      this.#expect(state.join() === log.join(), 'the nodes have different states');
+    }
     this.#expect(new Set(log).size === log.length, 'a message was applied twice');
     const applied = new Set(log);
     for (const [text, outcome] of this.#outcomes) {
-      if (outcome === 'refused') this.#expect(!applied.has(text), `${text} was refused for certain, and applied`);
-      else this.#expect(log[outcome - 1] === text, `${text} was acknowledged at ${outcome}, where another message is`);
+      if (outcome === 'refused') {
+        this.#expect(!applied.has(text), `${text} was refused for certain, and applied`);
+      } else {
+        this.#expect(log[outcome - 1] === text, `${text} was acknowledged at ${outcome}, where another message is`);
+      }
     }
     this.#expect(this.#outcomes.size > 300, `only ${this.#outcomes.size} messages were sent`);
   }
 
   #expect(holds: boolean, broken: string): void {
-    if (!holds) this.#violations.add(broken);
+    if (!holds) {
+      this.#violations.add(broken);
+    }
   }
 }
 
@@ -234,7 +253,9 @@ async function untilDone<T>(clock: Clock, ask: () => Promise<T>): Promise<T> {
     try {
       return await ask();
     } catch (error) {
-      if (!(error instanceof RaftError) || error.code === 'stopped') throw error;
+      if (!(error instanceof RaftError) || error.code === 'stopped') {
+        throw error;
+      }
       await sleep(clock, 10);
     }
   }

@@ -16,7 +16,9 @@ const hourMs = 3_600_000;
 const endings: (() => void)[] = [];
 
 afterEach(() => {
-  for (const end of endings.splice(0)) end();
+  for (const end of endings.splice(0)) {
+    end();
+  }
 });
 
 /** A node whose wall clock can be put forward, and which reloads its certificates every 10 ms. They are valid for a day. */
@@ -44,7 +46,9 @@ async function listening(network: Network, accept: (connection: Connection) => v
 }
 
 async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await sleep(realClock(), 5);
+  while (!holds()) {
+    await sleep(realClock(), 5);
+  }
 }
 
 describe.skipIf(!openssl)('the certificates of a running node', () => {
@@ -131,7 +135,9 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
       hasEnded = true;
     });
     const connect = (): void => {
-      if (hasEnded) return;
+      if (hasEnded) {
+        return;
+      }
       const connection = a.network.connect(listener.address, {
         opened: () => {
           connections++;
@@ -186,7 +192,9 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
       const own = makeAuthority().member('n1');
       let isMissing = false;
       const read = () => {
-        if (isMissing) throw new Error('no such file');
+        if (isMissing) {
+          throw new Error('no such file');
+        }
         return own;
       };
       const notices: string[] = [];

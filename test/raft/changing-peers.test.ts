@@ -11,7 +11,9 @@ const peer = (id: string) => ({ id, address: addressOf(id) });
 function countingWorld(seed: number) {
   const connects: string[] = [];
   const decide = ({ from, to }: { from: string; to: string }, kind: string): number => {
-    if (kind === 'connect') connects.push(`${from} to ${to}`);
+    if (kind === 'connect') {
+      connects.push(`${from} to ${to}`);
+    }
     return kind === 'acknowledge' ? 0 : 200_000;
   };
   return { world: memoryWorld(seed, { network: { decide } }), connects };
@@ -28,7 +30,9 @@ describe('a peer that is removed', () => {
   it('still receives the waiting messages, but no new ones', async () => {
     const world = memoryWorld(1);
     const { a, b } = await pair(world);
-    for (const number of range(1, 50)) a.transport.send('b', forward(number, 1000));
+    for (const number of range(1, 50)) {
+      a.transport.send('b', forward(number, 1000));
+    }
     a.transport.setPeers([], 1);
     a.transport.send('b', forward(51));
     await pass(world, 1000);
@@ -40,7 +44,9 @@ describe('a peer that is removed', () => {
     const world = memoryWorld(2);
     const a = start(world, 'a', ['b', 'c']);
     await pass(world, 100);
-    for (const to of ['b', 'c']) a.transport.send(to, forward(1));
+    for (const to of ['b', 'c']) {
+      a.transport.send(to, forward(1));
+    }
     a.transport.setPeers([], 1);
     const b = start(world, 'b', ['a']);
     await pass(world, 5000);
@@ -139,8 +145,9 @@ describe('unknown nodes', () => {
     const world = memoryWorld(9);
     const reported: [string, string, number][] = [];
     const notices = new NoticeFilter(world.clock, (...notice) => void reported.push(notice));
-    for (const number of range(1, 200))
+    for (const number of range(1, 200)) {
       notices.report(`rejected connection: x${number} is not a cluster member`, 'unknown-node');
+    }
     expect(reported).toEqual([['rejected connection: x1 is not a cluster member', 'unknown-node', 1]]);
     await pass(world, 60_000);
     notices.report('rejected connection: x201 is not a cluster member', 'unknown-node');
@@ -170,10 +177,14 @@ describe('nodes that know a newer configuration', () => {
       );
       await pass(world, 10);
     };
-    for (const number of range(1, 3 * maxUnknownNodes)) await introduce(`x${number}`);
+    for (const number of range(1, 3 * maxUnknownNodes)) {
+      await introduce(`x${number}`);
+    }
     await pass(world, 1000);
     expect([...open]).toEqual(range(2 * maxUnknownNodes + 1, 3 * maxUnknownNodes).map((number) => `x${number}`));
-    for (const number of range(1, 3 * maxUnknownNodes)) b.transport.send(`x${number}`, forward(number));
+    for (const number of range(1, 3 * maxUnknownNodes)) {
+      b.transport.send(`x${number}`, forward(number));
+    }
     expect(b.sent).toHaveLength(maxUnknownNodes);
     b.transport.setPeers([peer('a')], 9);
     await pass(world, 1000);

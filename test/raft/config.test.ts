@@ -13,7 +13,9 @@ function rejection(change: Record<string, unknown>): ChaosError {
   try {
     created(change);
   } catch (error) {
-    if (error instanceof ChaosError) return error;
+    if (error instanceof ChaosError) {
+      return error;
+    }
     throw error;
   }
   return expect.unreachable('it is not refused');

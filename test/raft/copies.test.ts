@@ -8,7 +8,9 @@ import { bytes, received } from './rafts.ts';
 const peers = at(...names);
 
 async function broadcast(raft: Raft | undefined, count: number, description: string): Promise<void> {
-  for (let number = 1; number <= count; number++) await raft?.broadcast(bytes(`${description} ${number}`));
+  for (let number = 1; number <= count; number++) {
+    await raft?.broadcast(bytes(`${description} ${number}`));
+  }
 }
 
 const noLeader = { code: 'no-leader', definite: true };
@@ -78,7 +80,9 @@ describe('one log', () => {
     await rafts[0]?.changeMembership({ voters: peers });
     await broadcast(rafts[0], 2, 'both');
     await nodes.stop(...names);
-    for (const name of names) await nodes.copy(name, `copy-of-${name}`);
+    for (const name of names) {
+      await nodes.copy(name, `copy-of-${name}`);
+    }
     const startCopies = () =>
       Promise.all(names.map((name) => nodes.start(name, staging, {}, undefined, `copy-of-${name}`)));
     // Some of the copies run before the originals, which have not been started since.
@@ -134,8 +138,11 @@ describe('a database that is ahead of the cluster', () => {
       const n2 = await nodes.start('n2', at('n1', 'n2'), { stateMachine, onFailure });
       await sleep(nodes.clock, 3000);
       expect(failures).toEqual(error === null ? [] : [expect.stringMatching(error)]);
-      if (error === null) await n2.read();
-      else expect(() => n2.status()).toThrow(/another cluster, or to an earlier state/);
+      if (error === null) {
+        await n2.read();
+      } else {
+        expect(() => n2.status()).toThrow(/another cluster, or to an earlier state/);
+      }
     }
   });
 

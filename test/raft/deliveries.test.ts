@@ -33,7 +33,11 @@ describe('an iteration of deliveries', () => {
   it('can be left by a break, without an effect on others', async () => {
     const deliveries = created(1, 2, 3);
     const other = deliveries.iterateFrom(1, null);
-    for await (const { position } of deliveries.iterateFrom(2, null)) if (position === 3) break;
+    for await (const { position } of deliveries.iterateFrom(2, null)) {
+      if (position === 3) {
+        break;
+      }
+    }
     const late = deliveries.iterateFrom(4, null).next();
     deliver(deliveries, 4);
     expect(positions([await late, await other.next()])).toEqual([4, 1]);
@@ -60,14 +64,20 @@ describe('an iteration of deliveries', () => {
       const seen: number[] = [];
       for await (const { position } of deliveries.iterateFrom(1 + at, null)) {
         seen.push(position);
-        if (position % 7 === at % 7) await turn();
-        if (position === 100) return seen;
+        if (position % 7 === at % 7) {
+          await turn();
+        }
+        if (position === 100) {
+          return seen;
+        }
       }
       return seen;
     });
     for (let position = 1; position <= 100; position++) {
       deliver(deliveries, position);
-      if (position % 3 === 0) await turn();
+      if (position % 3 === 0) {
+        await turn();
+      }
     }
     for (const [at, seen] of (await Promise.all(readers)).entries()) {
       expect(seen).toEqual(Array.from({ length: 100 - at }, (_, index) => 1 + at + index));

@@ -48,7 +48,9 @@ describe('a directory', () => {
     const path = config?.path ?? '';
     const wrongNode = await rejection(node({ ...(other as RaftConfig), path }).start());
     const wrongCluster = await rejection(node({ ...(config as RaftConfig), clusterId: 'two' }).start());
-    for (const error of [wrongNode, wrongCluster]) expect(error).toMatchObject({ code: 'wrong-directory' });
+    for (const error of [wrongNode, wrongCluster]) {
+      expect(error).toMatchObject({ code: 'wrong-directory' });
+    }
     expect(wrongNode.message).toContain('node n1 of the cluster raft, not of n2 of raft');
     expect(wrongCluster.message).toContain('not of n1 of two');
     expect(wrongNode.remedy).toMatch(/separate data directory/);
@@ -95,7 +97,11 @@ describe('a directory', () => {
     await raft?.broadcast(bytes('m'));
     await raft?.stop();
     const path = config?.path ?? '';
-    for (const name of readdirSync(path)) if (name.endsWith('.wal')) rmSync(join(path, name));
+    for (const name of readdirSync(path)) {
+      if (name.endsWith('.wal')) {
+        rmSync(join(path, name));
+      }
+    }
     const error = await rejection(node(config as RaftConfig).start());
     expect(error).toMatchObject({ code: 'corrupt-log' });
     expect(error.message).toMatch(/has no log, although its node was started 1 time/);

@@ -13,7 +13,9 @@ async function killed(): Promise<Map<string, Uint8Array>> {
   const disk = new PlainDisk();
   const incarnation = incarnationOn(disk);
   await incarnation.open();
-  for (const write of [1, 2, 3]) await incarnation.commit(appending(write, message(1, 'x'.repeat(40))));
+  for (const write of [1, 2, 3]) {
+    await incarnation.commit(appending(write, message(1, 'x'.repeat(40))));
+  }
   return new Map([...disk.files].map(([name, { bytes }]) => [name, bytes]));
 }
 
@@ -60,7 +62,9 @@ describe('the mark', () => {
     const world = memoryWorld(1, {
       disk: {
         decide: ({ kind, path }) => {
-          if (kind === 'write' && path === 'data/durable') markWrites++;
+          if (kind === 'write' && path === 'data/durable') {
+            markWrites++;
+          }
           return { delayNs: 50_000, error: null };
         },
       },
@@ -70,7 +74,9 @@ describe('the mark', () => {
     const incarnation = new StorageIncarnation(clock, new FileStorage(clock, disk, 'data'));
     const work = async () => {
       await incarnation.open();
-      for (let write = 1; write <= 1000; write++) await incarnation.commit(appending(write, message(1)));
+      for (let write = 1; write <= 1000; write++) {
+        await incarnation.commit(appending(write, message(1)));
+      }
       await (end === 'close' ? incarnation.close() : sleep(clock, 51));
     };
     await world.clock.drive(work());

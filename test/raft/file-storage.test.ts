@@ -77,7 +77,9 @@ describe('what is reported durable survives', () => {
     if (random.integer(0, 3) === 0) {
       // Dies while it opens, perhaps while the log is being made.
       await world.clock.run(world.clock.nowNs() + random.integer(0, 9_000_000));
-      if (result === null) return before;
+      if (result === null) {
+        return before;
+      }
     }
     await world.clock.run();
     const { durable: state } = result as unknown as RecoveredState;
@@ -107,8 +109,11 @@ describe('what is reported durable survives', () => {
       let before: Guarantees = { states: [nothing], durable: 0 };
       for (let incarnation = 0; incarnation < 6; incarnation++) {
         before = await live(world, host, seed, incarnation, before);
-        if (world.random.integer(0, 2) === 0) host.crash();
-        else host.powerLoss();
+        if (world.random.integer(0, 2) === 0) {
+          host.crash();
+        } else {
+          host.powerLoss();
+        }
       }
       await opened(world, host);
     },
@@ -183,7 +188,9 @@ describe('group commit', () => {
     const events = {
       onDurable: (write: number) => {
         durable.push(write);
-        if (write < 4) storage.append(appending(write + 1, message(1)));
+        if (write < 4) {
+          storage.append(appending(write + 1, message(1)));
+        }
       },
       onFailure: (error: ChaosError) => {
         throw error;
@@ -216,7 +223,9 @@ describe('the next chunk of a snapshot', () => {
       storage.readSnapshot(1, offset, 10, () => void tookNs.push(clock.nowNs() - beganNs));
     };
     // Events that settle no promise, such as heartbeats.
-    for (let ms = 1; ms < 100; ms++) clock.setTimer(ms, ms % 20 === 0 ? () => read(ms) : () => {});
+    for (let ms = 1; ms < 100; ms++) {
+      clock.setTimer(ms, ms % 20 === 0 ? () => read(ms) : () => {});
+    }
     await world.clock.run();
     expect(tookNs).toHaveLength(4);
     expect(Math.max(...tookNs)).toBeLessThan(20_000);
@@ -310,7 +319,9 @@ describe('a disk that fails', () => {
     const { disk } = steady((operation) => {
       const fails = broken && operation.kind === kind;
       // The disk recovers immediately, but the log must stay failed.
-      if (fails) broken = false;
+      if (fails) {
+        broken = false;
+      }
       return fails ? code : null;
     });
     const world = memoryWorld(8, { disk });
@@ -318,7 +329,9 @@ describe('a disk that fails', () => {
     const [incarnation] = await opened(world, host);
     await world.clock.drive(incarnation.commit(appending(1, message(1, 'a'))));
     broken = true;
-    for (const write of [2, 3]) incarnation.storage.append(appending(write, message(1, 'b')));
+    for (const write of [2, 3]) {
+      incarnation.storage.append(appending(write, message(1, 'b')));
+    }
     await world.clock.run();
     incarnation.storage.append(appending(4, message(1, 'c')));
     await world.clock.run();
@@ -339,7 +352,9 @@ describe('a disk that fails', () => {
     const other = memoryWorld(8, { disk: later.disk });
     const [long] = await opened(other, other.host('n'));
     broken = true;
-    for (let write = 1; write <= 20; write++) long.storage.append(appending(write, message(1, 'x'.repeat(500))));
+    for (let write = 1; write <= 20; write++) {
+      long.storage.append(appending(write, message(1, 'x'.repeat(500))));
+    }
     await other.clock.run();
     expect(long.failed.map(({ code }) => code)).toEqual(['EIO']);
   });
@@ -371,7 +386,9 @@ describe('a disk that fails', () => {
       let broken = count === 0;
       const { disk } = steady(({ kind }) => {
         const fails = broken && kind === 'fdatasync';
-        if (fails) broken = false;
+        if (fails) {
+          broken = false;
+        }
         return fails ? 'EIO' : null;
       });
       const world = memoryWorld(10, { disk });

@@ -26,7 +26,9 @@ function fuzz(description: string, count: number, item: (random: Random, tally: 
   const random = seededRandom(SEED).fork(description);
   const tally = new Tally();
   const startMs = performance.now();
-  for (let round = 0; round < count; round++) item(random, tally);
+  for (let round = 0; round < count; round++) {
+    item(random, tally);
+  }
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   tallies.push(
     `${description}: ${tally.accepted} accepted, ${tally.refused} refused, ${tally.incomplete} incomplete, ${seconds} s`,
@@ -39,16 +41,22 @@ class Tally {
   incomplete = 0;
 
   add({ frames, malformed }: ReturnType<typeof read>): void {
-    if (frames.length > 0) this.accepted++;
-    else if (malformed !== null) this.refused++;
-    else this.incomplete++;
+    if (frames.length > 0) {
+      this.accepted++;
+    } else if (malformed !== null) {
+      this.refused++;
+    } else {
+      this.incomplete++;
+    }
   }
 }
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
 afterAll(() => {
-  if (process.env['RAFT_CHAOS_FUZZ'] !== undefined) process.stdout.write(`${tallies.join('\n')}\n`);
+  if (process.env['RAFT_CHAOS_FUZZ'] !== undefined) {
+    process.stdout.write(`${tallies.join('\n')}\n`);
+  }
 });
 
 describe('fuzzed frames', () => {
@@ -73,7 +81,9 @@ describe('fuzzed frames', () => {
       const result = read(chunks(stream, random));
       tally.add(result);
       const taken = joined(...result.frames.map((item) => encodeFrame(item)));
-      if (taken.length > 0 && !same(taken, stream)) expect.fail(`${hex(stream)} is read as ${hex(taken)}`);
+      if (taken.length > 0 && !same(taken, stream)) {
+        expect.fail(`${hex(stream)} is read as ${hex(taken)}`);
+      }
     });
   });
 
@@ -85,8 +95,12 @@ describe('fuzzed frames', () => {
       tally.add(whole);
       const inChunks = read(chunks(stream, random));
       const byteByByte = read([...stream].map((byte) => Uint8Array.of(byte)));
-      if (JSON.stringify(inChunks) !== JSON.stringify(whole)) expect.fail(`${hex(stream)} in pieces`);
-      if (JSON.stringify(byteByByte) !== JSON.stringify(whole)) expect.fail(`${hex(stream)} byte by byte`);
+      if (JSON.stringify(inChunks) !== JSON.stringify(whole)) {
+        expect.fail(`${hex(stream)} in pieces`);
+      }
+      if (JSON.stringify(byteByByte) !== JSON.stringify(whole)) {
+        expect.fail(`${hex(stream)} byte by byte`);
+      }
     });
   });
 
@@ -97,7 +111,9 @@ describe('fuzzed frames', () => {
       const result = read(chunks(stream, random));
       tally.add(result);
       const taken = joined(...result.frames.map((item) => encodeFrame(item)));
-      if (taken.length > 0 && !same(taken, stream)) expect.fail(`${hex(stream)} is read as ${hex(taken)}`);
+      if (taken.length > 0 && !same(taken, stream)) {
+        expect.fail(`${hex(stream)} is read as ${hex(taken)}`);
+      }
     });
   });
 });
@@ -128,7 +144,9 @@ describe('a reader', () => {
     let taken = 0;
     for (let at = 0; at < long.length; at += 3) {
       reader.push(long.slice(at, at + 3));
-      if (reader.next() !== null) taken += 1;
+      if (reader.next() !== null) {
+        taken += 1;
+      }
     }
     expect(taken).toBe(1);
   });

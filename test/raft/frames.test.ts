@@ -11,7 +11,9 @@ import { bytesOf } from './peers.ts';
 function taken(reader: FrameReader, chunk: Uint8Array): Frame[] {
   const frames: Frame[] = [];
   reader.push(chunk);
-  for (let item = reader.next(); item !== null; item = reader.next()) frames.push(item);
+  for (let item = reader.next(); item !== null; item = reader.next()) {
+    frames.push(item);
+  }
   return frames;
 }
 
@@ -71,7 +73,9 @@ describe('frames', () => {
         const reader = new FrameReader(maxFrameBytes);
         if (length > bytes.length - 8 && length <= 16 * 1024 * 1024) {
           expect(taken(reader, bytes)).toEqual([]);
-          if (length < 100_000) expect(() => taken(reader, new Uint8Array(length))).toThrow(malformed);
+          if (length < 100_000) {
+            expect(() => taken(reader, new Uint8Array(length))).toThrow(malformed);
+          }
         } else {
           expect(() => taken(reader, bytes)).toThrow(malformed);
         }

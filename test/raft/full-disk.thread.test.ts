@@ -61,8 +61,11 @@ it('a disk that gets full is named by the errors of requests and, without onFail
         }
         const file = outcome.value;
         const writeDurably: typeof file.writeDurably = (position, bytes, written) => {
-          if (isFull) setImmediate(written, failure(new ChaosError('ENOSPC', 'no space left')));
-          else file.writeDurably(position, bytes, written);
+          if (isFull) {
+            setImmediate(written, failure(new ChaosError('ENOSPC', 'no space left')));
+          } else {
+            file.writeDurably(position, bytes, written);
+          }
         };
         done({ ok: true, value: { ...file, writeDurably } });
       }),

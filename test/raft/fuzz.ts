@@ -51,7 +51,9 @@ const mutations: readonly Mutation[] = [
   },
   function setWord(bytes, random) {
     const mutant = bytes.slice();
-    if (mutant.length >= 4) writeU32(mutant, random.integer(0, mutant.length - 4), random.pick(telling));
+    if (mutant.length >= 4) {
+      writeU32(mutant, random.integer(0, mutant.length - 4), random.pick(telling));
+    }
     return mutant;
   },
   function cutOut(bytes, random) {
@@ -81,7 +83,9 @@ export function mutated(bytes: Uint8Array, random: Random): Uint8Array {
 export function flipped(frame: Uint8Array, random: Random): Uint8Array {
   const mutant = frame.slice();
   const bits = new Set([1, 2, 3].map(() => random.integer(8 * headerBytes, 8 * frame.length - 1)));
-  for (const bit of bits) mutant[bit >> 3] = mutant[bit >> 3]! ^ (1 << (bit & 7));
+  for (const bit of bits) {
+    mutant[bit >> 3] = mutant[bit >> 3]! ^ (1 << (bit & 7));
+  }
   return mutant;
 }
 
@@ -116,11 +120,15 @@ export function read(stream: readonly Uint8Array[]): { readonly frames: Frame[];
   try {
     for (const chunk of stream) {
       reader.push(chunk);
-      for (let item = reader.next(); item !== null; item = reader.next()) frames.push(item);
+      for (let item = reader.next(); item !== null; item = reader.next()) {
+        frames.push(item);
+      }
     }
     return { frames, malformed: null };
   } catch (error) {
-    if (!(error instanceof ChaosError) || !['malformed', 'newer-version'].includes(error.code)) throw error;
+    if (!(error instanceof ChaosError) || !['malformed', 'newer-version'].includes(error.code)) {
+      throw error;
+    }
     return { frames, malformed: error.message };
   }
 }

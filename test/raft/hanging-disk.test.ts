@@ -74,7 +74,9 @@ it('stop ends although the disk hangs, and the directory stays locked until the 
   const [first, second, third] = nodes;
   const work = async () => {
     await led(nodes);
-    for (const { raft } of [second, third]) await raft.stop({ graceful: false });
+    for (const { raft } of [second, third]) {
+      await raft.stop({ graceful: false });
+    }
     first.disk.impair('hang', hang);
     const lost = first.raft.broadcast(bytes('lost')).catch(({ code, definite }: RaftError) => `${code} ${definite}`);
     await sleep(100);

@@ -46,8 +46,9 @@ async function onSlowLinks(
       const rafts = all.toSorted((a, b) => leads(b) - leads(a)) as [Raft, Raft, Raft];
       const { term } = rafts[0].status();
       await scenario({ rafts, world, notices, limit, timed });
-      for (const raft of rafts)
+      for (const raft of rafts) {
         expect(raft.status(), 'there was no election').toMatchObject({ term: term + transfers });
+      }
     })(),
   );
 }
@@ -55,19 +56,25 @@ async function onSlowLinks(
 describe('a message of 4 MiB', () => {
   it('takes its 3.4 s at 10 Mbit/s, while all nodes serve reads', () =>
     onSlowLinks(async ({ rafts: [leader, item, other], world, notices, limit, timed }) => {
-      for (const follower of [item, other]) limit(leader, follower, 10);
+      for (const follower of [item, other]) {
+        limit(leader, follower, 10);
+      }
       const small = leader.broadcast(new Uint8Array(1));
       const large = timed(() => leader.broadcast(new Uint8Array(4 * MiB)));
       await small;
       await sleep(world.clock, 500);
-      for (const raft of [leader, item, other]) expect(await timed(() => raft.read())).toBeLessThan(500);
+      for (const raft of [leader, item, other]) {
+        expect(await timed(() => raft.read())).toBeLessThan(500);
+      }
       expect(await large).toBeLessThan(3700);
       expect(notices).toEqual([]);
     }));
 
   it('is forwarded once over a slow link, although it belongs to a session', () =>
     onSlowLinks(async ({ rafts: [leader, item, other], limit, timed }) => {
-      for (const follower of [item, other]) limit(follower, leader, 10);
+      for (const follower of [item, other]) {
+        limit(follower, leader, 10);
+      }
       const session = await item.openSession();
       const { lastIndex } = leader.status();
       expect(await timed(() => session.broadcast(new Uint8Array(4 * MiB)))).toBeLessThan(4000);
@@ -86,7 +93,9 @@ describe('a message of 4 MiB', () => {
   it('causes no election if a fast link drops to 10 Mbit/s', () =>
     onSlowLinks(async ({ rafts: [leader, item, other], limit }) => {
       await leader.broadcast(new Uint8Array(4 * MiB));
-      for (const follower of [item, other]) limit(leader, follower, 10);
+      for (const follower of [item, other]) {
+        limit(leader, follower, 10);
+      }
       await leader.broadcast(new Uint8Array(4 * MiB));
     }));
 
@@ -117,7 +126,9 @@ describe('a message of 4 MiB', () => {
   it('still fills a link whose latency has grown', () =>
     onSlowLinks(async ({ rafts: [leader], world, timed }) => {
       const delay = { kind: 'uniform', minNs: 80e6, maxNs: 90e6 } as const;
-      for (const to of names) world.network.degrade('far', leader.status().self, to, { delay });
+      for (const to of names) {
+        world.network.degrade('far', leader.status().self, to, { delay });
+      }
       await sleep(world.clock, 1000);
       expect(await timed(() => leader.broadcast(new Uint8Array(4 * MiB)))).toBeLessThan(1200);
     }));
@@ -131,15 +142,20 @@ it.runIf(isLong)(
     const rafts = names.map((self) => new Raft({ peers, self, path: 'data' }, world.host(self).start()));
     // A link of a gigabit for each pair and direction.
     for (const from of names) {
-      for (const to of names)
-        if (from !== to) world.network.degrade('gigabit', from, to, { bandwidthBytesPerS: 125e6 });
+      for (const to of names) {
+        if (from !== to) {
+          world.network.degrade('gigabit', from, to, { bandwidthBytesPerS: 125e6 });
+        }
+      }
     }
     const scenario = async (): Promise<void> => {
       await Promise.all(rafts.map((raft) => raft.start()));
       await Promise.all(rafts.map((raft) => raft.read()));
       const { term } = rafts[0]!.status();
       const client = async (raft: Raft, index: number): Promise<void> => {
-        for (let time = 0; time < 4; time++) await raft.broadcast(new Uint8Array(100_000).fill(index));
+        for (let time = 0; time < 4; time++) {
+          await raft.broadcast(new Uint8Array(100_000).fill(index));
+        }
       };
       await Promise.all(Array.from({ length: 64 }, (_, index) => client(rafts[index % 3]!, index)));
       for (const raft of rafts) {

@@ -21,7 +21,9 @@ function waiting(count: number) {
   const clock = virtualClock();
   const wait = new LeaderRetryGate(clock);
   const woken: number[] = [];
-  for (let at = 0; at < count; at++) void wait.waitForChange(wait.generation(), 10_000).then(() => woken.push(at));
+  for (let at = 0; at < count; at++) {
+    void wait.waitForChange(wait.generation(), 10_000).then(() => woken.push(at));
+  }
   return { clock, wait, woken };
 }
 
@@ -39,7 +41,9 @@ describe('requests that wait for a leader', () => {
   it('retry a few at a time while the leader is not ready, and all once one has succeeded', async () => {
     const { clock, wait, woken } = waiting(0);
     wait.onStep(unled, following('n2', 1));
-    for (let at = 0; at < 1000; at++) void wait.waitForChange(wait.generation(), 10_000).then(() => woken.push(at));
+    for (let at = 0; at < 1000; at++) {
+      void wait.waitForChange(wait.generation(), 10_000).then(() => woken.push(at));
+    }
     await clock.run(120e6);
     expect(woken).toEqual(Array.from({ length: 20 }, (_, at) => at));
     wait.onSuccess();

@@ -38,7 +38,9 @@ class Workers {
   async next(after = 0): Promise<string> {
     for (;;) {
       const [found] = [...this.leaderships].filter(([, { term, signal }]) => term > after && !signal.aborted);
-      if (found !== undefined) return found[0];
+      if (found !== undefined) {
+        return found[0];
+      }
       await sleep(this.world.clock, 10);
     }
   }
@@ -103,7 +105,9 @@ it('a stopping node waits for the leader-only job', async () => {
       await apply(bytes('the last step'));
       steps.push('ends');
     });
-    while (steps.length === 0) await raft.broadcast(bytes('x'));
+    while (steps.length === 0) {
+      await raft.broadcast(bytes('x'));
+    }
     await raft.stop();
     await ended;
   });

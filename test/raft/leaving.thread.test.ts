@@ -24,9 +24,13 @@ describe('a leader that is stopped', () => {
           () => 'done',
           ({ code, definite }: RaftError) => `${code} ${definite}`,
         );
-      for (let count = 0; count < 200; count++) outcomes.push(broadcast());
+      for (let count = 0; count < 200; count++) {
+        outcomes.push(broadcast());
+      }
       const stopping = first.stop();
-      for (let count = 0; count < 200; count++) outcomes.push(broadcast());
+      for (let count = 0; count < 200; count++) {
+        outcomes.push(broadcast());
+      }
       await stopping;
       const codes = await Promise.all(outcomes);
       expect(codes.slice(0, 200)).toEqual(Array.from({ length: 200 }, () => 'done'));

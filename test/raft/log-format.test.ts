@@ -44,7 +44,9 @@ async function rejection(disk: PlainDisk): Promise<ChaosError> {
       () => null,
       (thrown) => thrown,
     );
-  if (!(error instanceof ChaosError)) return expect.unreachable(`not refused: ${error}`);
+  if (!(error instanceof ChaosError)) {
+    return expect.unreachable(`not refused: ${error}`);
+  }
   return error;
 }
 
@@ -65,7 +67,9 @@ describe('fragments', () => {
           const read: number[][] = [];
           while (reader.next() === 'fragment') {
             expect(Math.floor(reader.start / sectorBytes)).toBe(Math.floor((reader.dataEnd - 1) / sectorBytes));
-            if (reader.isFirst) read.push([]);
+            if (reader.isFirst) {
+              read.push([]);
+            }
             expect(reader.number).toBe(read.length - 1);
             read.at(-1)?.push(...file.subarray(reader.dataStart, reader.dataEnd));
           }
@@ -169,8 +173,11 @@ describe('a log', () => {
     for (const number of [3, 4, 5]) {
       const record = encodeFragments(group, { segment: 1, offset: content.length }, number);
       const disk = diskWith(files, 'log-00000001.wal', Uint8Array.from([...content, ...record]));
-      if (number === 4) expect((await incarnationOn(disk).open()).durable.entries).toHaveLength(4);
-      else expect((await rejection(disk)).message).toContain(`a fragment of record ${number} out of order`);
+      if (number === 4) {
+        expect((await incarnationOn(disk).open()).durable.entries).toHaveLength(4);
+      } else {
+        expect((await rejection(disk)).message).toContain(`a fragment of record ${number} out of order`);
+      }
     }
   });
 
@@ -189,7 +196,9 @@ describe('a log', () => {
     const disk = new PlainDisk();
     const incarnation = incarnationOn(disk);
     await incarnation.open();
-    for (let write = 1; write <= 30; write++) await incarnation.commit(appending(write, message(1, 'x'.repeat(300))));
+    for (let write = 1; write <= 30; write++) {
+      await incarnation.commit(appending(write, message(1, 'x'.repeat(300))));
+    }
     await incarnation.save(snapshotOf(2, 1), bytes(10));
     await incarnation.close();
     const files = contentsOf(disk);
@@ -200,7 +209,9 @@ describe('a log', () => {
         new Map([...files].filter(([name]) => !gone.includes(name)).map(([name, now]) => [name, { bytes: now }])),
       );
     expect((await rejection(without(logs))).message).toContain('but no log');
-    for (const name of logs.slice(0, -1)) expect((await rejection(without([name]))).code, name).toBe('corrupt-log');
+    for (const name of logs.slice(0, -1)) {
+      expect((await rejection(without([name]))).code, name).toBe('corrupt-log');
+    }
     for (let retained = 1; retained < logs.length - 1; retained++) {
       expect((await rejection(without(logs.slice(retained)))).message).toContain('the next log segment is missing');
     }

@@ -60,7 +60,9 @@ it.runIf(isLong)('a directory of another cluster with the same names changes nei
     [theirs, 'theirs'],
   ] as const) {
     const rafts = await started(all);
-    for (const count of [1, 2]) await rafts[0]?.broadcast(bytes(`${text} ${count}`));
+    for (const count of [1, 2]) {
+      await rafts[0]?.broadcast(bytes(`${text} ${count}`));
+    }
     await Promise.all(rafts.map((raft) => raft.read()));
     clusters.push(rafts);
   }

@@ -9,7 +9,9 @@ const page = readFileSync(join(import.meta.dirname, '../../docs/raft/library.md'
 /** Runs a code block from docs/raft/library.md with these names in scope. */
 function runRecipe(name: string, names: Record<string, unknown>): void {
   const code = new RegExp(`^\`\`\`js ${name}\\n(.*?)^\`\`\`$`, 'ms').exec(page)?.[1];
-  if (code === undefined) throw new Error(`docs/raft/library.md has no recipe ${name}`);
+  if (code === undefined) {
+    throw new Error(`docs/raft/library.md has no recipe ${name}`);
+  }
   new Function(...Object.keys(names), code)(...Object.values(names));
 }
 
@@ -23,7 +25,9 @@ it('metrics count the actions of the nodes', async () => {
       expect(first.metrics()).toMatchObject({ up: 0, term: 0, diskWritesTotal: 0 });
       await Promise.all(rafts.map((raft) => raft.start()));
       await first.transferLeadership('n1');
-      for (let at = 0; at < 30; at++) await first.broadcast(new Uint8Array(1000));
+      for (let at = 0; at < 30; at++) {
+        await first.broadcast(new Uint8Array(1000));
+      }
       await second.read();
       const { term, commitIndex } = first.status();
       const ofFirst = first.metrics();
@@ -64,7 +68,9 @@ it('docs/raft/library.md shows how to pass metrics on', async () => {
     expect(lines).toHaveLength(2 * names.length);
     expect(lines).toContain('# TYPE raft_disk_write_seconds_total counter');
     expect(lines).toContain('raft_up 1');
-    for (const line of lines) expect(line).toMatch(/^(# TYPE raft_[a-z_]+ (counter|gauge)|raft_[a-z_]+ [\d.e-]+)$/);
+    for (const line of lines) {
+      expect(line).toMatch(/^(# TYPE raft_[a-z_]+ (counter|gauge)|raft_[a-z_]+ [\d.e-]+)$/);
+    }
 
     const observed = new Map<string, number>();
     const create = (name: string) => ({

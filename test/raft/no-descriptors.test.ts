@@ -35,7 +35,9 @@ function setUp(code = 'EMFILE') {
 }
 
 async function load(raft: Raft): Promise<void> {
-  for (let count = 0; count < 50; count++) await raft.broadcast(bytes('x'.repeat(100)));
+  for (let count = 0; count < 50; count++) {
+    await raft.broadcast(bytes('x'.repeat(100)));
+  }
 }
 
 it.each([
@@ -100,6 +102,8 @@ it('stop does not wait for a descriptor, and ends the calls that do', async () =
 it('a remedy fits the error code', () => {
   const remedyOf = (code: string) => withDiskRemedy(new ChaosError(code, 'failed')).remedy;
   expect(remedyOf('ENOSPC')).toContain('Free up disk space');
-  for (const code of ['EIO', 'EACCES', 'EROFS', 'ENOENT', 'ENOMEM']) expect(remedyOf(code)).not.toContain('room');
+  for (const code of ['EIO', 'EACCES', 'EROFS', 'ENOENT', 'ENOMEM']) {
+    expect(remedyOf(code)).not.toContain('room');
+  }
   expect(explainClose(false, null, new ChaosError('EMFILE', 'connect')).remedy).toContain('ulimit -n');
 });

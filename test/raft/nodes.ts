@@ -48,7 +48,9 @@ export class Nodes {
 
   async stop(...homes: string[]): Promise<void> {
     await Promise.all(homes.map((home) => this.#running.get(home)?.stop({ graceful: false })));
-    for (const home of homes) this.world.host(home).crash();
+    for (const home of homes) {
+      this.world.host(home).crash();
+    }
   }
 
   /** Copies the directory of a node that does not run to another host, or keeps it under another path. */
@@ -67,7 +69,9 @@ export class Nodes {
       await done<void>((then) => file.writeDurably(0, content ?? new Uint8Array(), then));
       await done<void>((then) => file.close(then));
     }
-    for (const name of hosts.keys()) this.world.host(name).crash();
+    for (const name of hosts.keys()) {
+      this.world.host(name).crash();
+    }
   }
 
   /** Sends these frames to each node from a separate host. */
@@ -78,7 +82,9 @@ export class Nodes {
         { host: node, port },
         {
           opened: () => {
-            for (const frame of frames(node)) connection.write(encodeFrame(frame));
+            for (const frame of frames(node)) {
+              connection.write(encodeFrame(frame));
+            }
           },
           received: () => {},
           closed: () => {},

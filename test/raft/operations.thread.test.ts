@@ -32,8 +32,9 @@ describe('transferLeadership', () => {
 
   it.runIf(isLong)('rejects for an unknown voter, after the timeout, and when the node is stopped', async () => {
     const rafts = await led(3);
-    for (const raft of rafts)
+    for (const raft of rafts) {
       await expect(raft.transferLeadership('n9')).rejects.toMatchObject({ code: 'not-a-voter' });
+    }
     await rafts[2]?.stop();
     const failed = rafts[0]?.transferLeadership('n3');
     await expect(failed).rejects.toMatchObject({ code: 'transfer-failed' });
@@ -77,7 +78,9 @@ describe('status', () => {
     await eventually(() => third.status().position === 1);
     expect(third.status()).toMatchObject({ role: 'follower', followers: null, lastIndex, position: 1 });
     await third.stop();
-    for (let count = 0; count < 5; count++) await first.broadcast(bytes('m'));
+    for (let count = 0; count < 5; count++) {
+      await first.broadcast(bytes('m'));
+    }
     await eventually(() => first.status().followers?.[1]?.isActive === false);
     expect(first.status().followers?.[1]).toMatchObject({ id: 'n3', isActive: false, match: lastIndex, lag: 5 });
   });
@@ -172,7 +175,9 @@ describe('a user callback that throws', () => {
     const compaction = { snapshotEvery: 4, keptEntries: 0 };
     const [config] = await configs(1, () => ({ stateMachine: recorder().machine, compaction }));
     const [raft] = (await started([config as RaftConfig])) as [Raft];
-    for (let at = 0; at < 8; at++) await raft.broadcast(bytes(`${at}`));
+    for (let at = 0; at < 8; at++) {
+      await raft.broadcast(bytes(`${at}`));
+    }
     await eventually(() => raft.status().snapshotIndex > 0);
     await raft.stop();
     const failures: Error[] = [];
@@ -209,5 +214,7 @@ it('a protocol invariant violation stops the node, with a code and a remedy', as
 });
 
 function fail({ position }: { readonly position: number }): void {
-  if (position === 3) throw new Error('no more');
+  if (position === 3) {
+    throw new Error('no more');
+  }
 }

@@ -31,8 +31,12 @@ const messages = forged.map((message, index): Frame => ({ kind: 'message', numbe
 async function worksOn(nodes: Nodes, rafts: readonly Raft[], before: number): Promise<void> {
   expect(await rafts[0]?.broadcast(bytes('after'))).toBe(before + 1);
   await Promise.all(rafts.map((raft) => raft.read()));
-  for (const raft of rafts) expect((await received(raft, before + 1)).at(-1)).toBe('after');
-  for (const raft of rafts) expect(raft.status().term).toBeLessThan(1000);
+  for (const raft of rafts) {
+    expect((await received(raft, before + 1)).at(-1)).toBe('after');
+  }
+  for (const raft of rafts) {
+    expect(raft.status().term).toBeLessThan(1000);
+  }
   expect(nodes.notices.join('\n')).not.toContain('assert');
 }
 
@@ -124,7 +128,9 @@ describe('a member that missed the addition of the leader', () => {
       await sleep(nodes.clock, 1000);
       // A restart empties the send queues, from which n1 would still learn of the change.
       await nodes.stop('n2', 'n3', 'n4');
-      for (const name of ['n2', 'n3']) await nodes.start(name, voters);
+      for (const name of ['n2', 'n3']) {
+        await nodes.start(name, voters);
+      }
       const leader = await nodes.start('n4', { ...voters, ...leaderPeers }, { join: true });
       await sleep(nodes.clock, 3000);
       await leader.transferLeadership('n4');

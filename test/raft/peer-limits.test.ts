@@ -30,7 +30,9 @@ function noting(network: Network): { network: Network; writes: number[] } {
     const connection = network.connect(address, events);
     const write = connection.write.bind(connection);
     connection.write = (...parts) => {
-      if (totalLength(parts) > pingLength) writes.push(totalLength(parts));
+      if (totalLength(parts) > pingLength) {
+        writes.push(totalLength(parts));
+      }
       write(...parts);
     };
     return connection;
@@ -64,7 +66,9 @@ describe('messages of one turn', () => {
   it('are written together at the end of the turn', async () => {
     const world = memoryWorld(1);
     const { transport, b, writes } = await notedPair(world);
-    for (const number of range(1, 100)) transport.send('b', forward(number));
+    for (const number of range(1, 100)) {
+      transport.send('b', forward(number));
+    }
     expect(writes).toEqual([]);
     await pass(world, 5);
     expect(writes).toHaveLength(1);
@@ -79,7 +83,9 @@ describe('a message', () => {
     const longest = maxFrameBytes + headerBytes - aroundPayload;
     transport.send('b', forward(1, longest));
     await pass(world, 5);
-    for (const number of [2, 3]) transport.send('b', forward(number, longest + 1));
+    for (const number of [2, 3]) {
+      transport.send('b', forward(number, longest + 1));
+    }
     transport.send('b', forward(4));
     await pass(world, 5);
     expect(numbersOf(b)).toEqual([1, 4]);
@@ -96,7 +102,9 @@ function probe(world: MemoryWorld, host = 'elsewhere') {
       { host: 'b', port },
       {
         opened: () => {
-          if (frames.length > 0) connection.write(bytesOf(...frames));
+          if (frames.length > 0) {
+            connection.write(bytesOf(...frames));
+          }
         },
         received: (bytes) => {
           visit.heard += bytes.length;
@@ -155,8 +163,12 @@ describe('an inbound connection', () => {
     const visit = probe(world);
     let isOver = false;
     const flood = (): void => {
-      for (let at = 0; at < 50 && !isOver; at++) visit();
-      if (!isOver) world.clock.schedule(1e6, flood);
+      for (let at = 0; at < 50 && !isOver; at++) {
+        visit();
+      }
+      if (!isOver) {
+        world.clock.schedule(1e6, flood);
+      }
     };
     flood();
     await pass(world, 500);
@@ -175,7 +187,9 @@ describe('an inbound connection', () => {
     await pass(world, 100);
     world.network.degrade('far', 'elsewhere', 'b', { delay: { kind: 'constant', ns: 1e9 } });
     const ping = bytesOf({ kind: 'ping', sequence: 0 });
-    for (let at = 0; at < 5000; at++) world.clock.schedule(at * 1e5, () => visit.connection.write(ping));
+    for (let at = 0; at < 5000; at++) {
+      world.clock.schedule(at * 1e5, () => visit.connection.write(ping));
+    }
     await pass(world, 600);
     world.network.cut('b', 'elsewhere');
     await pass(world, 2000);
@@ -207,7 +221,9 @@ describe('a peer that never reads', () => {
     const before = process.memoryUsage();
     // 160 MiB in all, in messages of which many make a chunk.
     for (let turn = 0; turn < 40; turn++) {
-      for (let number = 0; number < 1024; number++) transport.send('b', forward(number, 4096));
+      for (let number = 0; number < 1024; number++) {
+        transport.send('b', forward(number, 4096));
+      }
       await sleep(clock, 1);
     }
     const after = process.memoryUsage();
@@ -237,6 +253,8 @@ async function neverReading() {
   });
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', () => resolve()));
   const address = server.address();
-  if (address === null || typeof address === 'string') throw new Error('a server on TCP has a port');
+  if (address === null || typeof address === 'string') {
+    throw new Error('a server on TCP has a port');
+  }
   return { port: address.port, connections: () => connections, close: () => server.close() };
 }

@@ -14,13 +14,17 @@ describe('messages between peers', () => {
     const world = memoryWorld(1);
     const a = start(world, 'a', ['b'], 3);
     await pass(world, 1000);
-    for (const number of range(1, 20)) a.transport.send('b', forward(number));
+    for (const number of range(1, 20)) {
+      a.transport.send('b', forward(number));
+    }
     expect(a.outcome?.ok).toBe(true);
     const b = start(world, 'b', ['a']);
     await pass(world, 1000);
     for (const number of range(21, 40)) {
       a.transport.send('b', forward(number, number * 500));
-      if (number % 4 === 0) await pass(world, 1);
+      if (number % 4 === 0) {
+        await pass(world, 1);
+      }
     }
     b.transport.send('a', forward(1));
     await pass(world, 1000);
@@ -35,7 +39,9 @@ describe('messages between peers', () => {
   it('arrive in order after a long silence', async () => {
     let connects = 0;
     const decide = (_link: unknown, kind: string): number => {
-      if (kind === 'connect') connects++;
+      if (kind === 'connect') {
+        connects++;
+      }
       return kind === 'acknowledge' ? 0 : 200_000;
     };
     const world = memoryWorld(2, { network: { decide } });
@@ -66,7 +72,9 @@ describe('messages between peers', () => {
       cutBoth(world, 'heal');
       await pass(world, 1500);
       const first = number + 1;
-      for (let i = 0; i < 5; i++) a.transport.send('b', forward(++number));
+      for (let i = 0; i < 5; i++) {
+        a.transport.send('b', forward(++number));
+      }
       await pass(world, 100);
       expect(numbersOf(b).slice(-5)).toEqual(range(first, number));
     }
@@ -96,7 +104,9 @@ describe('messages between peers', () => {
     const world = memoryWorld(4);
     const a = start(world, 'a', ['b']);
     await pass(world, 100);
-    for (const number of range(1, 10)) a.transport.send('b', forward(number, 1024 * 1024));
+    for (const number of range(1, 10)) {
+      a.transport.send('b', forward(number, 1024 * 1024));
+    }
     expect(a.sent).toHaveLength(7);
     expect(a.dropped).toEqual(['a.1.8', 'a.1.9', 'a.1.10']);
     const b = start(world, 'b', ['a']);

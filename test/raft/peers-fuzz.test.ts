@@ -21,14 +21,20 @@ function validStream(random: Random, firstNumber: number): { readonly stream: Ui
 /** Any bytes, frames out of turn, and a bad frame behind the good hello of d, and before good ones. */
 function writeGarbage(random: Random): Uint8Array {
   const kind = random.integer(1, 3);
-  if (kind === 1) return randomBytes(random, random.integer(1, 300));
-  if (kind === 2) return joined(mutated(random.pick(noise), random), ...range(1, 5).map(() => random.pick(noise)));
+  if (kind === 1) {
+    return randomBytes(random, random.integer(1, 300));
+  }
+  if (kind === 2) {
+    return joined(mutated(random.pick(noise), random), ...range(1, 5).map(() => random.pick(noise)));
+  }
   const greeting = encodeFrame({ ...hello, from: 'd', address: addressOf('d') });
   return joined(greeting, flipped(random.pick(noise), random), random.pick(noise));
 }
 
 function writeInChunks(connection: Connection, stream: Uint8Array, random: Random): void {
-  for (const chunk of chunks(stream, random)) connection.write(chunk);
+  for (const chunk of chunks(stream, random)) {
+    connection.write(chunk);
+  }
 }
 
 /** Node c replies to every connection with garbage, and sends these streams to b. */

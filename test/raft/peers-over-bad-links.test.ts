@@ -75,7 +75,9 @@ describe('peers over bad links', () => {
     restore();
     await pass(world, latestMs);
     const before = b.received.length;
-    for (let i = 0; i < 20; i++) a.transport.send('b', forward(++number));
+    for (let i = 0; i < 20; i++) {
+      a.transport.send('b', forward(++number));
+    }
     await pass(world, 200);
     expect(numbersOf(b).slice(before)).toEqual(range(number - 19, number));
   });
@@ -101,7 +103,9 @@ async function visit(world: MemoryWorld, ...frames: Frame[]): Promise<boolean> {
     { host: 'b', port },
     {
       opened: () => {
-        for (const frame of frames) connection.write(encodeFrame(frame));
+        for (const frame of frames) {
+          connection.write(encodeFrame(frame));
+        }
       },
       received: () => {},
       closed: () => {
@@ -184,7 +188,10 @@ describe('a hello', () => {
       await pass(world, 50);
       expect(numbersOf(b).slice(before), `seed ${seed}`).toEqual([1]);
     }
-    if (noticed === null) expect(rejections).toEqual([]);
-    else expect(rejections).toContainEqual(expect.stringMatching(noticed));
+    if (noticed === null) {
+      expect(rejections).toEqual([]);
+    } else {
+      expect(rejections).toContainEqual(expect.stringMatching(noticed));
+    }
   });
 });

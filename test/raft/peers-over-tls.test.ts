@@ -22,14 +22,18 @@ let proofOfA: TlsOptions;
 let proofOfB: TlsOptions;
 
 beforeAll(() => {
-  if (!openssl) return;
+  if (!openssl) {
+    return;
+  }
   authority = makeAuthority();
   proofOfA = authority.member('a');
   proofOfB = authority.member('b');
 });
 
 afterEach(() => {
-  for (const transport of running.splice(0)) transport.stop();
+  for (const transport of running.splice(0)) {
+    transport.stop();
+  }
 });
 
 interface Node {
@@ -46,7 +50,9 @@ async function start(id: string, network: Network, memory = directories(clock)):
     ...network,
     listen: (where, accept, done) =>
       network.listen(where, accept, (outcome) => {
-        if (outcome.ok) address = formatAddress(outcome.value.address);
+        if (outcome.ok) {
+          address = formatAddress(outcome.value.address);
+        }
         done(outcome);
       }),
   };
@@ -119,7 +125,9 @@ describe.skipIf(!openssl)('peers over TLS', () => {
     b.transport.setPeers([{ id: 'a', address: '127.0.0.1:1' }], 5);
     x.transport.setPeers([b], 1_000_000);
     x.transport.send('b', { kind: 'timeout-now', term: 1 });
-    while (!reports(x, /^was rejected by b /)) await sleep(clock, 10);
+    while (!reports(x, /^was rejected by b /)) {
+      await sleep(clock, 10);
+    }
     expect([b.received, b.noticed]).toEqual([[], ['rejected connection: x is not a cluster member']]);
   });
 
@@ -158,14 +166,22 @@ describe.skipIf(!openssl)('peers over TLS', () => {
         return socket;
       });
       let opened = 0;
-      for (const socket of sockets) socket.on('connect', () => void opened++);
-      while (opened < sockets.length || open > maxPendingHandshakes) await sleep(clock, 10);
-      while (open > 0) await sleep(clock, 10);
+      for (const socket of sockets) {
+        socket.on('connect', () => void opened++);
+      }
+      while (opened < sockets.length || open > maxPendingHandshakes) {
+        await sleep(clock, 10);
+      }
+      while (open > 0) {
+        await sleep(clock, 10);
+      }
       expect(b.noticed).toEqual([
         `closed a connection from 127.0.0.1: more than ${maxPendingHandshakes} handshakes are pending`,
         'rejected connection: handshake timed out',
       ]);
-      for (const socket of sockets) socket.destroy();
+      for (const socket of sockets) {
+        socket.destroy();
+      }
       const a = await start('a', tlsNetwork(proofOfA));
       await talk(a, b, () => b.received.length > 0);
     },

@@ -22,7 +22,9 @@ describe('reads issued in one event loop turn', () => {
   it('share one request, and all are answered', () => {
     const { waiting, heard, hears } = setUp();
     expect(waiting.takeReads()).toBeNull();
-    for (const name of ['a', 'b']) waiting.addRead(100, hears(name));
+    for (const name of ['a', 'b']) {
+      waiting.addRead(100, hears(name));
+    }
     const requestId = waiting.takeReads()!;
     waiting.addRead(100, hears('c'));
     waiting.complete(requestId, index);

@@ -104,7 +104,9 @@ export class PlainDisk implements Disk {
   }
 
   syncDirectory(path: string, done: Callback<void>): void {
-    if (path === 'data') this.#changed({ kind: 'sync-directory' });
+    if (path === 'data') {
+      this.#changed({ kind: 'sync-directory' });
+    }
     soon(done, undefined);
   }
 

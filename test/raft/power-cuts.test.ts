@@ -31,8 +31,11 @@ describe('a power failure at any moment', () => {
         for (const cut of cuts.cuts(random, settings)) {
           count += 1;
           const where = `life ${seed}, change ${at} (${change.kind}), ${cut.kept}`;
-          if (count % cutAgainEvery !== 0) await startAfter(cut, possible, where);
-          else count += await startAndCut(cut, possible, where, random);
+          if (count % cutAgainEvery !== 0) {
+            await startAfter(cut, possible, where);
+          } else {
+            count += await startAndCut(cut, possible, where, random);
+          }
         }
       }
       process.stdout.write(`power cuts, life ${seed}: ${count} at ${moments.length} changes of the disk\n`);
@@ -52,12 +55,15 @@ async function startAfter(
   const { durable: found } = await incarnation.open().catch((error) => {
     throw new Error(`${where}: ${error.message}`);
   });
-  if (!possible.has(textOf(found)))
+  if (!possible.has(textOf(found))) {
     expect.unreachable(`${where}: found ${textOf(found)}, possible: ${[...possible].join('\n')}`);
+  }
   if (found.snapshot !== null) {
     const { index } = found.snapshot;
     const data = (await incarnation.readAll(index, 500)) ?? [];
-    if (Buffer.compare(Uint8Array.from(data), bytes(data.length, index)) !== 0) expect.unreachable(`${where}: data`);
+    if (Buffer.compare(Uint8Array.from(data), bytes(data.length, index)) !== 0) {
+      expect.unreachable(`${where}: data`);
+    }
   }
   return { life: incarnation, found };
 }

@@ -31,7 +31,9 @@ export class PowerCuts {
   constructor(files: ReadonlyMap<string, PlainFile> = new Map()) {
     this.#durableNames = new Map(files);
     this.#mark = files.get('durable');
-    for (const file of files.values()) this.#durable.set(file, file.bytes.slice());
+    for (const file of files.values()) {
+      this.#durable.set(file, file.bytes.slice());
+    }
   }
 
   add(change: DiskChange): void {
@@ -47,7 +49,9 @@ export class PowerCuts {
         if (change.kind === 'write' && change.file === this.#mark) {
           this.#unsynced = this.#unsynced.filter((item) => item.kind !== 'write' || item.file !== change.file);
         }
-        if (change.kind === 'create' && change.name === 'durable') this.#mark = change.file;
+        if (change.kind === 'create' && change.name === 'durable') {
+          this.#mark = change.file;
+        }
         this.#unsynced.push(change);
     }
   }
@@ -70,7 +74,11 @@ export class PowerCuts {
   }
 
   #settle(covers: (change: DiskChange) => boolean): void {
-    for (const change of this.#unsynced) if (covers(change)) apply(change, this.#durableNames, this.#durable);
+    for (const change of this.#unsynced) {
+      if (covers(change)) {
+        apply(change, this.#durableNames, this.#durable);
+      }
+    }
     this.#unsynced = this.#unsynced.filter((change) => !covers(change));
   }
 
@@ -79,7 +87,9 @@ export class PowerCuts {
     const contents = new Map(this.#durable);
     const touched = new Set<PlainFile>();
     const retained = parts.filter((part, at) => {
-      if (!keeps(at)) return false;
+      if (!keeps(at)) {
+        return false;
+      }
       if ((part.kind === 'write' || part.kind === 'truncate') && !touched.has(part.file)) {
         touched.add(part.file);
         contents.set(part.file, (contents.get(part.file) ?? new Uint8Array(0)).slice());
@@ -88,7 +98,9 @@ export class PowerCuts {
       return true;
     });
     const files = new Map<string, PlainFile>();
-    for (const [name, file] of names) files.set(name, { bytes: (contents.get(file) ?? new Uint8Array(0)).slice() });
+    for (const [name, file] of names) {
+      files.set(name, { bytes: (contents.get(file) ?? new Uint8Array(0)).slice() });
+    }
     return { files, kept: `${retained.length} of ${parts.length}: ${retained.map(({ kind }) => kind).join(' ')}` };
   }
 }
@@ -120,7 +132,9 @@ function apply(change: DiskChange, names: Map<string, PlainFile>, contents: Map<
 
 /** A write is persisted sector by sector; other changes are atomic. */
 function partsOf(change: DiskChange): DiskChange[] {
-  if (change.kind !== 'write') return [change];
+  if (change.kind !== 'write') {
+    return [change];
+  }
   const { file, position, bytes } = change;
   const parts: DiskChange[] = [];
   for (let start = 0; start < bytes.length; ) {

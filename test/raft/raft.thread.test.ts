@@ -29,7 +29,9 @@ describe('messages', () => {
     await first?.broadcast(message);
     message.fill(120);
     const [late] = await started(all.slice(2));
-    for (const raft of [first, second, late]) expect(await received(raft!, 1)).toEqual(['pay 100 to A']);
+    for (const raft of [first, second, late]) {
+      expect(await received(raft!, 1)).toEqual(['pay 100 to A']);
+    }
   });
 
   it('are rejected if they are too large or not bytes, and the cluster continues', async () => {
@@ -47,7 +49,9 @@ describe('messages', () => {
     const compaction = { snapshotEvery: 5, keptEntries: 0 };
     const all = await configs(1, () => ({ stateMachine: machine, compaction }));
     const [raft] = await started(all);
-    for (let number = 1; number <= 20; number++) await raft?.broadcast(bytes(`m${number}`));
+    for (let number = 1; number <= 20; number++) {
+      await raft?.broadcast(bytes(`m${number}`));
+    }
     // The snapshot is written concurrently with the broadcasts, and takes as long as the disk does.
     await eventually(() => (raft?.status().snapshotIndex ?? 0) > 0);
     await expect(received(raft!, 1)).rejects.toMatchObject({ code: 'compacted' });

@@ -12,11 +12,15 @@ const directories: string[] = [];
 
 async function cleanUp(): Promise<void> {
   await Promise.all(running.splice(0).map((raft) => raft.stop({ graceful: false })));
-  for (const directory of directories.splice(0)) rmSync(directory, { recursive: true, force: true });
+  for (const directory of directories.splice(0)) {
+    rmSync(directory, { recursive: true, force: true });
+  }
 }
 
 export function newDirectory(): string {
-  if (running.length + directories.length === 0) onTestFinished(cleanUp);
+  if (running.length + directories.length === 0) {
+    onTestFinished(cleanUp);
+  }
   const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-raft-'));
   directories.push(directory);
   return directory;
@@ -27,7 +31,9 @@ export function node(config: RaftConfig): Raft {
   const isAlone = Object.keys(config.peers ?? {}).length === 1;
   const electionTimeoutMs: [number, number] = isAlone ? [50, 100] : [300, 600];
   const raft = new Raft({ params: { electionTimeoutMs }, ...config });
-  if (running.length + directories.length === 0) onTestFinished(cleanUp);
+  if (running.length + directories.length === 0) {
+    onTestFinished(cleanUp);
+  }
   running.push(raft);
   return raft;
 }
@@ -76,14 +82,18 @@ export function bytes(text: string): Uint8Array {
 }
 
 export async function eventually(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((resolve) => setTimeout(resolve, 10));
+  while (!holds()) {
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  }
 }
 
 export async function received(raft: Raft, count: number): Promise<string[]> {
   const texts: string[] = [];
   for await (const { payload } of raft.deliveries()) {
     texts.push(new TextDecoder().decode(payload));
-    if (texts.length === count) return texts;
+    if (texts.length === count) {
+      return texts;
+    }
   }
   return texts;
 }
@@ -94,7 +104,9 @@ export function recorder() {
   const machine: StateMachine = {
     apply: ({ payload }) => {
       const text = new TextDecoder().decode(payload);
-      if (text === 'poison') throw new Error('this cannot be applied');
+      if (text === 'poison') {
+        throw new Error('this cannot be applied');
+      }
       texts.push(text);
     },
     snapshot: () => bytes(JSON.stringify(texts)),

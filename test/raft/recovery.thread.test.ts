@@ -10,7 +10,9 @@ async function corruptions(count: number, more: (index: number) => Partial<RaftC
   const all = await configs(3, more);
   const rafts = (await started(all)) as [Raft, Raft, Raft];
   const texts = Array.from({ length: count }, (_, at) => `m${at + 1}`);
-  for (const text of texts) await rafts[0].broadcast(bytes(text));
+  for (const text of texts) {
+    await rafts[0].broadcast(bytes(text));
+  }
   await eventually(() => rafts[2].status().position === count);
   await Promise.all(rafts.map((raft) => raft.stop({ graceful: false })));
   return { from: (all[2] as RaftConfig).path, texts };
@@ -39,7 +41,9 @@ describe('recoverCluster', () => {
     const [raft, joining] = (await started([{ ...first, peers: { n1 } }, second])) as [Raft, Raft];
     expect(await raft.broadcast(bytes('new'))).toBe(6);
     await raft.changeMembership({ voters: { n1, n2 } });
-    for (const each of [raft, joining]) expect(await received(each, 6)).toEqual([...texts, 'new']);
+    for (const each of [raft, joining]) {
+      expect(await received(each, 6)).toEqual([...texts, 'new']);
+    }
   });
 
   it.runIf(isLong)('copies the snapshot and the messages after it', async () => {
@@ -82,7 +86,9 @@ describe('a backup', () => {
     const all = await configs(1, () => ({ stateMachine: recorder().machine, compaction }));
     const [n1] = (await started(all)) as [Raft];
     const texts = Array.from({ length: 25 }, (_, at) => `m${at + 1}`);
-    for (const text of texts) await n1.broadcast(bytes(text));
+    for (const text of texts) {
+      await n1.broadcast(bytes(text));
+    }
     const path = join(newDirectory(), 'backup');
     const writing = n1.backup(path);
     const later = n1.broadcast(bytes('later'));
@@ -118,7 +124,9 @@ describe('a backup', () => {
     let count = 0;
     let isDone = false;
     const load = (async () => {
-      for (; !isDone; count++) await raft.broadcast(bytes(`m${count + 1}`));
+      for (; !isDone; count++) {
+        await raft.broadcast(bytes(`m${count + 1}`));
+      }
     })();
     const directory = newDirectory();
     for (const name of ['one', 'two', 'three']) {

@@ -30,7 +30,9 @@ describe('a replay window', () => {
           number = Math.max(1, number + by);
           const expected = !came.has(number) && number > highest - windowSize;
           expect(window.accept(number)).toBe(expected);
-          if (expected) came.add(number);
+          if (expected) {
+            came.add(number);
+          }
           highest = Math.max(highest, number);
         }
       }),

@@ -98,7 +98,9 @@ describe('applied', () => {
     await expect(second.applied(position + 1, 200)).rejects.toMatchObject({ code: 'timeout' });
     const [third] = (await started([all[2] as RaftConfig])) as [Raft];
     const reached = Promise.all([third.applied(1), third.applied(3), third.applied(2)]);
-    for (let count = 0; count < 2; count++) await first.broadcast(bytes('1'));
+    for (let count = 0; count < 2; count++) {
+      await first.broadcast(bytes('1'));
+    }
     await reached;
     const waiting = expect(third.applied(100)).rejects.toMatchObject({ code: 'stopped' });
     await third.stop();

@@ -14,7 +14,9 @@ it('a relayed address counts only for a member, and only until a newer one is kn
   roster.setPeers([{ id: 'n2', address: 'n2:7000' }], 9);
   roster.recordRelayed({ from: 'stranger', boot: 1, address: 'stranger:7000' });
   expect(roster.addressesOf('stranger')).toEqual([]);
-  for (const boot of [3, 2]) roster.recordRelayed({ from: 'n2', boot, address: `host-${boot}:7000` });
+  for (const boot of [3, 2]) {
+    roster.recordRelayed({ from: 'n2', boot, address: `host-${boot}:7000` });
+  }
   expect(roster.addressesOf('n2')).toEqual(['n2:7000', 'host-3:7000']);
   roster.admit({ ...roster.infoFor('n1'), from: 'n2', boot: 4, address: 'host-4:7000' }, true, 0);
   roster.recordRelayed({ from: 'n2', boot: 3, address: 'host-3:7000' });

@@ -21,8 +21,12 @@ function scene() {
     clock.promise((resolve, reject) => {
       sent.push(stamp);
       clock.setTimer(cluster.silent ? timeoutMs : 1, () => {
-        if (cluster.silent) return reject(new RaftError('timeout', 'no answer', false));
-        if (!delivered.includes(stamp.sequence)) delivered.push(stamp.sequence);
+        if (cluster.silent) {
+          return reject(new RaftError('timeout', 'no answer', false));
+        }
+        if (!delivered.includes(stamp.sequence)) {
+          delivered.push(stamp.sequence);
+        }
         resolve(1 + delivered.indexOf(stamp.sequence));
       });
     });

@@ -42,7 +42,9 @@ describe('a cluster that is slower than its election timeouts finds a leader and
     }
     const work = async () => {
       await findLeader(world, rafts);
-      for (const id of ['n1', 'n2', 'n3']) world.host(id).disk.heal('slow');
+      for (const id of ['n1', 'n2', 'n3']) {
+        world.host(id).disk.heal('slow');
+      }
       await sleep(world, 30_000);
       const leader = rafts.find((raft) => raft.status().role === 'leader');
       await leader?.stop({ graceful: false });
@@ -83,7 +85,9 @@ it('a cluster whose leaders are partitioned early elects the next one without ex
       for (;;) {
         for (const [index, id] of ids.entries()) {
           const status = rafts[index]?.status();
-          if (status?.role === 'leader' && status.term > term) return { id, term: status.term };
+          if (status?.role === 'leader' && status.term > term) {
+            return { id, term: status.term };
+          }
         }
         await sleep(world, 1);
       }
@@ -116,16 +120,24 @@ it.each([1, 2, 3])(
     let ignoredAtMs = 0;
     // While elections are failing, only the former leader's pre-votes succeed, so its term and its backoff grow.
     const faultyStep: Step = (state, event) => {
-      if (event.type !== 'receive' || phase === 'healthy') return step(state, event);
+      if (event.type !== 'receive' || phase === 'healthy') {
+        return step(state, event);
+      }
       const { message } = event;
       if (phase === 'failing') {
-        if (message.kind === 'append-entries') delayed ??= event;
+        if (message.kind === 'append-entries') {
+          delayed ??= event;
+        }
         const isDelivered = message.kind === 'request-prevote' || (message.kind === 'prevote' && message.granted);
         return isDelivered ? step(state, event) : { state, effects: [] };
       }
       // A rejected pre-vote would tell the follower the new term, and it would then reject the delayed message.
-      if (message.kind === 'prevote' && !message.granted) return { state, effects: [] };
-      if (message.kind !== 'request-vote' || delayed === null) return step(state, event);
+      if (message.kind === 'prevote' && !message.granted) {
+        return { state, effects: [] };
+      }
+      if (message.kind !== 'request-vote' || delayed === null) {
+        return step(state, event);
+      }
       const first = step(state, { ...delayed, nowMs: event.nowMs });
       delayed = null;
       ignoredAtMs = nowMs(world.clock);
@@ -138,7 +150,9 @@ it.each([1, 2, 3])(
     );
     const leader = () => rafts.find((raft) => raft.status().role === 'leader');
     const until = async (isDone: () => boolean) => {
-      while (!isDone()) await sleep(world, 10);
+      while (!isDone()) {
+        await sleep(world, 10);
+      }
     };
     const work = async () => {
       await Promise.all(rafts.map((raft) => raft.start()));

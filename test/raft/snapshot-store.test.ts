@@ -16,7 +16,9 @@ class OneSnapshot {
 
   readonly storage = {
     receiveSnapshot: ({ snapshot, last }: SnapshotChunkWrite, done: Callback<void>) => {
-      if (last) this.newest = snapshot.index;
+      if (last) {
+        this.newest = snapshot.index;
+      }
       this.pending.push(() => done(success(undefined)));
     },
     readSnapshot: (index: number, _offset: number, _maxBytes: number, done: Callback<SnapshotChunk | null>) => {
@@ -27,7 +29,9 @@ class OneSnapshot {
   } as unknown as Storage;
 
   settle(): void {
-    while (this.pending.length > 0) this.pending.shift()?.();
+    while (this.pending.length > 0) {
+      this.pending.shift()?.();
+    }
   }
 }
 

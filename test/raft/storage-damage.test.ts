@@ -38,7 +38,9 @@ describe('corrupt files', () => {
         const files = new Map([...intact.files].map(([name, content]) => [name, content.slice()]));
         const done = Array.from({ length: random.pick([1, 1, 1, 2, 3]) }, () => damage(files, random));
         const outcome = await openDamaged(intact, files);
-        if (outcome === 'wrong') expect.unreachable(`directory ${seed}, fault ${at}: opens after ${done.join(', ')}`);
+        if (outcome === 'wrong') {
+          expect.unreachable(`directory ${seed}, fault ${at}: opens after ${done.join(', ')}`);
+        }
         outcomes[outcome] += 1;
       }
       expect(outcomes.refused).toBeGreaterThan(outcomes.same);
@@ -64,7 +66,9 @@ async function intactDirectory(random: Random): Promise<IntactDirectory> {
       const cut = new Map([...before, [name, resized(content, end)]]);
       cuts.push({ end, text: await open(cut).catch(() => null) });
     }
-    if (ends.length > 0) segments.push({ name, fragments, cuts });
+    if (ends.length > 0) {
+      segments.push({ name, fragments, cuts });
+    }
   }
   segments.sort((item, other) => (item.name < other.name ? -1 : 1));
   return { files, text: await open(files), segments };
@@ -77,7 +81,9 @@ function partsOf(name: string, content: Uint8Array): { fragments: { start: numbe
   const ends: number[] = [];
   while (reader.next() === 'fragment') {
     fragments.push({ start: reader.start, end: reader.dataEnd });
-    if (reader.isLast) ends.push(reader.dataEnd);
+    if (reader.isLast) {
+      ends.push(reader.dataEnd);
+    }
   }
   return { fragments, ends };
 }
@@ -85,17 +91,25 @@ function partsOf(name: string, content: Uint8Array): { fragments: { start: numbe
 /** Opens a directory; what is found, as text. The description of the snapshots must be right, too. */
 async function open(files: ReadonlyMap<string, Uint8Array>): Promise<string> {
   const copies = new Map<string, PlainFile>();
-  for (const [name, content] of files) copies.set(name, { bytes: content.slice() });
+  for (const [name, content] of files) {
+    copies.set(name, { bytes: content.slice() });
+  }
   const incarnation = incarnationOn(new PlainDisk(copies));
   const { durable } = await incarnation.open();
   for (const name of files.keys()) {
     const index = Number(/^snapshot-([0-9]+)\.snap$/.exec(name)?.[1] ?? 0);
-    if (index === 0) continue;
+    if (index === 0) {
+      continue;
+    }
     const data = await incarnation.readAll(index, 300).catch((error) => {
-      if (error instanceof ChaosError && error.code === 'corrupt-snapshot') return null;
+      if (error instanceof ChaosError && error.code === 'corrupt-snapshot') {
+        return null;
+      }
       throw error;
     });
-    if (data !== null && Buffer.compare(Uint8Array.from(data), bytes(data.length, index)) !== 0) return `other ${name}`;
+    if (data !== null && Buffer.compare(Uint8Array.from(data), bytes(data.length, index)) !== 0) {
+      return `other ${name}`;
+    }
   }
   return textOf(durable);
 }
@@ -106,11 +120,14 @@ async function openDamaged(
 ): Promise<'refused' | 'same' | 'cut' | 'wrong'> {
   try {
     const found = await open(files);
-    if (found === intact.text) return 'same';
+    if (found === intact.text) {
+      return 'same';
+    }
     return mayBeCut(intact, files, found) ? 'cut' : 'wrong';
   } catch (error) {
-    if (error instanceof ChaosError && /^(corrupt-log|corrupt-snapshot|wrong-version)$/.test(error.code))
+    if (error instanceof ChaosError && /^(corrupt-log|corrupt-snapshot|wrong-version)$/.test(error.code)) {
       return 'refused';
+    }
     throw error;
   }
 }
@@ -127,14 +144,17 @@ function mayBeCut(
   const tail = segments.findLast(({ name }) => damaged.has(name));
   const mark = damaged.get(markFileName);
   // An intact mark shows that the log was synced to its end.
-  if (tail === undefined || (mark !== undefined && Buffer.compare(mark, files.get(markFileName) ?? mark) === 0))
+  if (tail === undefined || (mark !== undefined && Buffer.compare(mark, files.get(markFileName) ?? mark) === 0)) {
     return false;
+  }
   const indices = [...files.keys()].map((name) => Number(/^snapshot-([0-9]+)/.exec(name)?.[1] ?? 0));
   for (const [name, content] of files) {
     // Older snapshots are read when they are asked for, a segment that was only made ready has nothing, and one that is
     // missing had to be noticed unless a snapshot has made it needless.
     const matters = name.startsWith('log-') ? name < tail.name : name === `snapshot-${Math.max(...indices)}.snap`;
-    if (matters && Buffer.compare(content, damaged.get(name) ?? content) !== 0) return false;
+    if (matters && Buffer.compare(content, damaged.get(name) ?? content) !== 0) {
+      return false;
+    }
   }
   const before = files.get(tail.name) ?? bytes(0);
   const after = damaged.get(tail.name) ?? bytes(0);
@@ -144,14 +164,22 @@ function mayBeCut(
 function isCut(tail: Segment, before: Uint8Array, after: Uint8Array, found: string): boolean {
   const same = before.findIndex((byte, at) => byte !== after[at]);
   // A segment that is whole says that another follows.
-  if (same === -1) return false;
+  if (same === -1) {
+    return false;
+  }
   const left = tail.cuts.findLast(({ end }) => end <= same);
-  if (left === undefined || found !== left.text) return false;
+  if (left === undefined || found !== left.text) {
+    return false;
+  }
   // From somewhere on, nothing or zeros.
-  if (after.subarray(same).every((byte) => byte === 0)) return true;
+  if (after.subarray(same).every((byte) => byte === 0)) {
+    return true;
+  }
   // Some sectors of the last group that is left as they were before it.
   const lastGroup = left.end;
-  if (after.length > (tail.cuts.find(({ end }) => end > lastGroup)?.end ?? 0)) return false;
+  if (after.length > (tail.cuts.find(({ end }) => end > lastGroup)?.end ?? 0)) {
+    return false;
+  }
   for (let start = 0; start < before.length; start += sectorBytes) {
     const end = start + sectorBytes;
     const retained = Math.max(start, Math.min(end, lastGroup));
@@ -169,9 +197,13 @@ function isCut(tail: Segment, before: Uint8Array, after: Uint8Array, found: stri
 /** The rest of a fragment that the file's end cuts off cannot be checked: it is taken for what was written. */
 function withoutUnknown({ fragments }: Segment, before: Uint8Array, after: Uint8Array): Uint8Array {
   const last = fragments.find(({ start, end }) => start < after.length && after.length < end);
-  if (last === undefined) return after;
+  if (last === undefined) {
+    return after;
+  }
   const headerEnd = Math.min(after.length, last.start + 16);
-  if (headerEnd === last.start + 16 && !isSame(before, after, last.start, headerEnd)) return after;
+  if (headerEnd === last.start + 16 && !isSame(before, after, last.start, headerEnd)) {
+    return after;
+  }
   return Uint8Array.from([...after.subarray(0, last.start), ...before.subarray(last.start, after.length)]);
 }
 
@@ -210,7 +242,9 @@ function damage(files: Map<string, Uint8Array>, random: Random): string {
     }
     case 'overwrite': {
       const [start, end] = range();
-      for (let at = start; at < end; at++) content[at] = random.integer(0, 255);
+      for (let at = start; at < end; at++) {
+        content[at] = random.integer(0, 255);
+      }
       return `other bytes from ${start} to ${end} of ${name}`;
     }
     case 'truncate': {
@@ -233,7 +267,9 @@ function damage(files: Map<string, Uint8Array>, random: Random): string {
       const [item, oneEnd] = sector();
       const [other, otherEnd] = sector();
       const held = content.slice(item, oneEnd);
-      if (kind === 'swap sectors') content.copyWithin(item, other, Math.min(otherEnd, other + held.length));
+      if (kind === 'swap sectors') {
+        content.copyWithin(item, other, Math.min(otherEnd, other + held.length));
+      }
       content.set(held.subarray(0, otherEnd - other), other);
       return `${kind} ${item} and ${other} of ${name}`;
     }
@@ -255,7 +291,9 @@ function damage(files: Map<string, Uint8Array>, random: Random): string {
       const other = random.pick(names);
       const held = files.get(other) ?? bytes(0);
       files.set(other, content.slice());
-      if (kind === 'swap files') files.set(name, held);
+      if (kind === 'swap files') {
+        files.set(name, held);
+      }
       return `${kind} ${name} and ${other}`;
     }
   }

@@ -66,7 +66,9 @@ export class StorageIncarnation {
         this.durable.push(write);
         const done = this.#waiting.filter((item) => item.write <= write);
         this.#waiting = this.#waiting.filter((item) => item.write > write);
-        for (const { resolve } of done) resolve();
+        for (const { resolve } of done) {
+          resolve();
+        }
       },
       onFailure: (error: ChaosError) => void this.failed.push(error),
     };
@@ -75,7 +77,9 @@ export class StorageIncarnation {
 
   /** Submits the writes at once, and waits until the last is durable. */
   commit(...writes: readonly Write[]): Promise<void> {
-    for (const write of writes) this.storage.append(write);
+    for (const write of writes) {
+      this.storage.append(write);
+    }
     const last = writes.at(-1)?.write ?? 0;
     return this.#clock.promise((resolve) => void this.#waiting.push({ write: last, resolve }));
   }
@@ -101,9 +105,13 @@ export class StorageIncarnation {
     const data: number[] = [];
     for (;;) {
       const chunk = await this.read(index, data.length, maxBytes);
-      if (chunk === null) return null;
+      if (chunk === null) {
+        return null;
+      }
       data.push(...chunk.data);
-      if (chunk.last) return data;
+      if (chunk.last) {
+        return data;
+      }
     }
   }
 
@@ -147,7 +155,9 @@ export function recovered({ term, votedFor, start, entries, snapshots }: Content
     (newest, item) => (newest === null || item.index > newest.index ? item : newest),
     null,
   );
-  if (snapshot === null) return { term, votedFor, snapshot, entries };
+  if (snapshot === null) {
+    return { term, votedFor, snapshot, entries };
+  }
   const index = snapshot.index - start.index;
   const own = index === 0 ? start.term : entries[index - 1]?.term;
   return { term, votedFor, snapshot, entries: own === snapshot.term ? entries.slice(index) : [] };
@@ -172,8 +182,12 @@ export function drawWrite(random: Random, write: number, contents: Contents): Wr
   const truncateFrom = lastIndex >= first && random.integer(0, 3) === 0 ? random.integer(first, lastIndex) : null;
   const entries = Array.from({ length: random.integer(0, 3) }, () => {
     const kind = random.integer(0, 5);
-    if (kind === 0) return { kind: 'noop', term } as const;
-    if (kind === 1) return { kind: 'session', term } as const;
+    if (kind === 0) {
+      return { kind: 'noop', term } as const;
+    }
+    if (kind === 1) {
+      return { kind: 'session', term } as const;
+    }
     return message(term, String.fromCharCode(97 + random.integer(0, 25)).repeat(random.pick([0, 1, 20, 120, 600])));
   });
   return { write, term, votedFor, restartAfter: null, truncateFrom, entries };

@@ -59,7 +59,9 @@ export class Guarantees {
   }
 
   stored(): void {
-    if (this.#storing !== null) this.#stored = [...this.#stored, this.#storing];
+    if (this.#storing !== null) {
+      this.#stored = [...this.#stored, this.#storing];
+    }
     this.#storing = null;
   }
 
@@ -112,11 +114,18 @@ export class Script {
     await this.#open();
     for (let step = 0; step < steps; step++) {
       const choice = this.#random.integer(0, 19);
-      if (choice < 12) await this.#write(this.#random.pick([1, 1, 1, 2, 5]));
-      else if (choice < 16) await this.#saveWhileWriting();
-      else if (choice < 18) await this.#receive();
-      else await this.#restart();
-      if (this.#life.failed.length > 0) throw this.#life.failed[0]!;
+      if (choice < 12) {
+        await this.#write(this.#random.pick([1, 1, 1, 2, 5]));
+      } else if (choice < 16) {
+        await this.#saveWhileWriting();
+      } else if (choice < 18) {
+        await this.#receive();
+      } else {
+        await this.#restart();
+      }
+      if (this.#life.failed.length > 0) {
+        throw this.#life.failed[0]!;
+      }
     }
   }
 
@@ -129,7 +138,9 @@ export class Script {
     this.#life = incarnationOn(this.disk);
     const { durable } = await this.#life.open();
     this.#given = 0;
-    if (!this.possible().has(textOf(durable))) throw new Error(`found what was not written: ${textOf(durable)}`);
+    if (!this.possible().has(textOf(durable))) {
+      throw new Error(`found what was not written: ${textOf(durable)}`);
+    }
     const { snapshot, entries } = durable;
     this.guarantees.restarted({ start: snapshot ?? { index: 0, term: 0 }, entries });
   }
@@ -153,10 +164,14 @@ export class Script {
     const { start, entries, snapshots } = contents;
     const newest = Math.max(start.index, snapshots.at(-1)?.index ?? 0);
     const lastIndex = start.index + entries.length;
-    if (lastIndex <= newest) return this.#write(1);
+    if (lastIndex <= newest) {
+      return this.#write(1);
+    }
     const index = this.#random.integer(newest + 1, lastIndex);
     const own = entries[index - start.index - 1];
-    if (own === undefined) return;
+    if (own === undefined) {
+      return;
+    }
     const snapshot = snapshotOf(index, own.term);
     this.guarantees.storing(snapshot);
     const saved = this.#life
@@ -170,9 +185,13 @@ export class Script {
     const { start, entries, term } = this.guarantees.contents;
     const snapshot = snapshotOf(start.index + entries.length + this.#random.integer(1, 5), term);
     const data = bytes(this.#random.integer(1, 900), snapshot.index);
-    if (this.#random.integer(0, 2) === 0) await this.#life.receive(snapshot, 0, data, false);
+    if (this.#random.integer(0, 2) === 0) {
+      await this.#life.receive(snapshot, 0, data, false);
+    }
     const half = this.#random.integer(1, data.length);
-    if (half < data.length) await this.#life.receive(snapshot, 0, data.subarray(0, half), false);
+    if (half < data.length) {
+      await this.#life.receive(snapshot, 0, data.subarray(0, half), false);
+    }
     this.guarantees.storing(snapshot);
     const offset = half < data.length ? half : 0;
     await this.#life.receive(snapshot, offset, data.subarray(offset), true);

@@ -42,7 +42,9 @@ const mismatches: [string, number | StoredPosition][] = [
 ];
 
 async function fill(raft: Raft): Promise<void> {
-  for (let count = 0; count < 10; count++) await raft.broadcast(bytes('m'));
+  for (let count = 0; count < 10; count++) {
+    await raft.broadcast(bytes('m'));
+  }
 }
 
 describe.each(mismatches)('a database %s', (_, stored) => {
@@ -55,7 +57,9 @@ describe.each(mismatches)('a database %s', (_, stored) => {
     for (const start of [1, 2, 3]) {
       const { uses, failures, config } = database(stored);
       const outcomes = calls(await nodes.start('n3', peers, { ...more, ...config }), `backup ${start}`, uses);
-      if (start === 1) await add();
+      if (start === 1) {
+        await add();
+      }
       expect({ outcomes: await outcomes, uses, failures }).toEqual({
         outcomes: refused,
         uses: [],
@@ -120,7 +124,9 @@ describe('a matching database', () => {
     await sleep(nodes.clock, 8000);
     const applied = n1.apply(bytes('m'));
     await nodes.start('n2', peers);
-    while (n1.status().leader === null) await sleep(nodes.clock, 10);
+    while (n1.status().leader === null) {
+      await sleep(nodes.clock, 10);
+    }
     await n1.applied(11, 100);
     expect(await applied).toMatchObject({ position: 11 });
     expect({ uses, failures }).toEqual({ uses: ['apply 10', 'apply 11'], failures: [] });

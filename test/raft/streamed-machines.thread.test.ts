@@ -25,9 +25,13 @@ function streamed(betweenChunks: () => Promise<void> = async () => {}) {
     },
     restoreFrom: async (chunks, position) => {
       const all: Uint8Array[] = [];
-      for await (const chunk of chunks) all.push(chunk);
+      for await (const chunk of chunks) {
+        all.push(chunk);
+      }
       const whole = Buffer.concat(all);
-      for (let chunk = 0; chunk < 4; chunk++) expect(whole[(chunk + 1) * paddingBytes - 1]).toBe(chunk);
+      for (let chunk = 0; chunk < 4; chunk++) {
+        expect(whole[(chunk + 1) * paddingBytes - 1]).toBe(chunk);
+      }
       machine.texts = JSON.parse(whole.subarray(4 * paddingBytes).toString());
       calls.restored.push(position);
     },
@@ -38,7 +42,9 @@ function streamed(betweenChunks: () => Promise<void> = async () => {}) {
 const compaction = { snapshotEvery: 10, keptEntries: 0 };
 
 async function broadcast(raft: Raft, from: number, to: number): Promise<void> {
-  for (let number = from; number <= to; number++) await raft.broadcast(bytes(`m${number}`));
+  for (let number = from; number <= to; number++) {
+    await raft.broadcast(bytes(`m${number}`));
+  }
 }
 
 function texts(to: number): string[] {
@@ -141,7 +147,9 @@ it.runIf(isLong)('followers take their snapshots before the leader, and at diffe
         position = message.position;
       },
       snapshot: () => {
-        if (!takenAt.has(id)) takenAt.set(id, position);
+        if (!takenAt.has(id)) {
+          takenAt.set(id, position);
+        }
         return new Uint8Array(1);
       },
       restore: () => {},
@@ -154,7 +162,9 @@ it.runIf(isLong)('followers take their snapshots before the leader, and at diffe
   await inMemory(3, settings, async (rafts) => {
     await Promise.all(rafts.map((raft) => raft.start()));
     const [raft] = rafts as [Raft];
-    for (let number = 0; number < 1100; number++) await raft.broadcast(bytes('m'));
+    for (let number = 0; number < 1100; number++) {
+      await raft.broadcast(bytes('m'));
+    }
     const leader = raft.status().leader ?? '';
     const followers = [...takenAt].filter(([id]) => id !== leader).map(([, position]) => position);
     expect(new Set(followers).size).toBe(2);

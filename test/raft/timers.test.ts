@@ -25,7 +25,9 @@ function lateClock() {
     nowMs = ms;
     const due = timers.filter(({ atMs }) => atMs <= ms);
     timers = timers.filter(({ atMs }) => atMs > ms);
-    for (const { fire } of due) fire();
+    for (const { fire } of due) {
+      fire();
+    }
   };
   return { clock, passTo };
 }

@@ -11,6 +11,9 @@ it.each(readdirSync(folder).filter((name) => name.endsWith('.txt')))('%s', (name
   const file = new URL(name, folder);
   const reported = readFileSync(file, 'utf8');
   const happened = play(reported);
-  if (rewrites) writeFileSync(file, happened);
-  else expect(happened).toBe(reported);
+  if (rewrites) {
+    writeFileSync(file, happened);
+  } else {
+    expect(happened).toBe(reported);
+  }
 });

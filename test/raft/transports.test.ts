@@ -46,7 +46,9 @@ async function freeAddresses(): Promise<string[]> {
   const listen = (): Promise<Listener> =>
     toPromise(realClock(), (done) => tcpNetwork().listen({ host: '127.0.0.1', port: 0 }, () => {}, done));
   const listeners = await Promise.all(hosts.map(listen));
-  for (const listener of listeners) listener.close();
+  for (const listener of listeners) {
+    listener.close();
+  }
   return listeners.map(({ address }) => formatAddress(address));
 }
 

@@ -35,7 +35,9 @@ async function firstFrom(raft: Raft, from: number): Promise<number | string> {
 }
 
 async function broadcast(raft: Raft, count: number): Promise<void> {
-  for (let at = 0; at < count; at++) await raft.broadcast(bytes(`${at}`));
+  for (let at = 0; at < count; at++) {
+    await raft.broadcast(bytes(`${at}`));
+  }
 }
 
 it('drops the trimmed messages on this node only, from memory and disk', async () => {
@@ -68,7 +70,9 @@ it('a node that missed trimmed messages gets `compacted` from its deliveries, an
     await third.applied(5);
     await third.stop();
     await broadcast(first, 295);
-    for (const raft of [first, second]) raft.trim(300);
+    for (const raft of [first, second]) {
+      raft.trim(300);
+    }
     await sleep(1000);
     const returned = (again[2] as () => Raft)();
     await returned.start();

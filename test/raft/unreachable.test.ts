@@ -80,7 +80,9 @@ describe('a member that cannot be reached', () => {
     });
     await world.clock.drive(
       (async () => {
-        for (const raft of rafts) await raft.start();
+        for (const raft of rafts) {
+          await raft.start();
+        }
         const message = expect.stringMatching(/cannot reach n2 at n2:7000: DNS lookup in progress$/);
         await expect(rafts[0]?.read(3000)).rejects.toMatchObject({ code: 'no-leader', message });
         expect(await rafts[0]?.broadcast(bytes('m'))).toBe(1);
@@ -100,8 +102,11 @@ function withSlowNames(clock: Clock, network: Network): Network {
     clock.soon(() => events.onLookup?.(true));
     const close = (): void => {
       found.cancel();
-      if (connection === null) clock.soon(() => events.closed(null));
-      else connection.close();
+      if (connection === null) {
+        clock.soon(() => events.closed(null));
+      } else {
+        connection.close();
+      }
     };
     const write = (...parts: readonly Uint8Array[]): void => connection?.write(...parts);
     return { peerNames: null, bufferedBytes: 0, observe: () => {}, write, close };

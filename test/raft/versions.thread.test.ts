@@ -26,7 +26,9 @@ async function replies(
       opened: () => connection.write(hello),
       received: (chunk) => {
         reader.push(chunk);
-        for (let item = reader.next(); item !== null; item = reader.next()) heard.push(item);
+        for (let item = reader.next(); item !== null; item = reader.next()) {
+          heard.push(item);
+        }
       },
       closed: () => void heard.push({ kind: 'closed' }),
     },
@@ -167,7 +169,9 @@ const nextBoot =
 
 it('a recorded directory of format version 1 is read, and is written in the same format', async () => {
   const path = newDirectory();
-  for (const [name, text] of Object.entries(previousVersionDirectory)) writeFileSync(join(path, name), text, 'base64');
+  for (const [name, text] of Object.entries(previousVersionDirectory)) {
+    writeFileSync(join(path, name), text, 'base64');
+  }
   const [config] = await configs(2);
   const raft = node({ ...(config as RaftConfig), path });
   await raft.start();

@@ -9,7 +9,9 @@ function scene() {
   const waitFor = (min: number, timeoutMs = 1000) =>
     waiters.until(
       () => {
-        if (value !== null && value < 0) throw new Error('negative');
+        if (value !== null && value < 0) {
+          throw new Error('negative');
+        }
         return value !== null && value >= min ? value : null;
       },
       { timeoutMs, onTimeout: () => -1 },
@@ -44,7 +46,9 @@ it('ends a wait with the error thrown by `poll`, or with the result of `onTimeou
 
 it('can poll only the oldest waiters', () => {
   const { waiters, waitFor, set } = scene();
-  for (let count = 0; count < 5; count++) void waitFor(1);
+  for (let count = 0; count < 5; count++) {
+    void waitFor(1);
+  }
   set(1, 2);
   expect(waiters.count).toBe(3);
 });

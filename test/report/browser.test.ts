@@ -7,19 +7,19 @@ import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
+import { renderNightlyJunit } from '../../src/nightly/report/junit.ts';
+import { renderNightlyReport } from '../../src/nightly/report/page.ts';
 import { renderHistoryReport } from '../../src/report/history-page.ts';
 import type { ImportedHistory } from '../../src/report/input.ts';
 import { renderJunit } from '../../src/report/junit.ts';
-import { renderNightlyJunit } from '../../src/nightly/report/junit.ts';
-import { renderNightlyReport } from '../../src/nightly/report/page.ts';
 import { renderReport } from '../../src/report/page.ts';
 import { ok, recorded } from '../checker/linearizability/histories.ts';
+import { failingNightly, hostileNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
 import { type OpenedPage, SharedPage } from '../support/browser.ts';
 import { isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
 import { reportInput } from './fixture-input.ts';
 import { emptyRun, hostileRun, lostRun, validRun } from './fixture-run.ts';
-import { failingNightly, hostileNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
 
 const chromiumPath = needsChromium();
 const HOSTILE = `</script></style></svg><img src=x onerror="document.title='broken'">`;
@@ -53,7 +53,9 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'report-page-'));
-    for (const [name, text] of Object.entries(PAGES)) await writeFile(join(folder, `${name}.html`), text);
+    for (const [name, text] of Object.entries(PAGES)) {
+      await writeFile(join(folder, `${name}.html`), text);
+    }
     browser = await SharedPage.launch(chromiumPath);
   });
 
@@ -76,13 +78,16 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
 
   it.each(['light', 'dark'] as const)('draws its charts in %s colours', async (scheme) => {
     const { page } = await open('invalid', 1280, scheme);
-    for (const id of ['throughput', 'latency', 'quantiles'])
+    for (const id of ['throughput', 'latency', 'quantiles']) {
       expect(await distinctColours(page, id)).toBeGreaterThan(20);
+    }
   });
 
   it('draws the trends of recent nightly runs', async () => {
     const { page } = await open('nightly', 1440, 'dark');
-    for (const id of ['verdicts', 'recovery', 'kind-0']) expect(await distinctColours(page, id)).toBeGreaterThan(10);
+    for (const id of ['verdicts', 'recovery', 'kind-0']) {
+      expect(await distinctColours(page, id)).toBeGreaterThan(10);
+    }
   });
 
   it.each([
@@ -211,7 +216,9 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
       await page.getByLabel('Next anomaly').press('Enter');
       await expect.poll(selection).toMatchObject({ item: 'A1' });
       await page.getByLabel('Zoom in').press('Enter');
-      for (const key of ['End', 'ArrowLeft']) await page.locator('#overview').press(key);
+      for (const key of ['End', 'ArrowLeft']) {
+        await page.locator('#overview').press(key);
+      }
       expect(await page.locator('#overview').getAttribute('aria-valuenow')).toBe('29.85');
       expect(await shownRange()).toEqual([15, 30]);
     });
@@ -273,7 +280,9 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
 
 async function boxOf(page: Page, selector: string): Promise<Record<'x' | 'y' | 'width' | 'height', number>> {
   const box = await page.locator(selector).first().boundingBox();
-  if (box === null) throw new Error(`${selector} is not visible`);
+  if (box === null) {
+    throw new Error(`${selector} is not visible`);
+  }
   return box;
 }
 

@@ -23,7 +23,9 @@ it('explains a stale read: the old write, the newer write and the read', () => {
     ...call(53, 4, 'read', 1),
   ];
   const [anomaly] = checkRegister(history).anomalies;
-  if (anomaly === undefined) throw new Error('the read is stale');
+  if (anomaly === undefined) {
+    throw new Error('the read is stale');
+  }
   const diagram = clientLanes(anomaly, indexPairs(history))?.text ?? '';
   const rows = diagram.split('<tr>').map((row) =>
     row

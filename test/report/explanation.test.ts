@@ -304,8 +304,9 @@ describe('an explanation', () => {
     });
     const crash = { node: 'n2', exitCode: 1, output: 'ready\nstopped: a broken invariant.\n' };
     const builder = builderFor({ ...emptyFocus, untilNs: 11e6 });
-    for (const [ms, node, event] of heartbeats.flat())
+    for (const [ms, node, event] of heartbeats.flat()) {
       builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node, boot: 1 } as TraceEvent);
+    }
     builder.addCrash(crash, 11e6);
     const steps = builder.finish();
     expect(steps.map(({ priority }) => priority)).toEqual([6, 6, 1, 1, 1, 1]);
@@ -406,8 +407,9 @@ describe('an explanation', () => {
     for (const [ms, node, event] of [
       [8, 'n1', 'send'],
       [9, 'n2', 'receive'],
-    ] as const)
+    ] as const) {
       builder.addTraceEvent(ms * 1e6, { ...message(event, 'commit', {}), time: 0, node, boot: 2 } as TraceEvent);
+    }
     expect(builder.finish().map(({ kind }) => kind)).toEqual(['crash', 'start', 'message']);
   });
 
@@ -574,8 +576,9 @@ describe('the steps of a whole run', () => {
     const texts = unpacked(runSteps)
       .map(({ text }) => text)
       .join('\n');
-    for (const text of ['Fault F1 begins', 'Healing of fault F1', 'sends to n1', 'n1 responds'])
+    for (const text of ['Fault F1 begins', 'Healing of fault F1', 'sends to n1', 'n1 responds']) {
       expect(texts).toContain(text);
+    }
     expect(runSteps.tracedUntilNs).toBe(0);
   });
 });

@@ -7,7 +7,9 @@ import { nodeTraces } from './fixture-traces.ts';
 function explain({ results, test }: RunData): Explanation[] {
   const [anomaly] = results.anomalies;
   const [node = '', other = ''] = test.options.nodes;
-  if (anomaly === undefined) return [];
+  if (anomaly === undefined) {
+    return [];
+  }
   const at = (seconds: number) => ({ timeNs: seconds * 1e9, nodes: [node], priority: 1 as const });
   const cause = {
     ...at(8.8),

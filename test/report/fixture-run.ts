@@ -103,9 +103,15 @@ export function emptyRun(): RunData {
 export function hostileRun(hostile: string): RunData {
   const run = lostRun();
   const replaceTexts = (value: unknown): unknown => {
-    if (typeof value === 'string') return hostile;
-    if (Array.isArray(value)) return value.map(replaceTexts);
-    if (typeof value !== 'object' || value === null) return value;
+    if (typeof value === 'string') {
+      return hostile;
+    }
+    if (Array.isArray(value)) {
+      return value.map(replaceTexts);
+    }
+    if (typeof value !== 'object' || value === null) {
+      return value;
+    }
     return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, replaceTexts(inner)]));
   };
   const operations = run.operations.map((operation) => {
@@ -209,7 +215,9 @@ function history(random: Random, perSecond: number, durationS: number): Operatio
   let position = 0;
   for (let at = 0; at < perSecond * durationS; at++) {
     const slot = processes[at % processes.length];
-    if (slot === undefined) continue;
+    if (slot === undefined) {
+      continue;
+    }
     const time = Math.max(Math.round((at / perSecond) * SECOND), slot.freeAt);
     const node = NODES[at % NODES.length] ?? 'n1';
     const isRead = at % 20 === 0;
@@ -218,7 +226,9 @@ function history(random: Random, perSecond: number, durationS: number): Operatio
     const base = { process: slot.id, f, node };
     const { type, latencyNs, code } = ending(random, time / SECOND / (durationS / 30), node);
     written.push({ time, operation: { ...base, type: 'invoke', ...(isRead ? {} : { value: message }) } });
-    if (type === 'ok') position++;
+    if (type === 'ok') {
+      position++;
+    }
     const messages = [`m-${at - 3}`, `m-${at - 2}`, `m-${at - 1}`, message];
     const value = isRead ? { node, boot: 1, from: position, messages } : { message, position };
     const end = time + latencyNs;
@@ -231,7 +241,9 @@ function history(random: Random, perSecond: number, durationS: number): Operatio
     };
     written.push({ time: end, operation: completion });
     slot.freeAt = end + 1;
-    if (type === 'info') slot.id += processes.length;
+    if (type === 'info') {
+      slot.id += processes.length;
+    }
   }
   written.sort((a, b) => a.time - b.time);
   return written.map(({ time, operation }, index) => ({ index, time, ...operation }));
@@ -249,9 +261,17 @@ function ending(random: Random, atS: number, node: string): Ending {
   const cutOff = atS > 4 && atS < 9.2 && (node === 'n1' || node === 'n2');
   const dead = atS > 8 && atS < 11.5 && node === 'n3';
   const paused = atS > 14 && atS < 16.5 && node === 'n4';
-  if (dead) return { type: 'fail', latencyNs: 400_000, code: 'connection-refused' };
-  if (paused) return { type: 'ok', latencyNs: Math.round((16.5 - atS) * SECOND) + usual, code: null };
-  if (cutOff && random.fraction() < 0.4) return { type: 'fail', latencyNs: usual, code: 'no-leader' };
-  if (cutOff) return { type: 'info', latencyNs: 5 * SECOND, code: 'timeout' };
+  if (dead) {
+    return { type: 'fail', latencyNs: 400_000, code: 'connection-refused' };
+  }
+  if (paused) {
+    return { type: 'ok', latencyNs: Math.round((16.5 - atS) * SECOND) + usual, code: null };
+  }
+  if (cutOff && random.fraction() < 0.4) {
+    return { type: 'fail', latencyNs: usual, code: 'no-leader' };
+  }
+  if (cutOff) {
+    return { type: 'info', latencyNs: 5 * SECOND, code: 'timeout' };
+  }
   return { type: 'ok', latencyNs: usual * (atS > 18 && atS < 23 ? 4 : 1), code: null };
 }

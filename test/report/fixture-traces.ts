@@ -68,17 +68,23 @@ export function traceEvents(node: string, durationS = 30): TraceEvent[] {
       boot = 2;
       events.push({ event: 'start', time: time(seconds - 0.01), node, boot, members: NODES, wallMs: 0 });
     }
-    if (seconds === -1) events.push({ event: 'start', time: time(seconds), node, boot, members: NODES, wallMs: 0 });
+    if (seconds === -1) {
+      events.push({ event: 'start', time: time(seconds), node, boot, members: NODES, wallMs: 0 });
+    }
     events.push({ event: 'role', time: time(seconds), node, boot, role, term, leader: null });
   }
   const dead = (seconds: number): boolean => seconds > deadFrom && seconds < backAt;
   const cutOff = (seconds: number): boolean => at < 2 && seconds > 4 && seconds < 9.3;
   const paused = (seconds: number): boolean => node === 'n4' && seconds > 14 && seconds < 16.5;
   for (let seconds = -0.4; seconds < durationS; seconds += 0.05) {
-    if (dead(seconds) || paused(seconds)) continue;
+    if (dead(seconds) || paused(seconds)) {
+      continue;
+    }
     const line = { time: time(seconds), node, boot: seconds > backAt ? 2 : 1 };
     const commitIndex = Math.round(80 * (Math.max(0, seconds) - Math.min(Math.max(0, seconds - 18), 5) * 0.5));
-    if (!cutOff(seconds)) events.push({ event: 'commit', ...line, term: 1, commitIndex, position: 0 });
+    if (!cutOff(seconds)) {
+      events.push({ event: 'commit', ...line, term: 1, commitIndex, position: 0 });
+    }
     const to = NODES[(at + 1) % NODES.length] ?? 'n1';
     const id = `${node}-${Math.round(seconds * 100)}`;
     events.push({ event: 'send', ...line, id, from: node, to, kind: 'append-entries', term: 1, index: commitIndex });
@@ -104,6 +110,8 @@ export function flappingTrace(node: string, changes = 200_000): NodeTrace {
 
 function collect(node: string, events: readonly TraceEvent[]): NodeTrace {
   const collector = new TraceCollector(node);
-  for (const event of events) collector.add(event);
+  for (const event of events) {
+    collector.add(event);
+  }
   return collector.finish();
 }

@@ -14,10 +14,17 @@ function elements(xml: string): string[] {
   for (const [tag, closing, name, , empty] of xml.matchAll(
     /<(\/?)([\w-]+)((?:\s[\w-]+="[^"<]*")*)\s*(\/?)>|<(?!\?xml)/g,
   )) {
-    if (name === undefined) throw new Error(`a stray < in ${tag}`);
-    if (closing === '/') expect(open.pop()).toBe(name);
-    else found.push(name);
-    if (closing !== '/' && empty !== '/') open.push(name);
+    if (name === undefined) {
+      throw new Error(`a stray < in ${tag}`);
+    }
+    if (closing === '/') {
+      expect(open.pop()).toBe(name);
+    } else {
+      found.push(name);
+    }
+    if (closing !== '/' && empty !== '/') {
+      open.push(name);
+    }
   }
   expect(open).toEqual([]);
   return found;

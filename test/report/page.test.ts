@@ -22,8 +22,9 @@ describe('the report of an invalid run', () => {
 
   it('starts with the verdict, what broke, its cause and its fault, and leaves the settings for later', () => {
     const start = firstScreen(page).split('<summary>Proof')[0];
-    for (const fact of ['INVALID', 'broadcast on raft', 'in Docker', 'seed 42', '3,000 operations', 'Cause', 'F2 '])
+    for (const fact of ['INVALID', 'broadcast on raft', 'in Docker', 'seed 42', '3,000 operations', 'Cause', 'F2 ']) {
       expect(start).toContain(fact);
+    }
     expect(start).toContain(run.results.findings[0]?.title);
     expect(start).not.toContain(run.test.runId);
     const command = /<code id="command">(.*?)<\/code>/.exec(page)?.[1]?.replaceAll(/<[^>]*>/g, '');
@@ -61,7 +62,9 @@ describe('the report of an invalid run', () => {
 
   it('shows the proof at once if no cause is known', () => {
     const start = firstScreen(renderReport(reportInput(run, { explanations: [] }))).split('<details class="cited"')[0];
-    for (const index of run.results.anomalies[0]?.operations ?? []) expect(start).toContain(`, #${index}</a>`);
+    for (const index of run.results.anomalies[0]?.operations ?? []) {
+      expect(start).toContain(`, #${index}</a>`);
+    }
     expect(start).toContain('is not among them');
   });
 
@@ -89,13 +92,17 @@ describe('the report of an invalid run', () => {
     const faults = page.slice(page.indexOf('<section id="faults"'), page.indexOf('<section id="checks"'));
     for (const fault of run.results.faults) {
       expect(faults).toContain(fault.description);
-      for (const sentence of fault.evidence) expect(faults).toContain(sentence);
+      for (const sentence of fault.evidence) {
+        expect(faults).toContain(sentence);
+      }
     }
     expect(faults.match(/no effect seen/g)).toHaveLength(1);
   });
 
   it('shows checkers, operations with their errors, versions and files', () => {
-    for (const name of Object.keys(run.results.checkers)) expect(page).toContain(name);
+    for (const name of Object.keys(run.results.checkers)) {
+      expect(page).toContain(name);
+    }
     expect(page).toMatch(/connection-refused × \d+/);
     expect(page).toContain('20.20.0');
     expect(page).toContain(`sha256:${'ab12'.repeat(16)}`);
@@ -118,7 +125,9 @@ describe('the report of other runs', () => {
     const page = renderReport(reportInput(validRun()));
     expect(page).toContain('✓ valid');
     const start = page.slice(page.indexOf('<header'), page.indexOf('id="timeline"'));
-    for (const name of Object.keys(validRun().results.checkers)) expect(start).toContain(`✓</span> ${name}`);
+    for (const name of Object.keys(validRun().results.checkers)) {
+      expect(start).toContain(`✓</span> ${name}`);
+    }
     expect(start).toMatch(/Not tried.*disk.*faults/);
   });
 

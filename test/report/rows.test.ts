@@ -55,7 +55,9 @@ function dataOf(page: string, id: string): PanelData {
 describe('the output of nodes', () => {
   function store(node: string, files: Record<string, string | Buffer>): void {
     mkdirSync(join(folder, 'nodes', node), { recursive: true });
-    for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, 'nodes', node, name), content);
+    for (const [name, content] of Object.entries(files)) {
+      writeFileSync(join(folder, 'nodes', node, name), content);
+    }
   }
 
   it('is merged by time, with lines of unknown time last', () => {
@@ -140,8 +142,9 @@ describe('a run that does not fit in the page', () => {
       }
     }
     const items = dataOf(page, 'operations').rows.flatMap((row) => row.items);
-    for (const index of results.anomalies.flatMap((anomaly) => anomaly.operations))
+    for (const index of results.anomalies.flatMap((anomaly) => anomaly.operations)) {
       expect(items).toContain(`op${index}`);
+    }
     expect(dataOf(page, 'logs').rows.find(({ cells }) => cells['anomaly']?.length)?.items).toEqual([
       'n2/stdout.log:4507',
     ]);
@@ -171,7 +174,9 @@ describe.skipIf(!isLong || chromiumPath === false)('operations and logs in a bro
         operations,
       }),
     };
-    for (const [name, text] of Object.entries(pages)) writeFileSync(join(folder, `${name}.html`), text);
+    for (const [name, text] of Object.entries(pages)) {
+      writeFileSync(join(folder, `${name}.html`), text);
+    }
     browser = await SharedPage.launch(chromiumPath);
   }, 60_000);
 
@@ -208,7 +213,9 @@ describe.skipIf(!isLong || chromiumPath === false)('operations and logs in a bro
       await page.selectOption('#logs [name=stream]', 'stderr');
       await page.fill('#logs [name=search]', 'entry 2996');
       for (const step of ['typed', 'reloaded']) {
-        if (step === 'reloaded') await open('lost', new URL(page.url()).hash, view);
+        if (step === 'reloaded') {
+          await open('lost', new URL(page.url()).hash, view);
+        }
         expect(await column(page, 'operations', 'text')).toEqual([
           'm-812 connection-refused: n3 said: connection-refused',
         ]);
@@ -229,7 +236,9 @@ describe.skipIf(!isLong || chromiumPath === false)('operations and logs in a bro
       expect(await count(page, 'logs')).toBe('201 of 3,000 lines, from 19.000 s to 21.000 s');
       expect(await cursor(page, 'logs').textContent()).toContain('applied entry 2000');
       expect(await cursor(page, 'operations').textContent()).toContain('20.000 s');
-      for (const id of ['operations', 'logs']) expect(await isCursorInView(page, id)).toBe(true);
+      for (const id of ['operations', 'logs']) {
+        expect(await isCursorInView(page, id)).toBe(true);
+      }
       expect(await page.evaluate('scrollY')).toBe(0);
     });
 
@@ -286,7 +295,9 @@ describe.skipIf(!isLong || chromiumPath === false)('operations and logs in a bro
     expect(await page.evaluate(violations)).toEqual([]);
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
     expect([await page.evaluate('document.images.length'), errors]).toEqual([0, []]);
-    if (name === 'hostile') expect(await cursor(page, 'logs').textContent()).toContain(`'broken'">\\u202e`);
+    if (name === 'hostile') {
+      expect(await cursor(page, 'logs').textContent()).toContain(`'broken'">\\u202e`);
+    }
   });
 
   // The same scripts have needed from 0.4 to 1.4 s on different machines, so this limit must not decide a commit's CI.

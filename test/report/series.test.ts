@@ -107,7 +107,9 @@ describe('timeline', () => {
     const { bands } = buildTimeline({ ...run, results: { ...run.results, faults: overlapping } });
     for (const one of bands) {
       for (const other of bands) {
-        if (one === other || one.row !== other.row) continue;
+        if (one === other || one.row !== other.row) {
+          continue;
+        }
         expect(one.toNs <= other.fromNs || other.toNs <= one.fromNs).toBe(true);
       }
     }
@@ -125,7 +127,9 @@ describe('timeline', () => {
   it('draws a fault that was never healed until the end', () => {
     const run = validRun();
     const [first] = run.results.faults;
-    if (first === undefined) throw new Error('the fixture has faults');
+    if (first === undefined) {
+      throw new Error('the fixture has faults');
+    }
     const { endTime: _, ...open } = first;
     const timeline = buildTimeline({ ...run, results: { ...run.results, faults: [open] } });
     expect(timeline.bands[0]?.toNs).toBe(timeline.endNs);

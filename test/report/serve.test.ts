@@ -20,11 +20,11 @@ import type { LoopbackServer } from '../../src/base/real/loopback-server.ts';
 import { findRuns } from '../../src/controller/store/run-list.ts';
 import { serveRuns } from '../../src/report/serve/server.ts';
 import { runInProcess } from '../cli/command-line.ts';
+import { failingNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
 import { SharedPage } from '../support/browser.ts';
 import { get } from '../support/get.ts';
 import { isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
-import { failingNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
 
 const HOSTILE = `</script></td><img src=x onerror="document.title='broken'">`;
 
@@ -81,7 +81,9 @@ function begin(name: string, lines = 60): { readonly path: string; readonly fold
 }
 
 function end({ folder }: { readonly folder: string }): void {
-  for (const name of ['results.json', 'report.html']) cpSync(join(root, valid, name), join(folder, name));
+  for (const name of ['results.json', 'report.html']) {
+    cpSync(join(root, valid, name), join(folder, name));
+  }
 }
 
 describe('the list', () => {

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { parseTraceLine } from '../../src/raft-rules/parse-trace.ts';
 import { raft } from '../../src/node/raft.ts';
+import { parseTraceLine } from '../../src/raft-rules/parse-trace.ts';
 import { TraceCollector } from '../../src/raft-rules/trace-summary.ts';
 import { commitSteps, laneMarks, roleSegments, silentPeriods } from '../../src/report/timeline/lane-segments.ts';
 import { readTraces } from '../../src/report/write-report.ts';
@@ -148,7 +148,11 @@ describe('lanes', () => {
     expect(segments.length).toBeLessThan(200);
     expect(segments[0]?.fromNs).toBe(0);
     expect(segments.at(-1)?.toNs).toBe(END);
-    for (const [at, segment] of segments.entries()) if (at > 0) expect(segment.fromNs).toBe(segments[at - 1]?.toNs);
+    for (const [at, segment] of segments.entries()) {
+      if (at > 0) {
+        expect(segment.fromNs).toBe(segments[at - 1]?.toNs);
+      }
+    }
     expect(segments.reduce((sum, segment) => sum + segment.changes, 0)).toBeGreaterThan(39_000);
   });
 });

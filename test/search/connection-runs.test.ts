@@ -27,7 +27,9 @@ const outages = /at=[\d.]+:for=\d{2,}/g;
 describe('a swarm of a system with dependencies', () => {
   it.each([0, 7, 1001])('has each reset and two outages in the 12 seeds from %i', (firstSeed) => {
     const faults = faultsOf({ dependencies: { db } }, {}, firstSeed, 12);
-    for (const fault of resetFaults) expect(faults).toContain(`network:fault=${fault}:nodes=db`);
+    for (const fault of resetFaults) {
+      expect(faults).toContain(`network:fault=${fault}:nodes=db`);
+    }
     expect(faults.match(outages)).toHaveLength(2);
   });
 
@@ -36,7 +38,9 @@ describe('a swarm of a system with dependencies', () => {
     const durationsS = long.map(({ nemeses }) => Number(nemeses[0]?.options['for']));
     expect([Math.min(...durationsS), Math.max(...durationsS)]).toEqual([20, 120]);
     expect(new Set(long.map(({ nemeses }) => nemeses[0]?.name))).toEqual(new Set(['kill', 'pause', 'partition']));
-    for (const { rate, timeLimitMs } of long) expect((rate * timeLimitMs) / 1000).toBeLessThan(500);
+    for (const { rate, timeLimitMs } of long) {
+      expect((rate * timeLimitMs) / 1000).toBeLessThan(500);
+    }
   });
 
   it('has no fault that the dependency cannot take', () => {
@@ -56,7 +60,9 @@ describe('a swarm of a system with dependencies', () => {
 
   it("keeps the user's settings", () => {
     for (const settings of [{ timeLimitMs: 3000 }, { rate: 7 }, { recoveryTimeoutMs: 5000 }]) {
-      for (const spec of drawn({ dependencies: { db } }, settings, 0, 12)) expect(spec).toMatchObject(settings);
+      for (const spec of drawn({ dependencies: { db } }, settings, 0, 12)) {
+        expect(spec).toMatchObject(settings);
+      }
     }
   });
 });

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { reseedableRandom, seekableRandom } from '../../src/base/random.ts';
 import { fullEnding } from '../../src/controller/script.ts';
-import { createContinuation, findPointOfNoReturn } from '../../src/search/shrink/no-return.ts';
-import { type ScriptedRun, toScriptedRun } from '../../src/search/shrink/reductions.ts';
 import { simulateUnchecked } from '../../src/controller/simulation.ts';
-import { withPool } from '../../src/search/pool.ts';
 import { formatOperation } from '../../src/history/writer.ts';
 import type { PlannedFault } from '../../src/nemesis/plan.ts';
+import { withPool } from '../../src/search/pool.ts';
+import { createContinuation, findPointOfNoReturn } from '../../src/search/shrink/no-return.ts';
+import { type ScriptedRun, toScriptedRun } from '../../src/search/shrink/reductions.ts';
 import { isLong } from '../support/long.ts';
 import { requestOf, specOf } from '../support/spec.ts';
 

@@ -6,8 +6,8 @@ import { seededRandom, seekableRandom } from '../../src/base/random.ts';
 import { LateWrites } from '../../src/cluster/sim/late-writes.ts';
 import { Bursts } from '../../src/controller/bursts.ts';
 import { fullEnding, type ScriptedOperation, scriptSchema } from '../../src/controller/script.ts';
-import { toScriptedRun } from '../../src/search/shrink/reductions.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
+import { toScriptedRun } from '../../src/search/shrink/reductions.ts';
 import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { withRaceSearch } from '../../src/search/swarm/race-runs.ts';
 import { postgres } from '../../src/simulator/databases/postgres.ts';
@@ -70,7 +70,9 @@ describe('late writes', () => {
     const delayedMs = new Set<number>();
     for (let nowMs = 0; nowMs < 2000; nowMs++) {
       const delayMs = lateWrites.nextDelay('db', ['run', 'commit'])?.delayMs ?? 0;
-      for (let atMs = nowMs; atMs < nowMs + delayMs; atMs++) delayedMs.add(atMs);
+      for (let atMs = nowMs; atMs < nowMs + delayMs; atMs++) {
+        delayedMs.add(atMs);
+      }
       await clock.drive(clock.promise<void>((resolve) => void clock.setTimer(1, resolve)));
     }
     const totalsMs = [...delayedMs].map((fromMs) => [...delayedMs].filter((at) => at >= fromMs && at < fromMs + 400));

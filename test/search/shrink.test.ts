@@ -3,6 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { checkRun } from '../../src/controller/check/check-run.ts';
 import { fullEnding, type ScriptedOperation } from '../../src/controller/script.ts';
+import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../src/controller/simulation.ts';
+import { readOriginal } from '../../src/controller/store/replay.ts';
+import { readRunHistory } from '../../src/controller/store/run-folder.ts';
+import type { Operation } from '../../src/history/operation.ts';
+import { formatOperation } from '../../src/history/writer.ts';
+import { extractFaultPlan } from '../../src/nemesis/plan.ts';
+import { withPool } from '../../src/search/pool.ts';
 import { minimizeHistory } from '../../src/search/shrink/minimize-history.ts';
 import recordScript from '../../src/search/shrink/record-script.ts';
 import {
@@ -14,13 +21,6 @@ import {
   withSmallerTargets,
 } from '../../src/search/shrink/reductions.ts';
 import { shrinkScript } from '../../src/search/shrink/shrink.ts';
-import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../src/controller/simulation.ts';
-import { withPool } from '../../src/search/pool.ts';
-import { readOriginal } from '../../src/controller/store/replay.ts';
-import { readRunHistory } from '../../src/controller/store/run-folder.ts';
-import type { Operation } from '../../src/history/operation.ts';
-import { formatOperation } from '../../src/history/writer.ts';
-import { extractFaultPlan } from '../../src/nemesis/plan.ts';
 import { isLong } from '../support/long.ts';
 import { requestOf, specOf } from '../support/spec.ts';
 
@@ -200,7 +200,9 @@ describe('shrinking', () => {
     const { test, results } = readOriginal(storedRun('stale-read'));
     const lines = readRunHistory(storedRun('stale-read')).operations.map(formatOperation);
     const original = await recordScript({ options: test.options, results, lines }, {});
-    if (original === null) throw new Error('the stored run is not the same again');
+    if (original === null) {
+      throw new Error('the stored run is not the same again');
+    }
     const request = { ...original, shouldStop: () => false, onProgress: () => {} };
     const shrinkWith = (threads: number) =>
       withPool(requestOf({ backend: 'sim' }), (pool) => shrinkScript({ ...request, pool }), threads);

@@ -75,7 +75,9 @@ it('triggers faults at every other kind of step, and provokes those steps', () =
     const atStep = drawn.map(nemesesIn).filter((nemeses) => nemeses.some((spec) => spec.includes(`:every=${step}:`)));
     expect(atStep.length).toBeGreaterThan(2);
     expect(atStep.length).toBeLessThan(drawn.length / 10);
-    if (step === 'config-change') expect(atStep.every(([, other = '']) => other.startsWith('membership'))).toBe(true);
+    if (step === 'config-change') {
+      expect(atStep.every(([, other = '']) => other.startsWith('membership'))).toBe(true);
+    }
   }
 });
 
@@ -133,9 +135,13 @@ it('draws options that a run accepts, for every size of a system with and withou
       const system = { module: './small.ts', definition };
       for (const nodeCount of [1, 2, 3]) {
         const drawn = Array.from({ length: 60 }, (_, seed) => drawnSpecOf({ backend: 'sim', system, nodeCount }, seed));
-        if (survives === undefined) continue;
+        if (survives === undefined) {
+          continue;
+        }
         const specs = drawn.flatMap(nemesesIn).join(' ');
-        for (const spec of survives.slice(1)) expect(specs).toContain(spec);
+        for (const spec of survives.slice(1)) {
+          expect(specs).toContain(spec);
+        }
       }
     }
   }

@@ -4,7 +4,9 @@ let runCount = 0;
 
 export default function executeSwarmTask({ options }) {
   const { seed, nodes } = options;
-  if (seed === 2000) for (;;);
+  if (seed === 2000) {
+    for (;;) {}
+  }
   if (seed === 5 || (seed === 2001 && ++runCount === 2)) {
     setImmediate(() => {
       throw new Error('out of luck');

@@ -89,16 +89,18 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   environment: {
     sim: async (runner) => {
       expect(output(await fullRun(runner), 'n1')).toContain('greeting moin');
-      for (const variable of ["NODE_OPTIONS: '--jitless'", "NODE_PATH: '/lib'"])
+      for (const variable of ["NODE_OPTIONS: '--jitless'", "NODE_PATH: '/lib'"]) {
         await expectUsageError(runner.probe(`environment: () => ({ ${variable} })`), variable.replace(/:.*/, ''));
+      }
     },
     docker: async (runner) => expect(output(await fullRun(runner), 'n1')).toContain('greeting moin'),
   },
   files: async (runner) => {
     expect(output(await fullRun(runner), 'n2')).toContain('file of n2;');
     await expectUsageError(runner.probe(`${simulated}, files: () => ({})`), 'files would have no effect');
-    if (runner.backend === 'sim')
+    if (runner.backend === 'sim') {
       await expectUsageError(runner.probe(`files: () => ({ '/app/a.json': '' })`), 'files:');
+    }
   },
   port: prints('n1', 'port 3100'),
   nodes: async (runner) =>
@@ -122,19 +124,25 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   addOns: async ({ probe, backend, directory }) => {
     const file = compileAddOn(join(directory, 'app'));
     const loads = `environment: () => ({ ADD_ON: '${backend === 'sim' ? file : './adder.node'}' })`;
-    if (backend === 'sim') await expectUsageError(probe(loads), "addOns: ['adder']");
+    if (backend === 'sim') {
+      await expectUsageError(probe(loads), "addOns: ['adder']");
+    }
     expect(output(await probe(`${loads}, addOns: ['adder']`), 'n1')).toContain('sum 3');
   },
   optionalCommands: async ({ probe, backend }) => {
     const runs = `environment: () => ({ RUN: 'sync' })`;
-    if (backend === 'sim') await expectUsageError(probe(runs), "optionalCommands: ['sync']");
+    if (backend === 'sim') {
+      await expectUsageError(probe(runs), "optionalCommands: ['sync']");
+    }
     const outcome = await probe(`${runs}, optionalCommands: ['sync']`);
     expect(output(outcome, 'n1')).toContain(backend === 'sim' ? 'status null' : 'status 0');
   },
   failurePatterns: async ({ probe, backend }) => {
     const fields = `environment: () => ({ PRINT: 'sum is off' }), failurePatterns: [/is off/]`;
     expect(kinds(await probe(fields))).toEqual(['failing-line']);
-    if (backend === 'sim') expect((await probe(fields, '--seeds 2 --shrink 0')).status).toBe(1);
+    if (backend === 'sim') {
+      expect((await probe(fields, '--seeds 2 --shrink 0')).status).toBe(1);
+    }
   },
   ignorePatterns: async (runner) => {
     expect(output(await fullRun(runner), 'n1')).toContain('INVARIANT holds');
@@ -151,8 +159,9 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     for (const [check, reason] of [
       ['async () => true', 'expected an array'],
       [`(node) => node('bd').get('/')`, 'there is no node bd'],
-    ] as const)
+    ] as const) {
       expect((await expectVerdict(checking(check), 'unknown')).json.summary).toContain(reason);
+    }
   },
   administration: ({ probe }) =>
     expectUsageError(probe('administration: { transfer: () => {} }'), 'administration.transfer'),
@@ -213,7 +222,9 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
       await expectUsageError(probe(`survives: ['kill:taget=one']`, args), 'taget');
       await expectUsageError(probe(`survives: ['transfer'], nodes: 3`, args), 'administration.transferLeadership');
     }
-    if (backend === 'docker') return;
+    if (backend === 'docker') {
+      return;
+    }
     const hangsAfterRestart = `environment: () => ({ HANG: 'after-restart' })`;
     const swarm = 'no--nemesis --seeds 3 --shrink 0 --recovery-timeout 2';
     expect((await probe(`${hangsAfterRestart}, survives: ['pause']`, swarm)).status).toBe(0);
@@ -288,7 +299,9 @@ export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
   instances: async ({ probe }) => {
     const fields = `environment: () => ({ GREETING: 'shared' }), ${withDb(`port: undefined, instances: 2, environment: () => ({ ROLE: 'worker' })`)}`;
     const outcome = await expectVerdict(probe(fields, '--time-limit 6 --nemesis kill:target=all:at=3:for=0.2'), true);
-    for (const name of ['db-1', 'db-2']) expect(output(outcome, name)?.match(/greeting shared/g)).toHaveLength(2);
+    for (const name of ['db-1', 'db-2']) {
+      expect(output(outcome, name)?.match(/greeting shared/g)).toHaveLength(2);
+    }
   },
   intervalMs: async ({ probe }) => {
     const job = withDb(

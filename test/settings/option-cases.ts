@@ -167,7 +167,9 @@ export const optionCases: Readonly<Record<string, Case>> = {
   },
   '--shrink': async ({ probe, raft, backend }) => {
     await expectUsageError(raft('--shrink 10'), '--shrink');
-    if (backend === 'docker') return;
+    if (backend === 'docker') {
+      return;
+    }
     expect((await probe(failing, '--seeds 200 --shrink 0')).json['shrunk']).toBeNull();
     expect((await probe(failing, '--seeds 2 --shrink 5')).json['shrunk']).not.toBeNull();
   },

@@ -96,7 +96,9 @@ function createRunner(backend: Backend, directory: string): Runner {
       '--runs-dir': join(directory, 'runs'),
       ...(fields === null ? { '--nodes': '3' } : { '--system': join(directory, module) }),
     }).filter(([flag]) => !explicit.includes(flag) && !explicit.includes(`no${flag}`));
-    if (fields !== null) writeFileSync(join(directory, module), systemSource(fields).replaceAll(probeProgram, program));
+    if (fields !== null) {
+      writeFileSync(join(directory, module), systemSource(fields).replaceAll(probeProgram, program));
+    }
     const argv = ['run', ...defaults.flat(), ...explicit.filter((arg) => !arg.startsWith('no--')), '--json'];
     const finished = await (backend === 'sim' ? runInProcess(argv) : run(argv));
     const json = JSON.parse(finished.stdout);

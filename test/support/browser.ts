@@ -37,7 +37,9 @@ export class SharedPage {
     allowedPrefix = address,
   ): Promise<OpenedPage> {
     const page = this.#page;
-    for (const event of ['console', 'pageerror', 'request'] as const) page.removeAllListeners(event);
+    for (const event of ['console', 'pageerror', 'request'] as const) {
+      page.removeAllListeners(event);
+    }
     // Otherwise an address that only differs in its fragment would not be loaded again.
     await page.goto('about:blank');
     await page.setViewportSize({ width, height: 900 });
@@ -46,7 +48,9 @@ export class SharedPage {
     page.on('console', (message) => errors.push(`console: ${message.text()}`));
     page.on('pageerror', (error) => errors.push(`error: ${error.message}`));
     page.on('request', (request) => {
-      if (!request.url().startsWith(allowedPrefix)) errors.push(`request: ${request.url()}`);
+      if (!request.url().startsWith(allowedPrefix)) {
+        errors.push(`request: ${request.url()}`);
+      }
     });
     await page.goto(address);
     return { page, errors };

@@ -18,8 +18,11 @@ function run(...args: readonly string[]): Promise<void> {
   return new Promise((resolve, reject) => {
     execFile(process.execPath, args, { cwd: root }, (error, stdout, stderr) => {
       // The compiler's status 2 means that there are type errors, but all files were written. Another check reports the errors.
-      if (error === null || error.code === 2) resolve();
-      else reject(new Error(`${args.join(' ')} failed: ${stdout || stderr}`));
+      if (error === null || error.code === 2) {
+        resolve();
+      } else {
+        reject(new Error(`${args.join(' ')} failed: ${stdout || stderr}`));
+      }
     });
   });
 }

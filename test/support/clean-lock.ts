@@ -16,7 +16,9 @@ export async function lockClean(): Promise<void> {
       onTestFinished(() => void server.close());
       return;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error;
+      if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') {
+        throw error;
+      }
       await sleep(100);
     }
   }

@@ -10,8 +10,11 @@ const cluster = new DockerCluster(
 );
 await cluster.start();
 process.stdout.write('started\n');
-if (then === 'stop') await cluster.stop();
-else setInterval(() => undefined, 1000);
+if (then === 'stop') {
+  await cluster.stop();
+} else {
+  setInterval(() => undefined, 1000);
+}
 while (then === 'faults') {
   await Promise.all([cluster.pause('n1', 'freezer'), cluster.kill('n2'), cluster.pause('n3', 'signal')]);
   await cluster.healAll();

@@ -5,7 +5,9 @@ import { needsDocker } from './needs.ts';
 
 /** Runs once before all Docker tests. On a new engine, preparing the base image takes longer than a single test may. */
 export default async function setup(): Promise<void> {
-  if (!(await needsDocker())) return;
+  if (!(await needsDocker())) {
+    return;
+  }
   const { docker } = await connectEngine();
   await removeLeftovers(docker);
   await baseImage(docker, process.env, (line) => process.stdout.write(`${line}\n`));
@@ -20,8 +22,14 @@ async function removeLeftovers(docker: Docker): Promise<void> {
   const isOld = (created: number): boolean => created < Date.now() / 1000 - maxAgeSeconds;
   const isTestResource = (labels: Readonly<Record<string, string>> | undefined): boolean =>
     /^test-[0-9a-f]{8}$/.test(labels?.[project] ?? '');
-  for (const { Id, Created, Labels } of await docker.listContainers({ all: true }))
-    if (isTestResource(Labels) && isOld(Created)) await docker.getContainer(Id).remove({ force: true, v: true });
-  for (const { Id, Created, Labels } of await docker.listNetworks())
-    if (isTestResource(Labels) && isOld(Date.parse(Created) / 1000)) await docker.getNetwork(Id).remove();
+  for (const { Id, Created, Labels } of await docker.listContainers({ all: true })) {
+    if (isTestResource(Labels) && isOld(Created)) {
+      await docker.getContainer(Id).remove({ force: true, v: true });
+    }
+  }
+  for (const { Id, Created, Labels } of await docker.listNetworks()) {
+    if (isTestResource(Labels) && isOld(Date.parse(Created) / 1000)) {
+      await docker.getNetwork(Id).remove();
+    }
+  }
 }

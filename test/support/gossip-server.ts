@@ -20,10 +20,11 @@ createServer((incoming, response) => {
   incoming.on('end', () => {
     values.set(key, JSON.parse(body));
     if (!searchParams.has('copy')) {
-      for (const host of others)
+      for (const host of others) {
         request({ host, port: PORT, method: 'POST', path: `${key}?copy` })
           .on('error', () => undefined)
           .end(body);
+      }
     }
     respond('written');
   });

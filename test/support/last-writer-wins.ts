@@ -14,14 +14,18 @@ export default defineSystem({
     const store = new Map<string, Entry>();
     const merge = (key: string, entry: Entry): void => {
       const { at, by } = store.get(key) ?? { at: 0, by: '' };
-      if (entry.at > at || (entry.at === at && entry.by > by)) store.set(key, entry);
+      if (entry.at > at || (entry.at === at && entry.by > by)) {
+        store.set(key, entry);
+      }
     };
     const others = cluster.nodes.filter(({ name }) => name !== node);
     await clock.promise((ready) =>
       server.serve(
         { host: '0.0.0.0', port: 80 },
         async ({ path, body }, respond) => {
-          if (path.startsWith('/read/')) return respond({ status: 200, body: store.get(path.slice(6))?.value ?? null });
+          if (path.startsWith('/read/')) {
+            return respond({ status: 200, body: store.get(path.slice(6))?.value ?? null });
+          }
           const {
             key,
             value,

@@ -18,22 +18,36 @@ const backlog: (() => unknown)[] = [];
 const cache = new Map<string, string>();
 let writes = 0;
 
-if (STYLE === 'trickling') setInterval(() => backlog.shift()?.(), 500);
+if (STYLE === 'trickling') {
+  setInterval(() => backlog.shift()?.(), 500);
+}
 
 function write(apply: () => unknown): null {
-  if (STYLE === 'late') setTimeout(apply, 2000);
-  else if (STYLE === 'trickling') backlog.push(apply);
-  else if (STYLE !== 'lossy' || ++writes !== 5) apply();
+  if (STYLE === 'late') {
+    setTimeout(apply, 2000);
+  } else if (STYLE === 'trickling') {
+    backlog.push(apply);
+  } else if (STYLE !== 'lossy' || ++writes !== 5) {
+    apply();
+  }
   return null;
 }
 
 function perform([method, name, value, amount]: Call): unknown {
   const list = lists[name] ?? [];
   lists[name] = list;
-  if (method === 'push') return write(() => list.push(value));
-  if (method === 'shift') return list.shift() ?? null;
-  if (method === 'list') return list;
-  if (method === 'balances') return balances;
+  if (method === 'push') {
+    return write(() => list.push(value));
+  }
+  if (method === 'shift') {
+    return list.shift() ?? null;
+  }
+  if (method === 'list') {
+    return list;
+  }
+  if (method === 'balances') {
+    return balances;
+  }
   return write(() => {
     balances[name] = (balances[name] ?? 0) - amount;
     balances[value] = (balances[value] ?? 0) + amount;
@@ -42,9 +56,13 @@ function perform([method, name, value, amount]: Call): unknown {
 
 createServer(async (request, response) => {
   const call = (await json(request)) as Call;
-  if (NODE_NAME === 'n1') return void response.end(JSON.stringify(perform(call)));
+  if (NODE_NAME === 'n1') {
+    return void response.end(JSON.stringify(perform(call)));
+  }
   const body = JSON.stringify(call);
   const result = cache.get(body) ?? (await (await fetch(`http://n1:${PORT}`, { method: 'POST', body })).text());
-  if (STYLE === 'frozen' && NODE_NAME === 'n3' && ['list', 'balances'].includes(call[0])) cache.set(body, result);
+  if (STYLE === 'frozen' && NODE_NAME === 'n3' && ['list', 'balances'].includes(call[0])) {
+    cache.set(body, result);
+  }
   response.end(result);
 }).listen(Number(PORT));

@@ -43,11 +43,17 @@ export function importedFiles(file: string): string[] {
 export function reachableFrom(files: readonly string[], excluded: readonly string[] = []): string[] {
   const reached = new Set<string>();
   const visit = (file: string): void => {
-    if (reached.has(file) || excluded.includes(file)) return;
+    if (reached.has(file) || excluded.includes(file)) {
+      return;
+    }
     reached.add(file);
-    for (const imported of importedFiles(file)) visit(imported);
+    for (const imported of importedFiles(file)) {
+      visit(imported);
+    }
   };
-  for (const file of files) visit(file);
+  for (const file of files) {
+    visit(file);
+  }
   return [...reached];
 }
 

@@ -45,8 +45,12 @@ export function needsSimulatedRedis(): boolean {
 export function needsCorpus(): string | false {
   const configured = process.env['RAFT_CHAOS_CORPUS'];
   const directory = configured || fileURLToPath(new URL('../../../shared/corpus', import.meta.url));
-  if (existsSync(`${directory}/manifest.jsonl`)) return directory;
-  if (configured) throw new Error(`RAFT_CHAOS_CORPUS is ${configured}, which has no manifest.jsonl`);
+  if (existsSync(`${directory}/manifest.jsonl`)) {
+    return directory;
+  }
+  if (configured) {
+    throw new Error(`RAFT_CHAOS_CORPUS is ${configured}, which has no manifest.jsonl`);
+  }
   return skip('the corpus', 'set RAFT_CHAOS_CORPUS to a folder of histories from Porcupine, Knossos and Elle');
 }
 
@@ -79,7 +83,9 @@ export function needsPostgres(): boolean {
 }
 
 function missing(need: string, reason: string): false {
-  if (process.env['CI'] === 'true') throw new Error(`a test needs ${need}, so CI fails: ${reason}`);
+  if (process.env['CI'] === 'true') {
+    throw new Error(`a test needs ${need}, so CI fails: ${reason}`);
+  }
   return skip(need, reason);
 }
 
@@ -87,6 +93,8 @@ function missing(need: string, reason: string): false {
 function skip(need: string, reason: string): false {
   process.stderr.write(`skipped tests that need ${need}: ${reason}\n`);
   const file = process.env['RAFT_CHAOS_SKIPPED'];
-  if (file !== undefined) appendFileSync(file, `${need}\n`);
+  if (file !== undefined) {
+    appendFileSync(file, `${need}\n`);
+  }
   return false;
 }

@@ -3,7 +3,9 @@ import { defineSystem } from 'raft-chaos';
 import leaderOnly from '../../bench/accuracy/systems/leader-only.mjs';
 
 async function changeMembers({ name }) {
-  if (name !== 'n3') throw new Error('not the leader');
+  if (name !== 'n3') {
+    throw new Error('not the leader');
+  }
 }
 
 export default defineSystem({ ...leaderOnly, status: undefined, administration: { changeMembers } });

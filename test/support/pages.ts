@@ -64,6 +64,8 @@ export function among(names: readonly string[]): Listing {
 
 function after(page: string, phrase: string): string {
   const index = page.indexOf(phrase);
-  if (index < 0) throw new Error(`the page does not have ${JSON.stringify(phrase)}`);
+  if (index < 0) {
+    throw new Error(`the page does not have ${JSON.stringify(phrase)}`);
+  }
   return page.slice(index + phrase.length);
 }

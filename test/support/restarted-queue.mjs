@@ -4,7 +4,9 @@ import { defineSystem } from 'raft-chaos';
 function simulate({ incarnation, cluster, server, clock }) {
   const queue = incarnation === 1 || cluster.options.style === 'bad-forgets' ? [] : [1];
   const onRequest = ({ body: { element } }, respond) => {
-    if (element !== undefined) queue.push(element);
+    if (element !== undefined) {
+      queue.push(element);
+    }
     respond({ status: 200, body: { element: element ?? queue.shift() ?? null } });
   };
   return clock.promise((ready) => server.serve({ host: '0.0.0.0', port: 3000 }, onRequest, ready));

@@ -6,7 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 // Calls are nested, and only the outermost one reports.
-if (process.env.RAFT_CHAOS_SKIPPED === undefined) reportSkippedAtExit();
+if (process.env.RAFT_CHAOS_SKIPPED === undefined) {
+  reportSkippedAtExit();
+}
 
 const children = process.argv.slice(2).map((script, at) => {
   const [name, ...args] = script.split(' ');
@@ -16,17 +18,23 @@ const children = process.argv.slice(2).map((script, at) => {
     stdio: ['ignore', at === 0 ? 'inherit' : 'pipe', at === 0 ? 'inherit' : 'pipe'],
   });
   const printed = [];
-  for (const stream of [child.stdout, child.stderr]) stream?.on('data', (piece) => printed.push(piece));
+  for (const stream of [child.stdout, child.stderr]) {
+    stream?.on('data', (piece) => printed.push(piece));
+  }
   child.on('close', (status) => {
     process.stdout.write(Buffer.concat(printed));
-    if (status === 0) return;
+    if (status === 0) {
+      return;
+    }
     process.exitCode = 1;
     process.stdout.write(`${script} failed\n`);
     stopAll('SIGTERM');
   });
   return child;
 });
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopAll(signal));
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.on(signal, () => stopAll(signal));
+}
 
 /** needs.ts adds a line to the file whenever a test lacks something. */
 function reportSkippedAtExit() {
@@ -37,7 +45,9 @@ function reportSkippedAtExit() {
   process.on('exit', (status) => {
     const needs = [...new Set(readFileSync(file, 'utf8').split('\n').filter(Boolean))].sort();
     rmSync(folder, { recursive: true });
-    if (status !== 0) return;
+    if (status !== 0) {
+      return;
+    }
     const skipped = needs.length === 0 ? '' : ` Skipped the tests that need what is missing here: ${needs.join(', ')}.`;
     process.stdout.write(`Passed.${skipped}\n`);
   });
@@ -45,6 +55,8 @@ function reportSkippedAtExit() {
 
 function stopAll(signal) {
   for (const { pid, exitCode, signalCode } of children) {
-    if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, signal);
+    if (pid !== undefined && exitCode === null && signalCode === null) {
+      process.kill(-pid, signal);
+    }
   }
 }

@@ -9,7 +9,9 @@ async function callLedger(request: RequestInit): Promise<string> {
       const response = await fetch(LEDGER, { ...request, signal: AbortSignal.timeout(300) });
       return await response.text();
     } catch (error) {
-      if (attempt === 5) throw error;
+      if (attempt === 5) {
+        throw error;
+      }
     }
   }
 }
@@ -17,7 +19,9 @@ async function callLedger(request: RequestInit): Promise<string> {
 createServer(async (request, response) => {
   try {
     let body = '';
-    for await (const text of request.setEncoding('utf8')) body += text;
+    for await (const text of request.setEncoding('utf8')) {
+      body += text;
+    }
     const text = await callLedger(request.method === 'GET' ? {} : { method: 'POST', body: JSON.parse(body) });
     response.end(JSON.stringify(text.split('\n').slice(0, -1)));
   } catch (error) {

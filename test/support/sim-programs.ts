@@ -80,9 +80,13 @@ export async function runSimulated(
     };
     world.clock.schedule((startMs[node] ?? 0) * 1e6, () => startProgram(1));
     const impairment = impairments[node];
-    if (impairment !== undefined) host.disk.impair('test', impairment);
+    if (impairment !== undefined) {
+      host.disk.impair('test', impairment);
+    }
     const end = endsMs[node];
-    if (end === undefined) continue;
+    if (end === undefined) {
+      continue;
+    }
     world.clock.schedule(end[0] * 1e6, () => {
       host[end[1]]();
       startProgram(2);

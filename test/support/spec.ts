@@ -2,8 +2,8 @@ import { builtInSystems } from '../../src/controller/spec/definitions.ts';
 import { type RunRequest, resolveSpec } from '../../src/controller/spec/resolve.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import type { LoadedWorkload } from '../../src/controller/spec/user-module.ts';
-import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { formatNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
+import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
 
 /** A request in which the system may be omitted, and the workload and the nemeses may be written as on the command line. */

@@ -15,6 +15,8 @@ export function userProject(folder: string, files: readonly string[]): string {
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
   const packed = execFileSync('npm', ['pack', '--silent', '--pack-destination', folder], { cwd: root }).toString();
   execFileSync('tar', ['-xf', join(folder, packed.trim()), '-C', installed, '--strip-components=1']);
-  for (const file of files) cpSync(join(root, file), join(project, file));
+  for (const file of files) {
+    cpSync(join(root, file), join(project, file));
+  }
   return project;
 }

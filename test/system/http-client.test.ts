@@ -10,10 +10,13 @@ import { type LoggedRequest, TestedNode } from '../../src/system/tested-node.ts'
 const cookies = ['session=1; Expires=Wed, 21 Oct 2099 07:28:00 GMT', 'csrf=2'];
 const server = createServer(async (request, response) => {
   const body = await text(request);
-  if (request.url === '/login') response.writeHead(303, { location: '/', 'set-cookie': cookies }).end();
-  else if (request.url === '/say') response.end(JSON.parse(body));
-  else if (request.url === '/empty') response.setHeader('content-type', 'application/json').end();
-  else {
+  if (request.url === '/login') {
+    response.writeHead(303, { location: '/', 'set-cookie': cookies }).end();
+  } else if (request.url === '/say') {
+    response.end(JSON.parse(body));
+  } else if (request.url === '/empty') {
+    response.setHeader('content-type', 'application/json').end();
+  } else {
     response.setHeader('content-type', 'application/json');
     response.end(JSON.stringify([request.method, request.headers['content-type'], body]));
   }
@@ -43,8 +46,9 @@ describe("a client's HTTP requests", () => {
     const form = new URLSearchParams({ a: 'b c' });
     const csv = { 'Content-Type': 'text/csv' };
     expect(await node.post('/', form)).toEqual(['POST', 'application/x-www-form-urlencoded', 'a=b+c']);
-    for (const body of ['ä,b', Buffer.from('ä,b')])
+    for (const body of ['ä,b', Buffer.from('ä,b')]) {
       expect(await node.post('/', body, csv)).toEqual(['POST', 'text/csv', 'ä,b']);
+    }
     expect(() => node.post('/', new FormData())).toThrow('pass URLSearchParams');
   });
 

@@ -39,7 +39,9 @@ describe.runIf(canRun)('etcd clients in TypeScript, Python and Go', () => {
           runsDir,
         }),
       );
-      for (const result of await Promise.all(runs)) result.assertValid();
+      for (const result of await Promise.all(runs)) {
+        result.assertValid();
+      }
     });
   });
 

@@ -38,7 +38,9 @@ async function bridges(command: readonly string[], names: readonly string[]) {
     const dataFolder = temporaryFolder();
     const post = async (path: string, body?: unknown) => {
       const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST', body: JSON.stringify(body) });
-      if (!response.ok) throw new ResponseError(path, response.status, await response.text());
+      if (!response.ok) {
+        throw new ResponseError(path, response.status, await response.text());
+      }
       return response.json();
     };
     const node = { name, host: '127.0.0.1', port, get: post, post } as unknown as TestedNode;
@@ -46,7 +48,9 @@ async function bridges(command: readonly string[], names: readonly string[]) {
     const start = () => {
       const child = spawn(process.execPath, [join(root, 'systems/maelstrom/bridge/main.mjs'), JSON.stringify(config)]);
       onTestFinished(async () => {
-        if (child.kill('SIGKILL')) await once(child, 'exit');
+        if (child.kill('SIGKILL')) {
+          await once(child, 'exit');
+        }
       });
       return child;
     };
@@ -54,7 +58,9 @@ async function bridges(command: readonly string[], names: readonly string[]) {
     return { node, start, ready, dataFolder };
   };
   const [first, ...others] = await Promise.all(names.map(create));
-  if (first === undefined) throw new Error('no nodes');
+  if (first === undefined) {
+    throw new Error('no nodes');
+  }
   return { cluster, first, last: others.at(-1) ?? first };
 }
 
@@ -69,7 +75,9 @@ const openBroadcast = async (node: TestedNode, cluster: ClusterInfo) =>
 describe('the bridge', () => {
   it('carries messages between nodes, and traces them', async () => {
     const { cluster, first, last } = await bridges(fixture('bad-send-once.mjs'), ['n1', 'n2']);
-    for (const bridge of [first, last]) bridge.start();
+    for (const bridge of [first, last]) {
+      bridge.start();
+    }
     await Promise.all([first.ready(), last.ready()]);
     await (await openBroadcast(first.node, cluster)).add(7);
     await expect.poll((await openBroadcast(last.node, cluster)).read, patience).toEqual([7]);

@@ -30,7 +30,9 @@ export function testStubs(backend: 'sim' | 'docker'): void {
       expect(read('results.json').match(/calls to \S+ failed/g)).toEqual(['calls to telemetry.example failed']);
       // The clients read from the stub throughout the fault.
       expect(read('history.jsonl')).not.toContain('injected by raft-chaos');
-      if (backend === 'sim' && when === 'after') expect(read('summary.md')).toContain('POST /charge');
+      if (backend === 'sim' && when === 'after') {
+        expect(read('summary.md')).toContain('POST /charge');
+      }
     }),
   );
 }

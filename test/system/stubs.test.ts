@@ -30,8 +30,9 @@ describe('stubs', () => {
     ['api.stripe.com', true],
     ['stripe', false],
   ])('%s gets http-errors by default: %s', (name, isStub) => {
-    for (const spec of [specOf(serviceWith(name), 3), drawSpec(requestOf(serviceWith(name)), 3)])
+    for (const spec of [specOf(serviceWith(name), 3), drawSpec(requestOf(serviceWith(name)), 3)]) {
       expect(nemesesIn(spec).join().includes('http-errors')).toBe(isStub);
+    }
   });
 
   it('are the only targets of http-errors', () => {

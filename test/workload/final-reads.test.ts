@@ -31,7 +31,9 @@ class LaggingCluster {
   #respond(node: string, { f, value }: Invocation): unknown {
     const { lateMs, acknowledgesUntilMs } = this.#options;
     if (f === 'broadcast') {
-      if (this.#nowMs > acknowledgesUntilMs) return null;
+      if (this.#nowMs > acknowledgesUntilMs) {
+        return null;
+      }
       return { message: value, position: this.#log.push(String(value)) };
     }
     const { from } = value as { from: number };
@@ -49,8 +51,11 @@ class LaggingCluster {
     const openClient = (node: string): Client => ({
       invoke: (invocation, done) => {
         const value = this.#respond(node, invocation);
-        if (value !== null) clock.setTimer(1, () => done({ type: 'ok', value }));
-        else clock.setTimer(1000, () => done({ type: 'info', error: { code: 'timeout', message: 'no response' } }));
+        if (value !== null) {
+          clock.setTimer(1, () => done({ type: 'ok', value }));
+        } else {
+          clock.setTimer(1000, () => done({ type: 'info', error: { code: 'timeout', message: 'no response' } }));
+        }
       },
       close: () => {},
     });
@@ -60,7 +65,9 @@ class LaggingCluster {
     const deadline: Deadline = { isExpired: () => this.#nowMs > deadlineMs };
     await this.clock.drive(
       (async () => {
-        for (let message = 0; message < 10; message++) await clients.perform('n1', workload.probe('n1'));
+        for (let message = 0; message < 10; message++) {
+          await clients.perform('n1', workload.probe('n1'));
+        }
         await this.clock.promise<void>((resolve) => void this.clock.setTimer(1000, () => resolve()));
         await finishWorkload(workload, { nodes, clock }, clients.perform.bind(clients), deadline);
       })(),

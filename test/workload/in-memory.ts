@@ -64,7 +64,9 @@ export async function runInMemory<Typed extends object>(
     await clients.stop();
     isLossy = false;
     // From here on, reads must show everything.
-    for (const type of ['invoke', 'info'] as const) record({ type, process: 'nemesis', f: 'recovery' });
+    for (const type of ['invoke', 'info'] as const) {
+      record({ type, process: 'nemesis', f: 'recovery' });
+    }
     const endNs = clock.nowNs() + 30e9;
     await finishWorkload(run, { nodes, clock }, clients.perform.bind(clients), {
       isExpired: () => clock.nowNs() > endNs,

@@ -18,26 +18,39 @@ it('clients always have locks to use, although each lock is replaced after some 
   const run = lock.start({ keyPrefix: '', nodes: ['n1'], clock, random, options: lock.options ?? {} });
   const holders = new Map<unknown, unknown>();
   const respond = ({ f, key, value }: Invocation): Completion['type'] => {
-    if (random.fraction() < 0.01) return 'info';
-    if (f === 'acquire' && holders.has(key)) return 'fail';
-    if (f === 'acquire') holders.set(key, value);
-    else holders.delete(key);
+    if (random.fraction() < 0.01) {
+      return 'info';
+    }
+    if (f === 'acquire' && holders.has(key)) {
+      return 'fail';
+    }
+    if (f === 'acquire') {
+      holders.set(key, value);
+    } else {
+      holders.delete(key);
+    }
     return 'ok';
   };
   const inFlight = new Map<number, Invocation>();
   let acquired = 0;
   for (; turn < 20_000; turn++) {
-    if (turn === 15_000) acquired = 0;
+    if (turn === 15_000) {
+      acquired = 0;
+    }
     const number = random.integer(0, 4);
     const invocation = inFlight.get(number);
     if (invocation === undefined) {
       const next = run.next({ number, node: 'n1', busyClients: inFlight.size, elapsedMs: turn, random });
-      if (typeof next === 'object') inFlight.set(number, next);
+      if (typeof next === 'object') {
+        inFlight.set(number, next);
+      }
       continue;
     }
     inFlight.delete(number);
     const type = respond(invocation);
-    if (type === 'ok' && invocation.f === 'acquire') acquired++;
+    if (type === 'ok' && invocation.f === 'acquire') {
+      acquired++;
+    }
     run.completed?.(invocation, { type }, number);
   }
   expect(acquired).toBeGreaterThan(500);
@@ -55,22 +68,32 @@ function sessionLocks(
     return {
       acquire: async (name) => {
         await networkDelay();
-        while (isTaken(name) && !session.isClosed) await sleep(clock, 5);
-        if (session.isClosed) throw new Error('session closed');
+        while (isTaken(name) && !session.isClosed) {
+          await sleep(clock, 5);
+        }
+        if (session.isClosed) {
+          throw new Error('session closed');
+        }
         holders.set(name, session);
         await networkDelay();
         return true;
       },
       release: async (name) => {
         await networkDelay();
-        if (holders.get(name) !== session && !hasSecondOwners) throw new Error('held by another owner');
+        if (holders.get(name) !== session && !hasSecondOwners) {
+          throw new Error('held by another owner');
+        }
         holders.delete(name);
         await networkDelay();
       },
       close: () => {
         session.isClosed = true;
         clock.setTimer(random.integer(0, 1000), () => {
-          for (const [name, holder] of holders) if (holder === session) holders.delete(name);
+          for (const [name, holder] of holders) {
+            if (holder === session) {
+              holders.delete(name);
+            }
+          }
         });
       },
     };

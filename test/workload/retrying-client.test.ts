@@ -19,15 +19,20 @@ async function outcomes(...operations: readonly (readonly (number | string)[])[]
       reachableAddress: async () => address,
       call: (_node, _request, _timeoutMs, done) => {
         const response = responses.shift() ?? 200;
-        if (typeof response === 'string') done({ ok: false, error: new ChaosError(response, response) });
-        else done({ ok: true, value: { status: response, body: null } });
+        if (typeof response === 'string') {
+          done({ ok: false, error: new ChaosError(response, response) });
+        } else {
+          done({ ok: true, value: { status: response, body: null } });
+        }
       },
     },
     1000,
     requests,
   );
   const request = async (count: string): Promise<void> => {
-    for (let attempt = 1; attempt < Number(count); attempt++) await node.post('/', null).catch(() => {});
+    for (let attempt = 1; attempt < Number(count); attempt++) {
+      await node.post('/', null).catch(() => {});
+    }
     await node.post('/', null).catch((error) => Promise.reject(error.status === 429 ? new Refused('busy') : error));
   };
   const client = typedClient(workload, { clock, node: 'n1', timeoutMs: 1000, open: () => ({ request }), requests });

@@ -47,7 +47,9 @@ describe('an operation of a typed client', () => {
   it('fails if the client cannot be opened, and the next operation tries again', async () => {
     let attempts = 0;
     const { invoke } = createClient(async () => {
-      if (++attempts === 1) throw new Error('connection refused');
+      if (++attempts === 1) {
+        throw new Error('connection refused');
+      }
       return workingClient;
     });
     expect(await invoke(read)).toMatchObject({ type: 'fail' });

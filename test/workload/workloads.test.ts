@@ -76,7 +76,9 @@ const registers: Subject<RegisterClient> = {
       cas: (key, from, to) =>
         remotely(memory, () => {
           const isSame = values.get(key) === from;
-          if (isSame) put(key, to);
+          if (isSame) {
+            put(key, to);
+          }
           return isSame;
         }),
     });
@@ -132,7 +134,9 @@ const orders: Subject<KeyedRequestClient> = {
       request: (key) =>
         remotely(memory, () => {
           log.push(key);
-          if (isFaulty && log.length % 50 === 0) log.push(key);
+          if (isFaulty && log.length % 50 === 0) {
+            log.push(key);
+          }
         }),
       effects: (prefix) => remotely(memory, () => ['from-another-run', ...log.filter((key) => key.startsWith(prefix))]),
     });
@@ -149,8 +153,12 @@ const doubleSubmits: Subject<KeyedRequestClient> = {
     return () => ({
       request: (key) =>
         remotely(memory, async () => {
-          if (log.includes(key)) throw new Refused('already placed', 'declined');
-          if (isFaulty) await memory.networkDelay();
+          if (log.includes(key)) {
+            throw new Refused('already placed', 'declined');
+          }
+          if (isFaulty) {
+            await memory.networkDelay();
+          }
           log.push(key);
         }),
       effects: () => remotely(memory, () => [...log]),
@@ -171,9 +179,13 @@ const lists: Subject<ListClient> = {
           for (const operation of operations) {
             const [f, key, value] = operation;
             const list = getOr(values, key, []);
-            if (f === 'append') values.set(key, [...list, value]);
+            if (f === 'append') {
+              values.set(key, [...list, value]);
+            }
             done.push(f === 'append' ? operation : ['r', key, list]);
-            if (isFaulty) await memory.networkDelay();
+            if (isFaulty) {
+              await memory.networkDelay();
+            }
           }
           return done;
         }),
@@ -188,11 +200,15 @@ function transactions(memory: InMemoryEnvironment, isFaulty: boolean): () => Tra
     transact: (operations) =>
       remotely(memory, async () => {
         const snapshot = new Map(values);
-        if (isFaulty) await memory.networkDelay();
+        if (isFaulty) {
+          await memory.networkDelay();
+        }
         const visible = isFaulty ? snapshot : values;
         return operations.map((operation) => {
           const [f, key, value] = operation;
-          if (f === 'r') return ['r', key, getOr<number | null>(visible, key, null)] as const;
+          if (f === 'r') {
+            return ['r', key, getOr<number | null>(visible, key, null)] as const;
+          }
           values.set(key, value);
           snapshot.set(key, value);
           return operation;
@@ -216,7 +232,9 @@ const forks: Subject<TransactionClient> = {
     const replicas = new Map<string, Map<string, number>>();
     const correct = transactions(memory, false);
     return (node) => {
-      if (!isFaulty) return correct();
+      if (!isFaulty) {
+        return correct();
+      }
       const local = getOr(replicas, node, new Map<string, number>());
       replicas.set(node, local);
       return {
@@ -224,9 +242,13 @@ const forks: Subject<TransactionClient> = {
           remotely(memory, () =>
             operations.map((operation) => {
               const [f, key, value] = operation;
-              if (f === 'r') return ['r', key, getOr<number | null>(local, key, null)] as const;
+              if (f === 'r') {
+                return ['r', key, getOr<number | null>(local, key, null)] as const;
+              }
               local.set(key, value);
-              for (const replica of replicas.values()) memory.clock.setTimer(300, () => replica.set(key, value));
+              for (const replica of replicas.values()) {
+                memory.clock.setTimer(300, () => replica.set(key, value));
+              }
               return operation;
             }),
           ),
@@ -245,7 +267,9 @@ const sets: Subject<SetClient> = {
       add: (key, element) =>
         remotely(memory, async () => {
           const before = getOr(elements, key, []);
-          if (isFaulty && element % 5 === 0) await memory.networkDelay();
+          if (isFaulty && element % 5 === 0) {
+            await memory.networkDelay();
+          }
           elements.set(key, [...(isFaulty ? before : getOr(elements, key, [])), element]);
         }),
       read: (key) => remotely(memory, () => elements.get(key) ?? null),
@@ -263,7 +287,9 @@ const counters: Subject<CounterClient> = {
       add: (key, amount) =>
         remotely(memory, async () => {
           const before = getOr(sums, key, 0);
-          if (isFaulty) await memory.networkDelay();
+          if (isFaulty) {
+            await memory.networkDelay();
+          }
           sums.set(key, (isFaulty ? before : getOr(sums, key, 0)) + amount);
         }),
       read: (key) => remotely(memory, () => getOr(sums, key, 0)),
@@ -283,10 +309,16 @@ const queues: Subject<QueueClient> = {
       dequeue: (attempt) =>
         remotely(memory, async () => {
           const before = responses.get(attempt);
-          if (before !== undefined) return before;
+          if (before !== undefined) {
+            return before;
+          }
           const [element = null] = elements;
-          if (isFaulty) await memory.networkDelay();
-          if (element !== null && elements.includes(element)) elements.splice(elements.indexOf(element), 1);
+          if (isFaulty) {
+            await memory.networkDelay();
+          }
+          if (element !== null && elements.includes(element)) {
+            elements.splice(elements.indexOf(element), 1);
+          }
           responses.set(attempt, element);
           return element;
         }),
@@ -304,7 +336,9 @@ const banks: Subject<BankClient> = {
       transfer: (from, to, amount) =>
         remotely(memory, async () => {
           balances.set(from, getOr(balances, from, 0) - amount);
-          if (isFaulty) await memory.networkDelay();
+          if (isFaulty) {
+            await memory.networkDelay();
+          }
           balances.set(to, getOr(balances, to, 0) + amount);
         }),
       read: () => remotely(memory, () => Object.fromEntries(balances)),
@@ -327,7 +361,9 @@ const existingAccounts: Subject<BankClient> = {
       transfer: (from, to, amount) =>
         remotely(memory, () => {
           const moved = isFaulty && ++transfers % 20 === 0 ? 2 * amount : amount;
-          if (getOr(balances, from, 0) < moved) throw new Refused('not enough money', 'declined');
+          if (getOr(balances, from, 0) < moved) {
+            throw new Refused('not enough money', 'declined');
+          }
           balances.set(from, getOr(balances, from, 0) - moved);
           balances.set(to, getOr(balances, to, 0) + moved);
         }),
@@ -346,8 +382,12 @@ const overdrafts: Subject<BankClient> = {
     return () => ({
       transfer: (from, to, amount) =>
         remotely(memory, async () => {
-          if (getOr(balances, from, 0) < amount) throw new Refused('not enough money', 'declined');
-          if (isFaulty) await memory.networkDelay();
+          if (getOr(balances, from, 0) < amount) {
+            throw new Refused('not enough money', 'declined');
+          }
+          if (isFaulty) {
+            await memory.networkDelay();
+          }
           balances.set(from, getOr(balances, from, 0) - amount);
           balances.set(to, getOr(balances, to, 0) + amount);
         }),
@@ -366,8 +406,12 @@ const items: Subject<StockClient> = {
       create: (item, quantity) => remotely(memory, () => units.set(item, quantity)),
       take: (item) =>
         remotely(memory, async () => {
-          if (getOr(units, item, 0) <= 0) return false;
-          if (isFaulty) await memory.networkDelay();
+          if (getOr(units, item, 0) <= 0) {
+            return false;
+          }
+          if (isFaulty) {
+            await memory.networkDelay();
+          }
           units.set(item, getOr(units, item, 0) - 1);
           return true;
         }),
@@ -401,8 +445,12 @@ const locks: Subject<LockClient> = {
     return () => ({
       acquire: (key, owner) =>
         remotely(memory, async () => {
-          if (owners.has(key)) return owners.get(key) === owner;
-          if (isFaulty) await memory.networkDelay();
+          if (owners.has(key)) {
+            return owners.get(key) === owner;
+          }
+          if (isFaulty) {
+            await memory.networkDelay();
+          }
           owners.set(key, owner);
           return true;
         }),
@@ -421,9 +469,13 @@ const leases: Subject<LockClient> = {
     return () => ({
       acquire: (key, owner) =>
         remotely(memory, () => {
-          if (owners.has(key)) return false;
+          if (owners.has(key)) {
+            return false;
+          }
           owners.set(key, owner);
-          if (isFaulty) memory.clock.setTimer(2000, () => free(key, owner));
+          if (isFaulty) {
+            memory.clock.setTimer(2000, () => free(key, owner));
+          }
           return true;
         }),
       release: (key, owner) => remotely(memory, () => free(key, owner)),
@@ -479,7 +531,9 @@ describe.each(subjects as readonly Subject<object>[])('$workload.name', (subject
     expect(anomalies.map(({ kind }) => kind)).toEqual(expect.arrayContaining([expect.stringMatching(kinds)]));
   });
 
-  if (optionalGuarantees === undefined) return;
+  if (optionalGuarantees === undefined) {
+    return;
+  }
   it(`does not blame a system that never claimed ${optionalGuarantees}`, async () => {
     const { valid, summary } = await run(1, true, []);
     expect(valid, summary).toBe(true);

@@ -6,7 +6,9 @@ const messages = new Set();
 serve({
   broadcast: ({ message }) => {
     messages.add(message);
-    for (const peer of node.peers) send(peer, { type: 'gossip', message });
+    for (const peer of node.peers) {
+      send(peer, { type: 'gossip', message });
+    }
   },
   gossip: ({ message }) => void messages.add(message),
   read: () => ({ messages: [...messages] }),

@@ -21,9 +21,14 @@ export function serve(handlers) {
 }
 
 async function handle({ src, body }, handlers) {
-  if (body.in_reply_to !== undefined) return callbacks.get(body.in_reply_to)?.(body);
-  if (body.type === 'init')
+  if (body.in_reply_to !== undefined) {
+    return callbacks.get(body.in_reply_to)?.(body);
+  }
+  if (body.type === 'init') {
     Object.assign(node, { id: body.node_id, peers: body.node_ids.filter((id) => id !== body.node_id) });
+  }
   const fields = await handlers[body.type]?.(body);
-  if (body.msg_id !== undefined) send(src, { type: `${body.type}_ok`, ...fields, in_reply_to: body.msg_id });
+  if (body.msg_id !== undefined) {
+    send(src, { type: `${body.type}_ok`, ...fields, in_reply_to: body.msg_id });
+  }
 }

@@ -6,12 +6,16 @@ const messages = new Set();
 serve({
   topology: ({ topology }) => {
     setInterval(() => {
-      for (const peer of topology[node.id]) send(peer, { type: 'gossip', messages: [...messages] });
+      for (const peer of topology[node.id]) {
+        send(peer, { type: 'gossip', messages: [...messages] });
+      }
     }, 300);
   },
   broadcast: ({ message }) => void messages.add(message),
   gossip: (body) => {
-    for (const message of body.messages) messages.add(message);
+    for (const message of body.messages) {
+      messages.add(message);
+    }
   },
   read: () => ({ messages: [...messages] }),
 });

@@ -23,7 +23,9 @@ function transaction(...steps) {
     const db = await pool.connect();
     try {
       await db.query('BEGIN');
-      for (const step of steps) await step(db, name, amount);
+      for (const step of steps) {
+        await step(db, name, amount);
+      }
       await db.query('COMMIT');
       db.release();
     } catch (error) {
@@ -40,7 +42,9 @@ async function insertOrUpdate(db, name, amount) {
     await db.query('INSERT INTO counts VALUES ($1, $2)', [name, amount]);
   } catch (error) {
     const uniqueViolation = '23505';
-    if (error.code !== uniqueViolation) throw error;
+    if (error.code !== uniqueViolation) {
+      throw error;
+    }
     await db.query('ROLLBACK TO SAVEPOINT before_insert');
     await db.query('UPDATE counts SET value = value + $2 WHERE name = $1', [name, amount]);
   }

@@ -13,7 +13,9 @@ function exchange(socket, line) {
     let text = '';
     const onData = (chunk) => {
       text += chunk;
-      if (!text.endsWith('\n')) return;
+      if (!text.endsWith('\n')) {
+        return;
+      }
       socket.off('data', onData).off('error', onError);
       resolve(text);
     };
@@ -26,7 +28,9 @@ function exchange(socket, line) {
 async function open() {
   const socket = connect(4000, 'store');
   // Without a listener, the reset of an idle connection ends the process.
-  if (STYLE !== 'bad-idle') socket.on('error', () => idle.delete(socket));
+  if (STYLE !== 'bad-idle') {
+    socket.on('error', () => idle.delete(socket));
+  }
   await exchange(socket, 'HELLO\n');
   return socket;
 }
@@ -42,7 +46,9 @@ serve({
     const socket = [...idle].at(-1) ?? (await openInTurn());
     idle.delete(socket);
     const id = await exchange(socket, 'NEXT\n');
-    if (!socket.destroyed) idle.add(socket);
+    if (!socket.destroyed) {
+      idle.add(socket);
+    }
     return id;
   },
 });

@@ -3,7 +3,9 @@ import { closeSync, fsyncSync, openSync, readdirSync, writeFileSync } from 'node
 import { serve } from './serve.js';
 
 function sync(path) {
-  if (process.env.STYLE === 'bad-no-sync') return;
+  if (process.env.STYLE === 'bad-no-sync') {
+    return;
+  }
   const descriptor = openSync(path, 'r');
   try {
     fsyncSync(descriptor);

@@ -12,8 +12,12 @@ const isDown = (style === 'bad-second-start' && starts >= 2) || (style === 'bad-
 
 serve({
   generate() {
-    if (isDown) throw httpError(503);
-    if (style === 'bad-log-line') process.stderr.write('invariant violated\n');
+    if (isDown) {
+      throw httpError(503);
+    }
+    if (style === 'bad-log-line') {
+      process.stderr.write('invariant violated\n');
+    }
     return { name, id: prefix + randomUUID() };
   },
 });

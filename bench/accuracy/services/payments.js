@@ -12,7 +12,9 @@ serve({
       const signal = AbortSignal.timeout(2000);
       const response = await fetch('https://api.pay.example/charge', { method: 'POST', body, signal });
       await response.text();
-      if (response.ok || STYLE === 'bad-unchecked') return;
+      if (response.ok || STYLE === 'bad-unchecked') {
+        return;
+      }
     }
     throw httpError(502);
   },

@@ -18,12 +18,16 @@ async function call(peer, method, message) {
   const response = await fetch(`http://${peer}:${PORT}/${method}`, request)
     .then((answer) => answer.json())
     .catch(() => null);
-  if (response !== null) seeTerm(response.term);
+  if (response !== null) {
+    seeTerm(response.term);
+  }
   return term === message.term ? response : null;
 }
 
 function seeTerm(other) {
-  if (other > term) [term, votedFor, progress] = [other, null, null];
+  if (other > term) {
+    [term, votedFor, progress] = [other, null, null];
+  }
 }
 
 function resetElectionTimer() {
@@ -33,13 +37,17 @@ function resetElectionTimer() {
 
 function campaign() {
   resetElectionTimer();
-  if (progress !== null) return;
+  if (progress !== null) {
+    return;
+  }
   [term, votedFor] = [term + 1, SELF];
   let votes = 1;
   const message = { term, candidate: SELF, length: log.length, lastTerm: log.at(-1).term };
   for (const peer of peers) {
     void call(peer, 'vote', message).then((response) => {
-      if (response?.isGranted && ++votes === majority) lead();
+      if (response?.isGranted && ++votes === majority) {
+        lead();
+      }
     });
   }
 }
@@ -47,7 +55,9 @@ function campaign() {
 function lead() {
   progress = new Map(peers.map((peer) => [peer, { next: log.length, match: 0 }]));
   log.push({ term });
-  for (const peer of peers) void replicate(peer, progress);
+  for (const peer of peers) {
+    void replicate(peer, progress);
+  }
 }
 
 async function replicate(peer, leadership) {
@@ -62,26 +72,36 @@ async function replicate(peer, leadership) {
       entries,
       commit: commitIndex,
     });
-    if (response !== null) follower.next = response.next;
+    if (response !== null) {
+      follower.next = response.next;
+    }
     if (response?.isAccepted) {
       follower.match = response.next - 1;
       const index = [...leadership.values()].map(({ match }) => match).sort((a, b) => b - a)[majority - 2];
-      if (log[index].term === term) commitUpTo(index);
+      if (log[index].term === term) {
+        commitUpTo(index);
+      }
     }
     await new Promise((resolve) => setTimeout(resolve, 80));
   }
 }
 
 function commitUpTo(index) {
-  while (commitIndex < index) waiting.get(++commitIndex)?.();
+  while (commitIndex < index) {
+    waiting.get(++commitIndex)?.();
+  }
 }
 
 async function propose(fields) {
-  if (progress === null) throw httpError(421);
+  if (progress === null) {
+    throw httpError(421);
+  }
   const entry = { term, ...fields };
   const index = log.push(entry) - 1;
   await new Promise((resolve) => waiting.set(index, resolve));
-  if (log[index] !== entry) throw httpError(500);
+  if (log[index] !== entry) {
+    throw httpError(500);
+  }
   return log.slice(0, index);
 }
 
@@ -102,12 +122,18 @@ serve({
   },
   append: ({ term: leaderTerm, previous, previousTerm, entries, commit }) => {
     seeTerm(leaderTerm);
-    if (leaderTerm < term) return { term };
+    if (leaderTerm < term) {
+      return { term };
+    }
     resetElectionTimer();
-    if (log[previous]?.term !== previousTerm) return { term, next: commitIndex + 1 };
+    if (log[previous]?.term !== previousTerm) {
+      return { term, next: commitIndex + 1 };
+    }
     for (const [offset, entry] of entries.entries()) {
       const index = previous + 1 + offset;
-      if (log[index]?.term !== entry.term) log.splice(index, log.length, entry);
+      if (log[index]?.term !== entry.term) {
+        log.splice(index, log.length, entry);
+      }
     }
     commitUpTo(Math.min(commit, previous + entries.length));
     return { term, isAccepted: true, next: previous + entries.length + 1 };

@@ -15,8 +15,9 @@ const isMajority = (count) => 2 * count > nodes.length;
 
 function trace(event, fields) {
   const time = Date.now() * 1e6;
-  if (EVENTS === 'all' || EVENTS.split('+').includes(event))
+  if (EVENTS === 'all' || EVENTS.split('+').includes(event)) {
     appendFileSync('/data/trace.jsonl', `${JSON.stringify({ time, event, ...fields })}\n`);
+  }
 }
 
 function sync(path) {
@@ -26,19 +27,26 @@ function sync(path) {
 }
 
 function apply(change) {
-  if (change.entries) log.splice(change.index, log.length, ...change.entries);
-  else ({ term, votedFor } = change);
+  if (change.entries) {
+    log.splice(change.index, log.length, ...change.entries);
+  } else {
+    ({ term, votedFor } = change);
+  }
 }
 
 function store(change) {
   apply(change);
   // The leading line feed ends a line that a power cut has torn.
   appendFileSync('/data/log', `\n${JSON.stringify(change)}`);
-  for (const path of ['/data/log', '/data']) sync(path);
+  for (const path of ['/data/log', '/data']) {
+    sync(path);
+  }
 }
 
 function append(index, entries) {
-  if (index <= last()) trace('truncate', { index: index - 1 });
+  if (index <= last()) {
+    trace('truncate', { index: index - 1 });
+  }
   store({ index, entries });
   trace('append', { index, entries });
   trace('durable', { index: last() });
@@ -50,10 +58,16 @@ function become(newRole, newLeader) {
 }
 
 function commit(index) {
-  if (index <= commitIndex) return;
+  if (index <= commitIndex) {
+    return;
+  }
   commitIndex = index;
   trace('commit', { term, commitIndex });
-  for (const [at, respond] of waiting) if (at <= index && waiting.delete(at)) respond();
+  for (const [at, respond] of waiting) {
+    if (at <= index && waiting.delete(at)) {
+      respond();
+    }
+  }
 }
 
 const header = ({ id, from, to, kind, term, index, granted, log }) => ({
@@ -93,12 +107,18 @@ const handlers = {
   'request-vote': ({ from, index, lastTerm }) => {
     const isCurrent = (lastTerm - log.at(-1).term || index - last()) >= 0;
     const granted = isCurrent && (votedFor ?? from) === from;
-    if (granted) store({ term, votedFor: from });
-    if (granted) heardMs = Date.now();
+    if (granted) {
+      store({ term, votedFor: from });
+    }
+    if (granted) {
+      heardMs = Date.now();
+    }
     send(from, 'vote', { granted });
   },
   vote: ({ from, granted }) => {
-    if (role !== 'candidate' || !granted || !isMajority(votes.add(from).size)) return;
+    if (role !== 'candidate' || !granted || !isMajority(votes.add(from).size)) {
+      return;
+    }
     become('leader', self);
     [matches, nexts] = [{}, Object.fromEntries(peers.map((peer) => [peer, log.length]))];
     append(log.length, [{ term }]);
@@ -106,22 +126,34 @@ const handlers = {
   },
   'append-entries': ({ from, after, afterTerm, log: entries, index, commitIndex: committed }) => {
     heardMs = Date.now();
-    if (leader !== from) become('follower', from);
-    if (log[after]?.term !== afterTerm) return send(from, 'append-rejected', { index: after, commitIndex });
+    if (leader !== from) {
+      become('follower', from);
+    }
+    if (log[after]?.term !== afterTerm) {
+      return send(from, 'append-rejected', { index: after, commitIndex });
+    }
     const first = entries.findIndex((entry, offset) => log[after + 1 + offset]?.term !== entry.term);
-    if (first >= 0) append(after + 1 + first, entries.slice(first));
+    if (first >= 0) {
+      append(after + 1 + first, entries.slice(first));
+    }
     commit(Math.min(committed, index));
     send(from, 'append-accepted', { index });
   },
   'append-rejected': ({ from, commitIndex: committed }) => {
-    if (role === 'leader') nexts[from] = Math.min(committed, last()) + 1;
+    if (role === 'leader') {
+      nexts[from] = Math.min(committed, last()) + 1;
+    }
   },
   'append-accepted': ({ from, index }) => {
     heardMs = Date.now();
-    if (role !== 'leader' || index <= (matches[from] ?? 0)) return;
+    if (role !== 'leader' || index <= (matches[from] ?? 0)) {
+      return;
+    }
     [matches[from], nexts[from]] = [index, index + 1];
     const copies = 1 + peers.filter((peer) => matches[peer] >= index).length;
-    if (log[index].term === term && isMajority(copies)) commit(index);
+    if (log[index].term === term && isMajority(copies)) {
+      commit(index);
+    }
   },
 };
 
@@ -131,8 +163,11 @@ function receive(message) {
     store({ term: message.term, votedFor: null });
     become('follower', null);
   }
-  if (message.term === term) handlers[message.kind](message);
-  else if (message.kind === 'append-entries') send(message.from, 'append-rejected', { index: 0, commitIndex });
+  if (message.term === term) {
+    handlers[message.kind](message);
+  } else if (message.kind === 'append-entries') {
+    send(message.from, 'append-rejected', { index: 0, commitIndex });
+  }
 }
 
 for (const line of existsSync('/data/log') ? readFileSync('/data/log', 'utf8').split('\n') : []) {
@@ -147,22 +182,36 @@ trace('recovered', { term, votedFor, index: last(), terms });
 trace('members', { members: nodes.map((id) => ({ id, role: 'voter' })) });
 
 setInterval(() => {
-  if (role === 'leader' && Date.now() - heardMs > 1000) become('follower', null);
-  if (role === 'leader') return replicate();
-  if (Date.now() - heardMs < 600 || Math.random() < 0.7) return;
+  if (role === 'leader' && Date.now() - heardMs > 1000) {
+    become('follower', null);
+  }
+  if (role === 'leader') {
+    return replicate();
+  }
+  if (Date.now() - heardMs < 600 || Math.random() < 0.7) {
+    return;
+  }
   [heardMs, votes] = [Date.now(), new Set([self])];
   store({ term: term + 1, votedFor: self });
   become('candidate', null);
-  for (const peer of peers) send(peer, 'request-vote', { index: last(), lastTerm: log.at(-1).term });
+  for (const peer of peers) {
+    send(peer, 'request-vote', { index: last(), lastTerm: log.at(-1).term });
+  }
 }, 150);
 
 createServer(async (request, response) => {
   const body = request.method === 'POST' ? await json(request).catch(() => null) : null;
   const respond = (status, value) =>
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(value));
-  if (body === null) return respond(200, { isLeader: role === 'leader', term, commitIndex });
-  if (request.url === '/raft') return respond(200, receive(body) ?? null);
-  if (role !== 'leader') return respond(421, leader);
+  if (body === null) {
+    return respond(200, { isLeader: role === 'leader', term, commitIndex });
+  }
+  if (request.url === '/raft') {
+    return respond(200, receive(body) ?? null);
+  }
+  if (role !== 'leader') {
+    return respond(421, leader);
+  }
   // Reads go through the log too.
   const entry = { term, summary: JSON.stringify(body) };
   const index = log.length;
@@ -172,5 +221,7 @@ createServer(async (request, response) => {
     const elements = commands.flatMap(({ set, element }) => (set === body.set ? (element ?? []) : []));
     respond(log[index] === entry ? 200 : 500, elements);
   });
-  if (style === 'bad-early-commit') commit(index);
+  if (style === 'bad-early-commit') {
+    commit(index);
+  }
 }).listen(3000);

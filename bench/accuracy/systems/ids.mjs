@@ -12,7 +12,9 @@ export default defineSystem({
     'unique-ids': (node) => ({
       async generate() {
         const { name, id } = await method(node, 'generate')();
-        if (name !== node.name) throw new Error(`asked ${node.name}, but ${name} responded`);
+        if (name !== node.name) {
+          throw new Error(`asked ${node.name}, but ${name} responded`);
+        }
         return id;
       },
     }),

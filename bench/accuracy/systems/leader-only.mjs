@@ -25,14 +25,22 @@ async function simulate({ node, incarnation, cluster, clock, disk, network, rand
   const settings = { self: node, peers, listen: '0.0.0.0:7000', path: 'data', onNotice: log, onFailure: exit };
   const raft = new Raft({ ...settings, stateMachine }, { clock, disk, network, random });
   const isZombie = style === 'bad-zombie' && node === 'n3' && incarnation > 1;
-  if (!isZombie) await raft.start();
+  if (!isZombie) {
+    await raft.start();
+  }
   let hasLed = false;
   const handle = async (path, [key, value] = []) => {
     const { role, leader, commitIndex } = isZombie ? { commitIndex: 0 } : raft.status();
-    if (path === '/status') return [200, { isLeader: role === 'leader', commitIndex }];
+    if (path === '/status') {
+      return [200, { isLeader: role === 'leader', commitIndex }];
+    }
     hasLed ||= role === 'leader';
-    if (path === '/read' && style === 'bad-deposed' && hasLed) return [200, lists[key] ?? []];
-    if (role !== 'leader') return [409, { leader: style === 'ok-no-hint' ? null : peers[leader] }];
+    if (path === '/read' && style === 'bad-deposed' && hasLed) {
+      return [200, lists[key] ?? []];
+    }
+    if (role !== 'leader') {
+      return [409, { leader: style === 'ok-no-hint' ? null : peers[leader] }];
+    }
     await (path === '/append' ? raft.apply(encode([key, value])) : raft.read());
     return [200, path === '/append' ? null : (lists[key] ?? [])];
   };

@@ -7,7 +7,9 @@ function requests(node, { options: { style } }) {
     request(key)
       .catch(() => request(key))
       .catch((error) => {
-        if (error.status !== 409) throw new Error('no response');
+        if (error.status !== 409) {
+          throw new Error('no response');
+        }
       });
   return { request: style === 'ok-409' ? retried : request, effects: method(node, 'effects') };
 }
@@ -17,8 +19,12 @@ function queue(node, { options: { style } }) {
     enqueue: method(node, 'enqueue'),
     async dequeue(attempt) {
       const element = await method(node, 'receive')(attempt);
-      if (element === null) return null;
-      if (style === 'ok-visibility') await method(node, 'ack')(element);
+      if (element === null) {
+        return null;
+      }
+      if (style === 'ok-visibility') {
+        await method(node, 'ack')(element);
+      }
       return Number(element);
     },
   };

@@ -31,7 +31,9 @@ export default defineSystem({
   observer: raftTraces(),
   status: async (node, { options }) => {
     const status = await node.get('/status');
-    if (options.style === 'bad-two-leaders') return { isLeader: true, term: 1, commitIndex: 2e12 - Date.now() };
+    if (options.style === 'bad-two-leaders') {
+      return { isLeader: true, term: 1, commitIndex: 2e12 - Date.now() };
+    }
     const { isLeader } = previousStatus.get(node.name) ?? status;
     previousStatus.set(node.name, status);
     // Like a program that reads its role just before an election and its term just after.

@@ -6,9 +6,9 @@ import { argsOf, parseOptions } from '../../base/options.ts';
 import { checkOutput, writeOutput } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
-import type { ErrorJson } from '../../nightly/outcome.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type HistoryStream, streamHistory } from '../../history/read-file.ts';
+import type { ErrorJson } from '../../nightly/outcome.ts';
 import { type Context, loggerOf } from '../progress.ts';
 import { exitStatus, exitStatusOf, mergeStatuses } from '../status.ts';
 import type { CheckedHistory } from './folder.ts';
@@ -37,15 +37,22 @@ export async function checkRunOrFile(path: string, options: CheckOptions, contex
   const values = parseOptions(checkOptions, options);
   const { report } = values;
   const isRun = isFolder(path);
-  if (isRun) rejectOptions(fileOptions, values, 'a history file');
-  else rejectOptions({ workload: checkOptions.workload }, values, 'the folder of a run');
-  if (report !== undefined) requireReportPath(report, path);
+  if (isRun) {
+    rejectOptions(fileOptions, values, 'a history file');
+  } else {
+    rejectOptions({ workload: checkOptions.workload }, values, 'the folder of a run');
+  }
+  if (report !== undefined) {
+    requireReportPath(report, path);
+  }
   const warn = loggerOf(context, 'warning');
   const { results, fileWarnings, renderPage } = isRun
     ? await (await import('./folder.ts')).checkFolder(path, values, warn)
     : checkFile(path, values, report !== undefined, warn);
   const result = { status: exitStatusOf(results.valid), ...results, fileWarnings };
-  if (report === undefined) return result;
+  if (report === undefined) {
+    return result;
+  }
   try {
     writeOutput(report, [await renderPage()]);
     return result;
@@ -69,8 +76,9 @@ function checkFile(
     fileWarnings.push(warning);
     warn(warning);
   };
-  if (basename(path) === 'history.jsonl' && existsSync(join(dirname(path), 'test.json')))
+  if (basename(path) === 'history.jsonl' && existsSync(join(dirname(path), 'test.json'))) {
     warn(`the system's consistency model is not in this file. To apply it, pass the run folder: ${dirname(path)}`);
+  }
   const check = ({ operations, format, lineOf }: HistoryStream): CheckedHistory => {
     // Only a report needs the operations in memory. Otherwise each is checked as it is read, so the history can be arbitrarily long.
     const retainedOps: Operation[] = [];

@@ -27,7 +27,9 @@ export async function checkFolder(
   const request = checkRequestOf(values);
   const test = readTestRecord(folder);
   const { operations, warnings: fileWarnings, format } = readRunHistory(folder);
-  for (const warning of fileWarnings) warn(warning);
+  for (const warning of fileWarnings) {
+    warn(warning);
+  }
   const hasCheckerOverride = Object.keys(checkerOptions).some((key) => key in request);
   const results = hasCheckerOverride
     ? checkHistory(operations, { ...request, format, logs: readNodeLogs(folder) })

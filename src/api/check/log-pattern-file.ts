@@ -6,7 +6,9 @@ import type { LogPattern } from '../../checker/health/log-patterns.ts';
 export function readLogPatterns(path: string): LogPattern[] {
   try {
     const patterns: unknown = JSON.parse(readFileSync(path, 'utf8'));
-    if (Array.isArray(patterns) && patterns.length > 0) return patterns.map(asPattern);
+    if (Array.isArray(patterns) && patterns.length > 0) {
+      return patterns.map(asPattern);
+    }
     throw new Error('expected a list of patterns');
   } catch (thrown) {
     throw new UsageError('bad-patterns', asChaosError(thrown, `${path} is not a valid log pattern file`).message, {
@@ -21,6 +23,10 @@ function asPattern(pattern: unknown): LogPattern {
   if (typeof kind !== 'string' || typeof source !== 'string' || !['string', 'undefined'].includes(typeof except)) {
     throw new Error(`expected {"kind","pattern","except"}, all strings, found ${JSON.stringify(pattern)}`);
   }
-  for (const expression of [source, except]) if (typeof expression === 'string') new RegExp(expression, 'u');
+  for (const expression of [source, except]) {
+    if (typeof expression === 'string') {
+      new RegExp(expression, 'u');
+    }
+  }
   return { kind, pattern: source, ...(typeof except === 'string' ? { except } : {}) };
 }

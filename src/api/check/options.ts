@@ -33,11 +33,15 @@ const valueType: OptionType<unknown, unknown> = {
   input: v.unknown(),
   value: v.unknown(),
   parse: (input) => {
-    if (typeof input !== 'string') return input;
+    if (typeof input !== 'string') {
+      return input;
+    }
     try {
       return input === 'null' ? null : parseEdn(input);
     } catch (thrown) {
-      if (thrown instanceof EdnError) return input;
+      if (thrown instanceof EdnError) {
+        return input;
+      }
       throw thrown;
     }
   },
@@ -174,7 +178,9 @@ export function readOptionsOf({ rename = [], partial = false, clockErrorMs = 0 }
 /** Throws a UsageError if one of the options in `table` is set, because they apply only to `subject`. */
 export function rejectOptions(table: OptionTable, values: Readonly<Record<string, unknown>>, subject: string): void {
   for (const [key, option] of Object.entries(table)) {
-    if (values[key] === undefined || values[key] === (option.default ?? false)) continue;
+    if (values[key] === undefined || values[key] === (option.default ?? false)) {
+      continue;
+    }
     const flag = flagOf(option.name);
     throw new UsageError('bad-option', `${flag} applies only to ${subject}`, { remedy: `Omit ${flag}.` });
   }
@@ -183,7 +189,9 @@ export function rejectOptions(table: OptionTable, values: Readonly<Record<string
 /** Whether the path is a folder, and therefore a stored run. Throws a UsageError if the path does not exist. */
 export function isFolder(path: string): boolean {
   const stats = statSync(path, { throwIfNoEntry: false });
-  if (stats !== undefined) return stats.isDirectory();
+  if (stats !== undefined) {
+    return stats.isDirectory();
+  }
   throw new UsageError('no-history', `there is no file or folder ${path}`, {
     remedy: 'Pass the folder of a run, such as runs/latest, or a history file.',
   });

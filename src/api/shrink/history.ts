@@ -2,7 +2,6 @@ import { basename, join } from 'node:path';
 import { writeError } from '../../base/errors.ts';
 import { listDirectory, writeOutput } from '../../base/real/folder-files.ts';
 import { pluralize, type Results } from '../../checker/verdict.ts';
-import { minimizeHistory, type ShrunkHistory } from '../../search/shrink/minimize-history.ts';
 import {
   makeDirectories,
   runFiles,
@@ -13,6 +12,7 @@ import {
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { renderHistoryReport } from '../../report/history-page.ts';
+import { minimizeHistory, type ShrunkHistory } from '../../search/shrink/minimize-history.ts';
 import type { Context } from '../progress.ts';
 import { exitStatus } from '../status.ts';
 

@@ -4,15 +4,15 @@ import { formatDuration } from '../../base/format.ts';
 import { Interrupt } from '../../base/interrupt.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { interruptedError } from '../../controller/harness-failure.ts';
-import { findPointOfNoReturn, type PointOfNoReturn } from '../../search/shrink/no-return.ts';
-import { recordScriptIn } from '../../search/shrink/record-script.ts';
-import { shrinkScript } from '../../search/shrink/shrink.ts';
-import { describeSize, type RunSize, sizeOf } from '../../search/shrink/trial.ts';
-import type { SimulationPool } from '../../search/pool.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { describeNoReturn } from '../../report/explanation/no-return.ts';
+import type { SimulationPool } from '../../search/pool.ts';
+import { findPointOfNoReturn, type PointOfNoReturn } from '../../search/shrink/no-return.ts';
+import { recordScriptIn } from '../../search/shrink/record-script.ts';
+import { shrinkScript } from '../../search/shrink/shrink.ts';
+import { describeSize, type RunSize, sizeOf } from '../../search/shrink/trial.ts';
 import type { Context } from '../progress.ts';
 import { repeatRunIn } from '../repeat-run.ts';
 import type { RunResult } from '../run-result.ts';
@@ -115,8 +115,12 @@ function raceForcedStop<T>(interrupt: Interrupt, work: Promise<T>): Promise<T> {
 /** `timeoutMs` is the time limit if the search reached it, or null otherwise. */
 function describeSearchFailure(interrupt: Interrupt, timeoutMs: number | null): string {
   const notFound = 'The moment from which the failure was inevitable was not found';
-  if (interrupt.requested) return `${notFound}, because the search was interrupted.`;
-  if (timeoutMs === null) return `${notFound}, because too few variations of the run could be simulated.`;
+  if (interrupt.requested) {
+    return `${notFound}, because the search was interrupted.`;
+  }
+  if (timeoutMs === null) {
+    return `${notFound}, because too few variations of the run could be simulated.`;
+  }
   return `${notFound} within ${Math.max(1, Math.round(timeoutMs / 1000))} s. Give the search more time.`;
 }
 

@@ -8,7 +8,6 @@ import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { formatSemantics, semanticsOf } from '../../controller/check/named-checkers.ts';
 import { simulateRun } from '../../controller/simulation.ts';
-import { withPool } from '../../search/pool.ts';
 import { workloadOf } from '../../controller/spec/definitions.ts';
 import { definitionsOf, loadWorkload } from '../../controller/spec/user-module.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
@@ -16,6 +15,7 @@ import { readEmbeddedRun } from '../../controller/store/report-data.ts';
 import { readRunHistory, runFiles, type TestRecord } from '../../controller/store/run-folder.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readHistory } from '../../history/read-file.ts';
+import { withPool } from '../../search/pool.ts';
 import { checkCommandOf } from '../check/check.ts';
 import {
   checkerOptions,
@@ -41,7 +41,9 @@ export async function shrinkPath(path: string, options: ShrinkOptions, context: 
   const values = withDefaults(shrinkOptions, parseOptions(shrinkOptions, options));
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const original = resolveSymlinks(path);
-  if (/\.html?$/i.test(path)) return { original, ...(await shrinkReport(original, values, context)) };
+  if (/\.html?$/i.test(path)) {
+    return { original, ...(await shrinkReport(original, values, context)) };
+  }
   return { original, ...(await (isFile ? shrinkFile : shrinkFolder)(original, values, context)) };
 }
 
@@ -95,7 +97,9 @@ function shrinkReport(path: string, values: ShrinkValues, context: Context): Pro
   const { test, results } = readEmbeddedRun(path);
   requireInvalid(path, results);
   rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
-  if (test.options.backend === 'sim') return shrinkSimulated(test, path, null, values, context);
+  if (test.options.backend === 'sim') {
+    return shrinkSimulated(test, path, null, values, context);
+  }
   throw new UsageError('nothing-to-shrink', `${path} does not contain the history of its Docker run`, {
     remedy: "Pass the run's folder.",
   });
@@ -121,7 +125,9 @@ async function shrinkSimulated(
 }
 
 function requireInvalid(path: string, { valid }: Pick<Results, 'valid'>): void {
-  if (valid === false) return;
+  if (valid === false) {
+    return;
+  }
   throw new UsageError('nothing-to-shrink', `${path} is not invalid, so there is no failure to shrink`, {
     remedy: '`raft-chaos list runs` shows which runs are invalid.',
   });

@@ -64,7 +64,9 @@ export function cancellableSleep(clock: Clock): CancellableSleep {
       return isCancelled;
     },
     sleep: async (durationMs) => {
-      if (isCancelled) return;
+      if (isCancelled) {
+        return;
+      }
       await clock.promise<void>((resolve) => {
         const wake = (): void => {
           timer.cancel();
@@ -77,7 +79,9 @@ export function cancellableSleep(clock: Clock): CancellableSleep {
     },
     cancel: () => {
       isCancelled = true;
-      for (const wake of [...wakeAll]) wake();
+      for (const wake of [...wakeAll]) {
+        wake();
+      }
     },
   };
 }
@@ -107,7 +111,9 @@ export async function pollUntil<Result>(
 ): Promise<Result | null> {
   for (;;) {
     const result = await poll();
-    if (result !== null || deadline.isExpired()) return result;
+    if (result !== null || deadline.isExpired()) {
+      return result;
+    }
     await sleep(clock, intervalMs);
   }
 }

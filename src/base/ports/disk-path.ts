@@ -5,9 +5,13 @@ import { ChaosError, failure, type Outcome, success } from '../errors.ts';
  * path escapes the root or is not a valid file path.
  */
 export function splitDiskPath(path: string): Outcome<readonly string[]> {
-  if (path === '.' || path === '' || path === '/') return success([]);
+  if (path === '.' || path === '' || path === '/') {
+    return success([]);
+  }
   const names = path.replace(/^\//, '').split('/');
   const bad = names.some((name) => name === '' || name === '.' || name === '..' || name.includes('\0'));
-  if (bad) return failure(new ChaosError('bad-path', `path is outside the disk's root: ${JSON.stringify(path)}`));
+  if (bad) {
+    return failure(new ChaosError('bad-path', `path is outside the disk's root: ${JSON.stringify(path)}`));
+  }
   return success(names);
 }

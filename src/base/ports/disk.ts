@@ -53,8 +53,11 @@ export function writeThenSync(
   done: Callback<void>,
 ): void {
   file.write(position, bytes, (written) => {
-    if (written.ok) file.fdatasync(done);
-    else done(written);
+    if (written.ok) {
+      file.fdatasync(done);
+    } else {
+      done(written);
+    }
   });
 }
 

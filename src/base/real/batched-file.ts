@@ -13,7 +13,9 @@ export function batchedAppender(path: string): (lines: string) => void {
     pending = '';
   };
   return (lines) => {
-    if (pending === '') setImmediate(flush);
+    if (pending === '') {
+      setImmediate(flush);
+    }
     pending += lines;
   };
 }

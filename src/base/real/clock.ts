@@ -29,8 +29,11 @@ function setRealTimer(delayMs: number, fire: () => void): Timer {
   const armTimer = (waitMs: number): NodeJS.Timeout => setTimeout(fireIfDue, Math.min(Math.ceil(waitMs), maxTimeoutMs));
   const fireIfDue = (): void => {
     const remainingNs = dueNs - nowNs();
-    if (remainingNs <= 0) fire();
-    else timeout = armTimer(remainingNs / nsPerMs);
+    if (remainingNs <= 0) {
+      fire();
+    } else {
+      timeout = armTimer(remainingNs / nsPerMs);
+    }
   };
   let timeout = armTimer(delayMs);
   return { cancel: () => clearTimeout(timeout) };

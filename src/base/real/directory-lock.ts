@@ -42,12 +42,18 @@ interface HeldLock {
 async function acquire(directory: string): Promise<HeldLock> {
   for (;;) {
     const highest = Math.max(0, ...(await listGenerations(directory)));
-    if (highest > 0 && (await isAlive(directory, `lock-${highest}`))) throw directoryInUse(directory);
+    if (highest > 0 && (await isAlive(directory, `lock-${highest}`))) {
+      throw directoryInUse(directory);
+    }
     const file = join(directory, `lock-${highest + 1}`);
     const server = await claim(directory, highest + 1);
-    if (server === null) continue;
+    if (server === null) {
+      continue;
+    }
     try {
-      if (await isHolder(directory, highest + 1)) return { server, file, inode: await inodeOf(file) };
+      if (await isHolder(directory, highest + 1)) {
+        return { server, file, inode: await inodeOf(file) };
+      }
     } catch (error) {
       await closeServer(server);
       throw error;
@@ -69,7 +75,11 @@ async function isHolder(directory: string, generation: number): Promise<boolean>
     return false;
   }
   const names = await fs.promises.readdir(directory);
-  for (const other of names) if (other.startsWith('lock-') && other !== name) await removeFile(join(directory, other));
+  for (const other of names) {
+    if (other.startsWith('lock-') && other !== name) {
+      await removeFile(join(directory, other));
+    }
+  }
   return true;
 }
 
@@ -98,7 +108,9 @@ async function claim(directory: string, generation: number): Promise<Server | nu
     await removeFile(join(directory, name));
     // Both codes mean that the race is lost. EEXIST: another process created this lock file first. ENOENT: another process acquired the lock and
     // deleted our temporary socket while cleaning up.
-    if (errorCode(error) === 'EEXIST' || errorCode(error) === 'ENOENT') return null;
+    if (errorCode(error) === 'EEXIST' || errorCode(error) === 'ENOENT') {
+      return null;
+    }
     throw error;
   }
 }
@@ -129,8 +141,12 @@ function isAlive(directory: string, name: string): Promise<boolean> {
       return true;
     } catch (error) {
       const code = errorCode(error);
-      if (code === 'ECONNREFUSED' || code === 'ENOENT') return false;
-      if (code === 'EAGAIN' || code === 'ECONNRESET') return true;
+      if (code === 'ECONNREFUSED' || code === 'ENOENT') {
+        return false;
+      }
+      if (code === 'EAGAIN' || code === 'ECONNRESET') {
+        return true;
+      }
       throw error;
     }
   });
@@ -142,7 +158,9 @@ const maxSocketPathBytes = 103;
 /** Calls `use` with the socket's path. If the path is too long for a socket address, passes a shorter equivalent under `/proc` (Linux only). */
 async function withSocketPath<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, name);
-  if (Buffer.byteLength(path) <= maxSocketPathBytes) return use(path);
+  if (Buffer.byteLength(path) <= maxSocketPathBytes) {
+    return use(path);
+  }
   const handle = await fs.promises.open(directory, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
   try {
     return await use(`/proc/self/fd/${handle.fd}/${name}`);
@@ -157,8 +175,11 @@ async function releaseLock({ server, file, inode }: HeldLock): Promise<void> {
     await fs.promises.writeFile(empty, '', { mode: 0o600 });
     // Replace the file only if it is still this lock's socket. The directory may have been deleted and recreated, and the file may now be another
     // node's lock.
-    if ((await inodeOf(file)) === inode) await fs.promises.rename(empty, file);
-    else await removeFile(empty);
+    if ((await inodeOf(file)) === inode) {
+      await fs.promises.rename(empty, file);
+    } else {
+      await removeFile(empty);
+    }
   } catch {
     // If the socket cannot be replaced (the directory was removed or the disk is full), leave it. That is harmless: the next process treats it like
     // the socket of a killed holder.

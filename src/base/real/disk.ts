@@ -13,8 +13,11 @@ import { lockDirectory } from './directory-lock.ts';
 export function realDisk(root: string): Disk {
   const withPath = <T>(path: string, done: Callback<T>, operate: (file: string) => void): void => {
     const names = splitDiskPath(path);
-    if (names.ok) operate(join(root, ...names.value));
-    else setImmediate(done, names);
+    if (names.ok) {
+      operate(join(root, ...names.value));
+    } else {
+      setImmediate(done, names);
+    }
   };
   return {
     open: (path, done, access) =>
@@ -41,26 +44,37 @@ function openFile(file: string, done: Callback<DiskFile>): void {
   const { O_RDWR, O_CREAT, O_WRONLY, O_DSYNC } = fs.constants;
   const failed = (error: Error): void => done(failure(asChaosError(error, `open ${file}`)));
   fs.open(file, O_RDWR | O_CREAT, 0o600, (error, descriptor) => {
-    if (error !== null) failed(error);
-    else
+    if (error !== null) {
+      failed(error);
+    } else {
       fs.open(file, O_WRONLY | O_DSYNC, (durableError, durable) => {
-        if (durableError === null) done(success(createDiskFile(file, descriptor, durable)));
-        else fs.close(descriptor, () => failed(durableError));
+        if (durableError === null) {
+          done(success(createDiskFile(file, descriptor, durable)));
+        } else {
+          fs.close(descriptor, () => failed(durableError));
+        }
       });
+    }
   });
 }
 
 function openReadOnly(file: string, done: Callback<DiskFile>): void {
   fs.open(file, fs.constants.O_RDONLY, (error, descriptor) => {
-    if (error !== null) done(failure(asChaosError(error, `open ${file}`)));
-    else done(success(createDiskFile(file, descriptor)));
+    if (error !== null) {
+      done(failure(asChaosError(error, `open ${file}`)));
+    } else {
+      done(success(createDiskFile(file, descriptor)));
+    }
   });
 }
 
 function readWholeFile(file: string, done: Callback<Uint8Array | null>): void {
   fs.readFile(file, (error, content) => {
-    if (error === null) done(success(new Uint8Array(content.buffer, content.byteOffset, content.length)));
-    else done(error.code === 'ENOENT' ? success(null) : failure(asChaosError(error, `read ${file}`)));
+    if (error === null) {
+      done(success(new Uint8Array(content.buffer, content.byteOffset, content.length)));
+    } else {
+      done(error.code === 'ENOENT' ? success(null) : failure(asChaosError(error, `read ${file}`)));
+    }
   });
 }
 
@@ -73,8 +87,11 @@ function listNames(directory: string, done: Callback<readonly string[]>): void {
 function syncDirectory(directory: string, done: Callback<void>): void {
   const finish = toSystemCallback(`sync directory ${directory}`, done);
   fs.open(directory, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY, (openError, descriptor) => {
-    if (openError !== null) finish(openError);
-    else fs.fsync(descriptor, (syncError) => fs.close(descriptor, (closeError) => finish(syncError ?? closeError)));
+    if (openError !== null) {
+      finish(openError);
+    } else {
+      fs.fsync(descriptor, (syncError) => fs.close(descriptor, (closeError) => finish(syncError ?? closeError)));
+    }
   });
 }
 
@@ -96,7 +113,9 @@ function createDiskFile(file: string, descriptor: number, durable = descriptor):
     pendingCalls += 1;
     start((error, value) => {
       pendingCalls -= 1;
-      if (pendingCalls === 0) onIdle();
+      if (pendingCalls === 0) {
+        onIdle();
+      }
       done(error == null ? success(value as T) : failure(asChaosError(error, `${operation} ${file}`)));
     });
   };
@@ -117,10 +136,15 @@ function createDiskFile(file: string, descriptor: number, durable = descriptor):
       closed = true;
       onIdle = () =>
         fs.close(descriptor, (error) => {
-          if (durable === descriptor) finish(error);
-          else fs.close(durable, (durableError) => finish(error ?? durableError));
+          if (durable === descriptor) {
+            finish(error);
+          } else {
+            fs.close(durable, (durableError) => finish(error ?? durableError));
+          }
         });
-      if (pendingCalls === 0) onIdle();
+      if (pendingCalls === 0) {
+        onIdle();
+      }
     },
   };
 }
@@ -135,17 +159,24 @@ function readAll(
 ): void {
   fs.read(descriptor, bytes, offset, bytes.length - offset, position + offset, (error, count) => {
     const bytesRead = offset + count;
-    if (error !== null || count === 0 || bytesRead === bytes.length) finish(error, bytes.subarray(0, bytesRead));
-    else readAll(descriptor, position, bytes, finish, bytesRead);
+    if (error !== null || count === 0 || bytesRead === bytes.length) {
+      finish(error, bytes.subarray(0, bytesRead));
+    } else {
+      readAll(descriptor, position, bytes, finish, bytesRead);
+    }
   });
 }
 
 /** Writes all bytes, retrying after short writes. */
 function writeAll(descriptor: number, position: number, bytes: Uint8Array, finish: SystemCallback<void>): void {
   fs.write(descriptor, bytes, 0, bytes.length, position, (error, written) => {
-    if (error !== null || written === bytes.length) finish(error);
-    else if (written === 0) finish(new ChaosError('EIO', 'write returned 0 bytes without an error'));
-    else writeAll(descriptor, position + written, bytes.subarray(written), finish);
+    if (error !== null || written === bytes.length) {
+      finish(error);
+    } else if (written === 0) {
+      finish(new ChaosError('EIO', 'write returned 0 bytes without an error'));
+    } else {
+      writeAll(descriptor, position + written, bytes.subarray(written), finish);
+    }
   });
 }
 

@@ -29,18 +29,27 @@ export function cachingLookup(): LookupFunction {
         // Fall back to the cached address only on EAI_AGAIN, which means that no name server responded. Any other error, such as an unknown host, is
         // passed on to the caller.
         const isDefinitive = error?.code !== 'EAI_AGAIN';
-        if (error === null) cache.set(key, result);
-        else if (isDefinitive) cache.delete(key);
+        if (error === null) {
+          cache.set(key, result);
+        } else if (isDefinitive) {
+          cache.delete(key);
+        }
         const best = isDefinitive ? result : (cache.get(key) ?? result);
         const all = [...callers];
         callers.clear();
-        for (const caller of all) caller(...best);
+        for (const caller of all) {
+          caller(...best);
+        }
       });
     }
     const cached = cache.get(key);
-    if (cached === undefined) return;
+    if (cached === undefined) {
+      return;
+    }
     setTimeout(() => {
-      if (callers.delete(done)) done(...cached);
+      if (callers.delete(done)) {
+        done(...cached);
+      }
     }, staleFallbackMs);
   };
 }

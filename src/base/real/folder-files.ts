@@ -26,18 +26,27 @@ import { asChaosError, UsageError } from '../errors.ts';
  */
 export function resolveFile(folder: string, path: string, maxBytes = Number.POSITIVE_INFINITY): string | null {
   const found = find(folder, path);
-  if (found === null) return null;
-  if (!found.stats.isFile()) throw unsafeFileError(found.path, `is ${describeFileType(found.stats)}, not a file`);
-  if (found.stats.size > maxBytes) throw unsafeFileError(found.path, `is larger than ${maxBytes} bytes`);
+  if (found === null) {
+    return null;
+  }
+  if (!found.stats.isFile()) {
+    throw unsafeFileError(found.path, `is ${describeFileType(found.stats)}, not a file`);
+  }
+  if (found.stats.size > maxBytes) {
+    throw unsafeFileError(found.path, `is larger than ${maxBytes} bytes`);
+  }
   return found.path;
 }
 
 /** Returns the sorted names in a directory under `folder`, or an empty list if it does not exist. Throws the same errors as `resolveFile`. */
 export function listDirectory(folder: string, path: string): string[] {
   const found = find(folder, path);
-  if (found === null) return [];
-  if (!found.stats.isDirectory())
+  if (found === null) {
+    return [];
+  }
+  if (!found.stats.isDirectory()) {
     throw unsafeFileError(found.path, `is ${describeFileType(found.stats)}, not a directory`);
+  }
   return readdirSync(found.path).sort();
 }
 
@@ -53,9 +62,13 @@ export function listFilesRecursive(folder: string): { readonly path: string; rea
   const visit = (prefix: string): void => {
     for (const entry of readEntries(join(folder, prefix))) {
       const path = `${prefix}${entry.name}`;
-      if (entry.isDirectory()) visit(`${path}/`);
+      if (entry.isDirectory()) {
+        visit(`${path}/`);
+      }
       const stats = entry.isFile() ? lstatSync(join(folder, path), { throwIfNoEntry: false }) : undefined;
-      if (stats !== undefined) files.push({ path, bytes: stats.size });
+      if (stats !== undefined) {
+        files.push({ path, bytes: stats.size });
+      }
     }
   };
   visit('');
@@ -79,8 +92,11 @@ export function replaceFile(path: string, chunks: Iterable<string>): void {
 
 /** Writes a command's output to a user-specified path. A file is replaced atomically (see `replaceFile`); a device or pipe is written to directly. */
 export function writeOutput(path: string, chunks: Iterable<string>): void {
-  if (!isStream(path)) replaceFile(path, chunks);
-  else writeAndClose(openSync(path, constants.O_WRONLY | noFollow), chunks);
+  if (!isStream(path)) {
+    replaceFile(path, chunks);
+  } else {
+    writeAndClose(openSync(path, constants.O_WRONLY | noFollow), chunks);
+  }
 }
 
 /**
@@ -88,7 +104,9 @@ export function writeOutput(path: string, chunks: Iterable<string>): void {
  * result is not lost.
  */
 export function checkOutput(path: string): void {
-  if (isStream(path)) return;
+  if (isStream(path)) {
+    return;
+  }
   const { file, temporary } = createTempFile(path);
   closeSync(file);
   rmSync(temporary);
@@ -101,7 +119,9 @@ function isStream(path: string): boolean {
 
 function writeAndClose(file: number, chunks: Iterable<string>): void {
   try {
-    for (const chunk of chunks) writeFileSync(file, chunk);
+    for (const chunk of chunks) {
+      writeFileSync(file, chunk);
+    }
   } finally {
     closeSync(file);
   }
@@ -116,8 +136,9 @@ const noFollow = constants.O_NOFOLLOW ?? 0;
  */
 function createTempFile(path: string): { readonly file: number; readonly temporary: string } {
   const stats = lstatSync(path, { throwIfNoEntry: false });
-  if (stats !== undefined && !stats.isFile())
+  if (stats !== undefined && !stats.isFile()) {
     throw unsafeFileError(path, `is ${describeFileType(stats)}; refusing to overwrite it`);
+  }
   const temporary = `${path}.${randomUUID()}.part`;
   const { O_WRONLY, O_CREAT, O_EXCL } = constants;
   return { file: openSync(temporary, O_WRONLY | O_CREAT | O_EXCL | noFollow, 0o666), temporary };
@@ -131,11 +152,14 @@ function find(folder: string, path: string): { readonly path: string; readonly s
   let current = folder;
   let stats: Stats | undefined;
   for (const name of names) {
-    if (stats !== undefined && !stats.isDirectory())
+    if (stats !== undefined && !stats.isDirectory()) {
       throw unsafeFileError(current, `is ${describeFileType(stats)}, not a directory`);
+    }
     current = join(current, name);
     stats = tryLstat(current);
-    if (stats === undefined) return null;
+    if (stats === undefined) {
+      return null;
+    }
   }
   return stats === undefined ? null : { path: current, stats };
 }
@@ -158,10 +182,18 @@ function readEntries(directory: string): Dirent[] {
 }
 
 function describeFileType(stats: Stats): string {
-  if (stats.isSymbolicLink()) return 'a symbolic link';
-  if (stats.isDirectory()) return 'a directory';
-  if (stats.isFIFO()) return 'a pipe';
-  if (stats.isSocket()) return 'a socket';
+  if (stats.isSymbolicLink()) {
+    return 'a symbolic link';
+  }
+  if (stats.isDirectory()) {
+    return 'a directory';
+  }
+  if (stats.isFIFO()) {
+    return 'a pipe';
+  }
+  if (stats.isSocket()) {
+    return 'a socket';
+  }
   return stats.isFile() ? 'a file' : 'a device';
 }
 

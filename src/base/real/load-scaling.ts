@@ -26,8 +26,11 @@ export function loadScaledDeadline(timeoutMs: number, slowdown = loadFactor): De
 export function loadScaledTimeout(timeoutMs: number, expire: () => void, slowdown = loadFactor): () => void {
   const deadline = loadScaledDeadline(timeoutMs, slowdown);
   const poll = (): void => {
-    if (deadline.isExpired()) expire();
-    else timer = setTimeout(poll, Math.min(timeoutMs, pollIntervalMs));
+    if (deadline.isExpired()) {
+      expire();
+    } else {
+      timer = setTimeout(poll, Math.min(timeoutMs, pollIntervalMs));
+    }
   };
   let timer = setTimeout(poll, Math.min(timeoutMs, pollIntervalMs));
   return () => clearTimeout(timer);

@@ -70,7 +70,9 @@ export function jsonErrorResponse(status: number, code: string, message: string)
  *   because the user may be connecting through a tunnel.
  */
 function validateRequest({ method, headers }: IncomingMessage): LoopbackResponse | null {
-  if (method !== 'GET') return jsonErrorResponse(405, 'bad-method', 'only GET is allowed');
+  if (method !== 'GET') {
+    return jsonErrorResponse(405, 'bad-method', 'only GET is allowed');
+  }
   const { host: hostHeader, origin } = headers;
   if (hostHeader === undefined || !/^(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?$/i.test(hostHeader)) {
     return jsonErrorResponse(403, 'bad-host', 'this page is served to 127.0.0.1 and localhost only');
@@ -92,13 +94,19 @@ function send(response: ServerResponse, { status, type, body, policy }: Loopback
     'x-content-type-options': 'nosniff',
     'x-frame-options': 'DENY',
   });
-  if (typeof body === 'string' || body.bytes === 0) response.end(typeof body === 'string' ? body : '');
+  if (typeof body === 'string' || body.bytes === 0) {
+    response.end(typeof body === 'string' ? body : '');
+  }
   // If the file is shorter than expected, the connection is aborted so that the browser notices the error.
-  else pipeline(createReadStream(body.path, { end: body.bytes - 1 }), response, () => undefined);
+  else {
+    pipeline(createReadStream(body.path, { end: body.bytes - 1 }), response, () => undefined);
+  }
 }
 
 function listenError(error: NodeJS.ErrnoException, port: number): ChaosError {
-  if (error.code !== 'EADDRINUSE') return asChaosError(error, `listen on ${host}:${port}`);
+  if (error.code !== 'EADDRINUSE') {
+    return asChaosError(error, `listen on ${host}:${port}`);
+  }
   return new ChaosError('port-taken', `port ${port} on ${host} is already in use`, {
     remedy: 'Choose another port with --port, or use --port 0 for any free port.',
     cause: error,

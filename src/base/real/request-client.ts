@@ -37,7 +37,9 @@ export function httpRequestClient(clock: Clock, module: object = http): RequestC
     },
     close: () => {
       closed = true;
-      for (const abort of [...pendingAborts]) abort();
+      for (const abort of [...pendingAborts]) {
+        abort();
+      }
       agent.destroy();
     },
   };
@@ -57,7 +59,9 @@ function startCall(
   let settled = false;
   let connected = false;
   const settle = (outcome: Outcome<ApiResponse>): void => {
-    if (settled) return;
+    if (settled) {
+      return;
+    }
     settled = true;
     timer.cancel();
     done(outcome);
@@ -86,13 +90,17 @@ function startCall(
   // not been read yet.
   const timer = clock.setTimer(timeoutMs, () =>
     clock.soon(() => {
-      if (!settled) abort('timeout', `timed out after ${timeoutMs} ms`);
+      if (!settled) {
+        abort('timeout', `timed out after ${timeoutMs} ms`);
+      }
     }),
   );
   httpRequest.on('socket', (socket: Socket) => {
     // Wait for `connect` only on a new connection. A reused one never emits it again, so the listener would leak.
     connected = !socket.connecting;
-    if (connected) return;
+    if (connected) {
+      return;
+    }
     socket.once('connect', () => {
       connected = true;
     });
@@ -100,8 +108,11 @@ function startCall(
   httpRequest.on('error', (error) => fail(connected ? connectionErrorCode(error) : 'connection-refused', error));
   httpRequest.on('response', (response) => {
     readBody(request.method, response, (outcome) => {
-      if (outcome.ok) settle(outcome);
-      else fail(outcome.error.code, outcome.error);
+      if (outcome.ok) {
+        settle(outcome);
+      } else {
+        fail(outcome.error.code, outcome.error);
+      }
     });
   });
   httpRequest.end(body);
@@ -128,14 +139,18 @@ function readBody(method: string, response: IncomingMessage, done: Callback<ApiR
     );
     const hasBody = method !== 'HEAD' && status !== 204 && status !== 304;
     const content = hasBody ? parseBody(Buffer.concat(chunks)) : { body: null };
-    if (content.isRaw && content.body !== '' && status < 300 && isJsonType(headers['content-type'] ?? ''))
+    if (content.isRaw && content.body !== '' && status < 300 && isJsonType(headers['content-type'] ?? '')) {
       done(failure(new ChaosError('bad-response', 'the response is not valid JSON')));
-    else done(success({ status, headers, ...content }));
+    } else {
+      done(success({ status, headers, ...content }));
+    }
   });
 }
 
 function parseBody(bytes: Buffer): Pick<ApiResponse, 'body' | 'isRaw'> {
-  if (!isUtf8(bytes)) return { body: bytes, isRaw: true };
+  if (!isUtf8(bytes)) {
+    return { body: bytes, isRaw: true };
+  }
   const text = utf8.decode(bytes);
   try {
     return { body: JSON.parse(text) };
@@ -145,7 +160,9 @@ function parseBody(bytes: Buffer): Pick<ApiResponse, 'body' | 'isRaw'> {
 }
 
 function encodeBody({ body, headers = {} }: ApiRequest): string | Uint8Array | undefined {
-  if (body === undefined || body instanceof Uint8Array) return body;
+  if (body === undefined || body instanceof Uint8Array) {
+    return body;
+  }
   const isOtherType = Object.entries(headers).some(([name, type]) => /^content-type$/i.test(name) && !isJsonType(type));
   return isOtherType && typeof body === 'string' ? body : JSON.stringify(body);
 }

@@ -37,17 +37,25 @@ function receive(request: IncomingMessage, response: ServerResponse, handler: Ap
   let length = 0;
   request.on('data', (chunk: Buffer) => {
     length += chunk.length;
-    if (length <= maxRequestBodyBytes) chunks.push(chunk);
-    else if (!response.headersSent) reject(response, tooLargeResponse());
+    if (length <= maxRequestBodyBytes) {
+      chunks.push(chunk);
+    } else if (!response.headersSent) {
+      reject(response, tooLargeResponse());
+    }
   });
   // Ignore the error: it means that the client disconnected before its request was complete. The request had no effect and needs no response.
   request.on('error', () => {});
   request.on('end', () => {
-    if (response.headersSent) return;
+    if (response.headersSent) {
+      return;
+    }
     const path = present(url, 'an incoming request must have a URL');
     const body = method === 'GET' || length === 0 ? {} : parseBody(Buffer.concat(chunks));
-    if (body === null) reject(response, rejectionResponse(400, 'bad-json', 'the body is not JSON'));
-    else handler({ method, path, ...body }, respondOnce(response));
+    if (body === null) {
+      reject(response, rejectionResponse(400, 'bad-json', 'the body is not JSON'));
+    } else {
+      handler({ method, path, ...body }, respondOnce(response));
+    }
   });
 }
 
@@ -64,7 +72,9 @@ function respondOnce(response: ServerResponse): (result: ApiResponse) => void {
   return (result) => {
     assert(!responded, 'a request must get only one response');
     responded = true;
-    if (!response.destroyed) send(response, result);
+    if (!response.destroyed) {
+      send(response, result);
+    }
   };
 }
 

@@ -77,7 +77,9 @@ function listen(
     authenticate(socket);
   });
   const closeAll = (): void => {
-    for (const socket of accepted.keys()) socket.destroy();
+    for (const socket of accepted.keys()) {
+      socket.destroy();
+    }
   };
   listenAt(server, address, (error) => adapter.toError(error, `listen on ${formatAddress(address)}`), closeAll, done);
 }
@@ -150,7 +152,9 @@ class SocketConnection implements Connection {
     this.listen();
     const pendingWrites = this.#pendingWrites ?? [];
     this.#pendingWrites = null;
-    if (pendingWrites.length > 0) this.write(...pendingWrites);
+    if (pendingWrites.length > 0) {
+      this.write(...pendingWrites);
+    }
   }
 
   /**
@@ -158,7 +162,9 @@ class SocketConnection implements Connection {
    * socket handlers emit it instead.
    */
   onRawSocketClosed(): void {
-    if (!this.#open && !this.#closing) this.#events?.closed(this.#error);
+    if (!this.#open && !this.#closing) {
+      this.#events?.closed(this.#error);
+    }
   }
 
   get bufferedBytes(): number {
@@ -172,38 +178,54 @@ class SocketConnection implements Connection {
   /** Forwards the socket's events to the connection's event handlers. */
   listen(): void {
     this.#socket.on(this.#adapter.readyEvent, () => {
-      if (this.#open || this.#closing) return;
+      if (this.#open || this.#closing) {
+        return;
+      }
       this.#open = true;
       this.peerNames = this.#adapter.peerNames(this.#socket);
       this.#events?.opened();
     });
     this.#socket.on('data', (chunk: Buffer) => {
-      if (!this.#closing) this.#events?.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
+      if (!this.#closing) {
+        this.#events?.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
+      }
     });
     // The peer has closed its side and would not receive any further writes. Report `closed` now rather than when our side has finished closing.
     this.#socket.on('end', () => {
-      if (this.#closing) return;
+      if (this.#closing) {
+        return;
+      }
       this.#finish();
       this.#events?.closed(null);
     });
     this.#socket.on('close', () => {
-      if (!this.#closing) this.#events?.closed(this.#error);
+      if (!this.#closing) {
+        this.#events?.closed(this.#error);
+      }
     });
   }
 
   write(...parts: readonly Uint8Array[]): void {
-    if (this.#pendingWrites !== null) this.#pendingWrites.push(...parts);
-    if (this.#pendingWrites !== null || this.#closing || !this.#socket.writable) return;
+    if (this.#pendingWrites !== null) {
+      this.#pendingWrites.push(...parts);
+    }
+    if (this.#pendingWrites !== null || this.#closing || !this.#socket.writable) {
+      return;
+    }
     // Corking combines all writes from one event loop turn into a single system call.
     if (this.#socket.writableCorked === 0) {
       this.#socket.cork();
       process.nextTick(() => this.#socket.uncork());
     }
-    for (const part of parts) this.#socket.write(part);
+    for (const part of parts) {
+      this.#socket.write(part);
+    }
   }
 
   close(): void {
-    if (this.#closing || this.#socket.closed) return;
+    if (this.#closing || this.#socket.closed) {
+      return;
+    }
     // The peer may be unreachable, so `closed` is reported without waiting for it.
     setImmediate(() => this.#events?.closed(this.#error));
     this.#finish();

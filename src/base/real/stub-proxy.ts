@@ -23,7 +23,9 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
     const { method, url: path, headers, socket } = request;
     const { remoteAddress } = socket;
     const refusal = nextStatus('before', remoteAddress);
-    if (refusal !== null) return respondWithError(response, refusal, 'before');
+    if (refusal !== null) {
+      return respondWithError(response, refusal, 'before');
+    }
     // A reused connection could be closed by the stub just as a request is sent, which would be a fault that nobody injected.
     const upstream = http.request({ host: '127.0.0.1', port: stubPort, method, path, headers, agent: false });
     upstream.on('error', () => response.destroy());
@@ -31,8 +33,11 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
       stubResponse.on('error', () => response.destroy());
       const status = nextStatus('after', remoteAddress);
       // The stub may send its headers before it acts, so let it finish.
-      if (status !== null) stubResponse.resume().on('end', () => respondWithError(response, status, 'after'));
-      else stubResponse.pipe(response.writeHead(stubResponse.statusCode ?? 502, stubResponse.headers));
+      if (status !== null) {
+        stubResponse.resume().on('end', () => respondWithError(response, status, 'after'));
+      } else {
+        stubResponse.pipe(response.writeHead(stubResponse.statusCode ?? 502, stubResponse.headers));
+      }
     });
     // Like a real service's load balancer, pass on only whole requests. Stubs rarely handle aborted ones.
     const chunks: Buffer[] = [];
@@ -49,6 +54,8 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
 function respondWithError(response: http.ServerResponse, status: number, when: HttpError['when']): void {
   response.statusCode = status;
   response.setHeader('content-type', 'application/json');
-  if (status === 429) response.setHeader('retry-after', '1');
+  if (status === 429) {
+    response.setHeader('retry-after', '1');
+  }
   response.end(JSON.stringify({ error: { message: `injected by raft-chaos ${when} the stub acted` } }));
 }

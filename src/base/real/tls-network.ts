@@ -55,7 +55,9 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
       const endpoint = remoteEndpoint(accepted);
       handshakes.set(endpoint, { accepted, credentials: current });
       accepted.once('close', () => {
-        if (handshakes.get(endpoint)?.accepted === accepted) handshakes.delete(endpoint);
+        if (handshakes.get(endpoint)?.accepted === accepted) {
+          handshakes.delete(endpoint);
+        }
       });
       server.emit('connection', accepted);
     };
@@ -76,7 +78,9 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
   });
   const connect: Network['connect'] = (address, events) => {
     const closed = (error: ChaosError | null): void => {
-      if (connections.delete(entry)) events.closed(error);
+      if (connections.delete(entry)) {
+        events.closed(error);
+      }
     };
     const connection = network.connect(address, { ...events, closed });
     const end = (): void => {
@@ -97,11 +101,16 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
     },
     renew: (options) => {
       current = loadCredentials(options);
-      for (const server of servers) server.setSecureContext(serverOptions(current));
+      for (const server of servers) {
+        server.setSecureContext(serverOptions(current));
+      }
     },
     closeExpired: (wallMs) => {
-      for (const { credentials, end } of [...connections])
-        if (credentials !== current && credentials.untilMs <= wallMs) end();
+      for (const { credentials, end } of [...connections]) {
+        if (credentials !== current && credentials.untilMs <= wallMs) {
+          end();
+        }
+      }
     },
   };
 }
@@ -151,7 +160,9 @@ function parseCertificates(pem: string): readonly X509Certificate[] {
  * a list cannot be split safely, so the result is then empty.
  */
 function certificateNames(certificate: X509Certificate | undefined): readonly string[] {
-  if (certificate === undefined || certificate.subjectAltName?.includes('"')) return [];
+  if (certificate === undefined || certificate.subjectAltName?.includes('"')) {
+    return [];
+  }
   const alternatives = certificate.subjectAltName?.split(', ') ?? [];
   const names = alternatives.filter((name) => name.startsWith(dns)).map((name) => name.slice(dns.length));
   const commonName: unknown = certificate.toLegacyObject().subject.CN;

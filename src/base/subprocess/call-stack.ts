@@ -21,6 +21,8 @@ export function parseStack(stack: string): readonly string[] {
 
 /** Whether a stack frame's location is in user code, rather than in Node.js, the harness or the TypeScript compiler. */
 export function isUserCode(location = 'node:'): boolean {
-  if (location.startsWith(builtFolder)) return location.startsWith(`${builtFolder}/examples/`);
+  if (location.startsWith(builtFolder)) {
+    return location.startsWith(`${builtFolder}/examples/`);
+  }
   return !/^node:|\/node_modules\/jiti\//.test(location);
 }

@@ -18,11 +18,15 @@ function fail(thrown: unknown): void {
 }
 
 process.on('uncaughtExceptionMonitor', (error) => {
-  if (process.listenerCount('uncaughtException') === 0) fail(error);
+  if (process.listenerCount('uncaughtException') === 0) {
+    fail(error);
+  }
 });
 process.on('disconnect', () => process.exit());
 process.on('message', async (request: SubprocessRequest) => {
-  if (request.kind !== 'call') return request.kind === 'stop' ? context.interrupt.request() : context.interrupt.force();
+  if (request.kind !== 'call') {
+    return request.kind === 'stop' ? context.interrupt.request() : context.interrupt.force();
+  }
   // The IPC channel must not keep the process alive. Otherwise a task that awaits a promise that can never settle would hang forever.
   process.channel?.unref();
   try {

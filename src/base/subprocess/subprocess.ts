@@ -64,14 +64,21 @@ export class Subprocess {
     return new Promise<Result>((resolve, reject) => {
       this.#rejectCall = reject;
       this.child.removeAllListeners('message').on('message', (response: SubprocessResponse) => {
-        if (response.kind === 'progress') context?.emit(response.event as Event);
-        if (response.kind === 'result') resolve(response.value as Result);
-        if (response.kind === 'error')
+        if (response.kind === 'progress') {
+          context?.emit(response.event as Event);
+        }
+        if (response.kind === 'result') {
+          resolve(response.value as Result);
+        }
+        if (response.kind === 'error') {
           reject(new (errorClasses[response.name] ?? ChaosError)(response.code, response.message, response));
+        }
       });
       send({ kind: 'call', module: module.href, task });
     }).finally(() => {
-      for (const removeListener of unsubscribe) removeListener?.();
+      for (const removeListener of unsubscribe) {
+        removeListener?.();
+      }
     });
   }
 
@@ -82,7 +89,9 @@ export class Subprocess {
 
   /** Terminates the child process, allowing two seconds for its `exit` listeners to run. */
   async end(): Promise<void> {
-    if (this.child.connected) this.child.disconnect();
+    if (this.child.connected) {
+      this.child.disconnect();
+    }
     this.#watchdog.end();
     await this.#ended;
   }

@@ -35,7 +35,9 @@ if (parentFd !== null) {
 /** Interrupts the watched thread to see what it executes. Native code, such as `execSync`, cannot be interrupted. */
 async function inspect(): Promise<Activity> {
   const unknown = { actor: 'a program or client', location: '', isCompiling: false };
-  if (!canInspect) return unknown;
+  if (!canInspect) {
+    return unknown;
+  }
   const session = new Session();
   session.connectToMainThread();
   const expression = 'globalThis[Symbol.for("raft-chaos.activity")]()';
@@ -71,15 +73,18 @@ for (;;) {
           rss: sinceHeartbeat.rss,
         };
   heartbeats = currentHeartbeats;
-  if (stopRequests > (isWatching ? 0 : 1) && sinceHeartbeat.ticks * tickMs >= graceMs)
+  if (stopRequests > (isWatching ? 0 : 1) && sinceHeartbeat.ticks * tickMs >= graceMs) {
     await abort('interrupted', 'was interrupted while it blocked the event loop', yieldRemedy);
-  if (!isWatching) idleRss = rss;
-  else if (rss - sinceHeartbeat.rss > maxBurstBytes || rss - idleRss > maxGrowthBytes)
+  }
+  if (!isWatching) {
+    idleRss = rss;
+  } else if (rss - sinceHeartbeat.rss > maxBurstBytes || rss - idleRss > maxGrowthBytes) {
     await abort(
       'out-of-memory',
       `was running when the process ran out of memory (${Math.round(rss / 2 ** 20)} MiB)`,
       'Look for a collection that grows without bound.',
     );
-  else if (sinceHeartbeat.scaledMs >= timeoutMs && Atomics.load(counters, 0) === currentHeartbeats)
+  } else if (sinceHeartbeat.scaledMs >= timeoutMs && Atomics.load(counters, 0) === currentHeartbeats) {
     await abort('did-not-yield', `did not yield for ${timeoutMs / 1000} s`, yieldRemedy);
+  }
 }

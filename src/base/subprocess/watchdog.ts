@@ -56,7 +56,9 @@ export const yieldRemedy =
 
 /** Starts the watchdog of this thread, unless it is running. */
 export function startWatchdog(parentFd: number | null): void {
-  if (config !== null) return;
+  if (config !== null) {
+    return;
+  }
   config = { counters, timeoutMs: yieldTimeoutMs(), parentFd, canInspect: isMainThread };
   Reflect.set(globalThis, Symbol.for('raft-chaos.activity'), activity);
   const tick = (): void => {
@@ -99,9 +101,13 @@ let exitGuards = 0;
 
 /** Until the returned function is called, treats a process exit as unexpected: reports it and sets the exit status to 2. */
 export function guardExit(): () => void {
-  if (exitGuards++ === 0) process.on('exit', onExit);
+  if (exitGuards++ === 0) {
+    process.on('exit', onExit);
+  }
   return () => {
-    if (--exitGuards === 0) process.off('exit', onExit);
+    if (--exitGuards === 0) {
+      process.off('exit', onExit);
+    }
   };
 }
 
@@ -120,8 +126,11 @@ function onExit(): void {
 /** Reports why the process is about to end: to its parent, or else on standard error. Works in any thread, and without an event loop. */
 export function reportAbort({ code, message, remedy }: AbortedError, parentFd: number | null): void {
   try {
-    if (parentFd === null) writeSync(2, `raft-chaos: ${message}\n  ${remedy}\n`);
-    else writeSync(parentFd, `${JSON.stringify({ code, message, remedy })}\n`);
+    if (parentFd === null) {
+      writeSync(2, `raft-chaos: ${message}\n  ${remedy}\n`);
+    } else {
+      writeSync(parentFd, `${JSON.stringify({ code, message, remedy })}\n`);
+    }
   } catch {
     // Ignore the write error: nobody is reading the report any more.
   }

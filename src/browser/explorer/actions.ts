@@ -20,7 +20,9 @@ function createIcon(kind: DiagramStep['kind']): SVGElement {
   const namespace = 'http://www.w3.org/2000/svg';
   const svg = document.createElementNS(namespace, 'svg');
   const attributes = { class: `sign ${kind}`, viewBox: '0 0 16 16', 'aria-hidden': 'true' };
-  for (const [name, value] of Object.entries(attributes)) svg.setAttribute(name, value);
+  for (const [name, value] of Object.entries(attributes)) {
+    svg.setAttribute(name, value);
+  }
   const path = document.createElementNS(namespace, 'path');
   path.setAttribute('d', iconPaths[kind]);
   svg.append(path);

@@ -13,9 +13,13 @@ export function h<Tag extends keyof HTMLElementTagNameMap>(
 ): HTMLElementTagNameMap[Tag] {
   const node = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
-    if (typeof value === 'function') node.addEventListener(name, value);
-    else if (value === true) node.setAttribute(name, '');
-    else if (value !== false && value !== null) node.setAttribute(name, value);
+    if (typeof value === 'function') {
+      node.addEventListener(name, value);
+    } else if (value === true) {
+      node.setAttribute(name, '');
+    } else if (value !== false && value !== null) {
+      node.setAttribute(name, value);
+    }
   }
   append(node, children);
   return node;
@@ -23,8 +27,11 @@ export function h<Tag extends keyof HTMLElementTagNameMap>(
 
 function append(node: HTMLElement, children: readonly Child[]): void {
   for (const child of children) {
-    if (typeof child === 'string' || child instanceof Node) node.append(child);
-    else if (child !== null) append(node, child);
+    if (typeof child === 'string' || child instanceof Node) {
+      node.append(child);
+    } else if (child !== null) {
+      append(node, child);
+    }
   }
 }
 

@@ -16,7 +16,9 @@ let lastRequestId = 0;
 async function fetchJson<Body>(path: string): Promise<Body> {
   const response = await fetch(path);
   const body = await response.json();
-  if (response.ok) return body;
+  if (response.ok) {
+    return body;
+  }
   throw new Error(body.error.message);
 }
 
@@ -37,10 +39,14 @@ async function showState(): Promise<void> {
   try {
     state = await fetchJson(`/api/state/${pathIn(location.hash).map(encodeURIComponent).join('/')}`);
   } catch (error) {
-    if (requestId === lastRequestId) showError(error);
+    if (requestId === lastRequestId) {
+      showError(error);
+    }
     return;
   }
-  if (requestId !== lastRequestId) return;
+  if (requestId !== lastRequestId) {
+    return;
+  }
   byId('problem').hidden = true;
   const hadFocus = byId('actions').contains(document.activeElement);
   current = state;
@@ -48,13 +54,17 @@ async function showState(): Promise<void> {
   drawActions(state, lifelines, ({ fingerprint }) => navigate([...fingerprintsIn(state.path), fingerprint]));
   drawPath(fingerprintsIn(state.path), state);
   drawProperties(state, search);
-  if (hadFocus) focusAction(0);
+  if (hadFocus) {
+    focusAction(0);
+  }
 }
 
 function drawPath(fingerprints: Fingerprints, { path }: StateResponse): void {
   const last = path.length - 1;
   document.title = `${last < 1 ? '' : `Step ${last} · `}${byId('name').textContent}`;
-  for (const id of ['undo', 'restart']) byId(id, HTMLButtonElement).disabled = last < 1;
+  for (const id of ['undo', 'restart']) {
+    byId(id, HTMLButtonElement).disabled = last < 1;
+  }
   const steps = path.map(({ description }, index) => {
     const href = linkToPath(fingerprints.slice(0, index + 1));
     return h('li', {}, h('a', { href, 'aria-current': index === last ? 'step' : null }, description));
@@ -65,12 +75,17 @@ function drawPath(fingerprints: Fingerprints, { path }: StateResponse): void {
 
 function navigate(path: Fingerprints): void {
   const link = linkToPath(path);
-  if ((location.hash || '#') === link) void showState();
-  else location.hash = link;
+  if ((location.hash || '#') === link) {
+    void showState();
+  } else {
+    location.hash = link;
+  }
 }
 
 function undo(): void {
-  if (current !== null && current.path.length > 1) navigate(fingerprintsIn(current.path).slice(0, -1));
+  if (current !== null && current.path.length > 1) {
+    navigate(fingerprintsIn(current.path).slice(0, -1));
+  }
 }
 
 function restart(): void {
@@ -78,7 +93,9 @@ function restart(): void {
 }
 
 async function copyLink(): Promise<void> {
-  if (current === null) return;
+  if (current === null) {
+    return;
+  }
   const status = byId('copied');
   try {
     await navigator.clipboard.writeText(`${location.origin}/${linkToPath(fingerprintsIn(current.path))}`);
@@ -99,9 +116,13 @@ const shortcuts = new Map<string, () => unknown>([
 
 function onKey(event: KeyboardEvent): void {
   const { key } = event;
-  if (event.ctrlKey || event.metaKey || event.altKey || byId('help', HTMLDialogElement).open) return;
+  if (event.ctrlKey || event.metaKey || event.altKey || byId('help', HTMLDialogElement).open) {
+    return;
+  }
   const action = actionFor(key);
-  if (action === undefined) return;
+  if (action === undefined) {
+    return;
+  }
   action();
   event.preventDefault();
 }
@@ -113,9 +134,15 @@ function onKey(event: KeyboardEvent): void {
 function actionFor(key: string): (() => unknown) | undefined {
   const buttons = actionButtons();
   const index = focusedIndex(buttons);
-  if (index !== -1 && key === 'ArrowDown') return () => focusAction(index + 1);
-  if (index !== -1 && key === 'ArrowUp') return () => focusAction(index - 1);
-  if (!byId('shortcuts', HTMLInputElement).checked) return undefined;
+  if (index !== -1 && key === 'ArrowDown') {
+    return () => focusAction(index + 1);
+  }
+  if (index !== -1 && key === 'ArrowUp') {
+    return () => focusAction(index - 1);
+  }
+  if (!byId('shortcuts', HTMLInputElement).checked) {
+    return undefined;
+  }
   const button = /^[1-9]$/.test(key) ? buttons[Number(key) - 1] : undefined;
   return button === undefined ? shortcuts.get(key) : () => button.click();
 }
@@ -125,8 +152,12 @@ async function pollSearch(): Promise<void> {
   try {
     search = await fetchJson<SearchResponse>('/api/search');
     drawSearch(search);
-    if (current !== null) drawProperties(current, search);
-    if (search.status === 'searching') setTimeout(pollSearch, 500);
+    if (current !== null) {
+      drawProperties(current, search);
+    }
+    if (search.status === 'searching') {
+      setTimeout(pollSearch, 500);
+    }
   } catch (error) {
     showError(error);
   }
@@ -134,7 +165,9 @@ async function pollSearch(): Promise<void> {
 
 async function main(): Promise<void> {
   const buttons = { undo: 'u', restart: 's', copy: 'c', ask: '?' };
-  for (const [id, key] of Object.entries(buttons)) byId(id).addEventListener('click', () => shortcuts.get(key)?.());
+  for (const [id, key] of Object.entries(buttons)) {
+    byId(id).addEventListener('click', () => shortcuts.get(key)?.());
+  }
   byId('skip').addEventListener('click', (event) => {
     event.preventDefault();
     focusAction(0);

@@ -7,7 +7,9 @@ import { propertyNote } from './property-note.ts';
 
 export function drawSearch({ description, states, unique, depth, seconds }: SearchResponse): void {
   // Write the text only if it has changed, because screen readers announce every write.
-  if (byId('search-status').textContent !== description) byId('search-status').textContent = description;
+  if (byId('search-status').textContent !== description) {
+    byId('search-status').textContent = description;
+  }
   const facts = Object.entries({ states, unique, depth, seconds: Math.round(seconds) });
   byId('search').replaceChildren(
     ...facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, formatCount(value)))),
@@ -20,7 +22,9 @@ const titles = { always: 'Always', sometimes: 'Sometimes', eventually: 'Eventual
 export function drawProperties({ properties, path }: StateResponse, search: SearchResponse | null): void {
   const elements = Object.entries(titles).flatMap(([expectation, title]) => {
     const items = properties.flatMap((property, index) => {
-      if (property.expectation !== expectation) return [];
+      if (property.expectation !== expectation) {
+        return [];
+      }
       return [propertyItem(property, path.length - 1, search?.properties[index] ?? null, search?.status === 'done')];
     });
     return items.length === 0 ? [] : [h('h3', {}, title), h('ul', {}, items)];
@@ -28,7 +32,9 @@ export function drawProperties({ properties, path }: StateResponse, search: Sear
   const container = byId('properties');
   // Leave the page alone if the content is unchanged, so that readers do not lose their place or focus.
   const updated = h('div', {}, elements);
-  if (container.innerHTML === updated.innerHTML) return;
+  if (container.innerHTML === updated.innerHTML) {
+    return;
+  }
   const focused = focusedIndex(container.querySelectorAll('a'));
   container.replaceChildren(...elements);
   container.querySelectorAll('a')[focused]?.focus();

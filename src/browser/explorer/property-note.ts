@@ -8,8 +8,12 @@ export function propertyNote(
   { expectation, holds, decidedAt }: PropertyStatus,
   step: number,
 ): { readonly text: string; readonly tone: 'good' | 'bad' } | null {
-  if (decidedAt === null) return null;
+  if (decidedAt === null) {
+    return null;
+  }
   const where = decidedAt === step ? 'here' : `at step ${decidedAt}`;
-  if (expectation === 'always') return { text: `violated ${where}`, tone: 'bad' };
+  if (expectation === 'always') {
+    return { text: `violated ${where}`, tone: 'bad' };
+  }
   return { text: holds && decidedAt !== step ? `holds here, first held ${where}` : `holds ${where}`, tone: 'good' };
 }

@@ -71,7 +71,9 @@ function drawCard(node: NodeCard, before: NodeCard | null): HTMLElement {
 
 /** Draws a log as in the Raft paper: one box per entry, labelled and coloured by term. */
 function logBoxes(entries: readonly LogBox[], before: readonly LogBox[] | null): HTMLElement {
-  if (entries.length === 0) return h('p', { class: 'empty' }, 'log: empty');
+  if (entries.length === 0) {
+    return h('p', { class: 'empty' }, 'log: empty');
+  }
   const boxes = entries.map((entry, index) => {
     const { term, label, committed, durable } = entry;
     const isNew = before !== null && !isSameEntry(entry, before[index]);
@@ -96,7 +98,9 @@ function messageParts(
 ): readonly HTMLElement[] {
   const total = messages.reduce((sum, { count }) => sum + count, 0);
   const title = h('h3', {}, `Messages in flight: ${total === 0 ? 'none' : total}`);
-  if (total === 0) return [title];
+  if (total === 0) {
+    return [title];
+  }
   const elements = messages.map((message) => {
     const { from, to, label, count } = message;
     const isNew = before !== null && !before.some((old) => isSameMessage(old, message) && old.count >= count);

@@ -40,7 +40,9 @@ function drawTrend(id: string, { type, series, y, label, x = {}, plugins = [], t
 const verdictSymbols: Plugin<ChartKind> = {
   id: 'signs',
   afterDatasetsDraw({ ctx, chartArea, scales: { x } }) {
-    if (x === undefined) return;
+    if (x === undefined) {
+      return;
+    }
     ctx.save();
     ctx.font = 'bold 13px system-ui, sans-serif';
     ctx.textAlign = 'center';
@@ -118,7 +120,9 @@ function drawSuccesses(): void {
 
 enableCopying();
 drawVerdicts();
-if (document.getElementById('recovery') !== null) drawRecovery();
+if (document.getElementById('recovery') !== null) {
+  drawRecovery();
+}
 drawSuccesses();
 enableRedraw();
 

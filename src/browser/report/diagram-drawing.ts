@@ -68,7 +68,9 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
   const width = gap * columns.length;
   const height = heights.reduce((sum, each) => sum + each, 0);
   const lines = box.querySelector('.lines');
-  if (lines === null) return;
+  if (lines === null) {
+    return;
+  }
   lines.innerHTML =
     html`<svg class="sequence" width="${width}" height="${height}" viewBox="0 ${top} ${width} ${height}">${rawHtml(drawLines(layout).join(''))}</svg>`.text;
 }
@@ -89,13 +91,19 @@ function diagramStep(
     ...markStep(kind === 'lost' ? 'drop' : 'deliver', [receiver], text),
     message: { id: -1, from: sender, sentIn },
   });
-  if (node !== undefined && client !== undefined)
+  if (node !== undefined && client !== undefined) {
     return client === 'request' ? arrow(0, node, row) : arrow(node, 0, row);
+  }
   const sender = from === undefined ? -1 : lifelineOf(from);
-  if (node === undefined || sender < 0)
+  if (node === undefined || sender < 0) {
     return markStep(kind === 'crash' ? kind : kind === 'start' ? 'recover' : 'choice', lifelines, text);
-  if (kind === 'late') return { ...markStep('choice', [sender], text), sent: [{ id: index, to: node, label: text }] };
-  if (sentNs === undefined || sentNs >= timeNs) return arrow(sender, node, row);
+  }
+  if (kind === 'late') {
+    return { ...markStep('choice', [sender], text), sent: [{ id: index, to: node, label: text }] };
+  }
+  if (sentNs === undefined || sentNs >= timeNs) {
+    return arrow(sender, node, row);
+  }
   // A message that was sent between two steps starts between their rows.
   const before = steps.findLastIndex((step) => step.timeNs <= sentNs);
   return arrow(sender, node, before + (steps[before]?.timeNs === sentNs ? 1 : 1.5));

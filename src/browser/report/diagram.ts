@@ -39,10 +39,14 @@ class Diagram {
     this.#important = steps.filter((step) => !isRoutine(step));
     this.#box.addEventListener('click', ({ target }) => {
       const row = target instanceof Element && !target.closest('details') ? target.closest('[data-row]') : null;
-      if (row !== null) this.#selectStep(this.#first + Number(row.getAttribute('data-row')));
+      if (row !== null) {
+        this.#selectStep(this.#first + Number(row.getAttribute('data-row')));
+      }
     });
     this.#box.addEventListener('keydown', (event) => {
-      if (event.key !== 'ArrowUp' && event.key !== 'ArrowDown') return;
+      if (event.key !== 'ArrowUp' && event.key !== 'ArrowDown') {
+        return;
+      }
       event.preventDefault();
       this.#box.focus({ preventScroll: true });
       this.#selectStep(this.#current + (event.key === 'ArrowUp' ? -1 : 1));
@@ -67,12 +71,18 @@ class Diagram {
     const isNewView = steps !== this.#steps;
     const seconds = at ?? range?.[0] ?? (explanation ? null : 0);
     const isSameStep = !isNewView && (steps[this.#current]?.timeNs ?? Number.NaN) / 1e9 === seconds;
-    if (!isSameStep) this.#current = stepAt(steps, seconds, explanation?.cause ?? -1);
+    if (!isSameStep) {
+      this.#current = stepAt(steps, seconds, explanation?.cause ?? -1);
+    }
     this.#explanation = explanation;
     this.#steps = steps;
     const isDrawn = this.#current >= this.#first && this.#current < this.#first + pageSize;
-    if (isNewView || !isDrawn) this.#draw();
-    for (const row of this.#box.querySelectorAll('[aria-current]')) row.removeAttribute('aria-current');
+    if (isNewView || !isDrawn) {
+      this.#draw();
+    }
+    for (const row of this.#box.querySelectorAll('[aria-current]')) {
+      row.removeAttribute('aria-current');
+    }
     this.#row(this.#current)?.setAttribute('aria-current', 'true');
     this.#reveal(isNewView && explanation !== undefined && explanation.cause >= 0 ? explanation.cause : this.#current);
     this.#view.value = explanation?.item ?? '';
@@ -100,7 +110,9 @@ class Diagram {
       html`${more(-1, 'Earlier steps')}${stepRows(this.#drawing)}${more(pageSize, 'Later steps')}`.text;
     drawArrows(this.#box, this.#drawing);
     this.#resizes.disconnect();
-    for (const list of this.#box.querySelectorAll('ol')) this.#resizes.observe(list);
+    for (const list of this.#box.querySelectorAll('ol')) {
+      this.#resizes.observe(list);
+    }
   }
 
   #row(index: number): HTMLElement | undefined {
@@ -112,7 +124,9 @@ class Diagram {
     const row = this.#row(index)?.getBoundingClientRect();
     const { top, bottom, height } = this.#box.getBoundingClientRect();
     const namesHeight = this.#box.querySelector('.names')?.clientHeight ?? 0;
-    if (row === undefined || (row.top >= top + namesHeight && row.bottom <= bottom)) return;
+    if (row === undefined || (row.top >= top + namesHeight && row.bottom <= bottom)) {
+      return;
+    }
     // Scroll to the top of a row, so that none is cut in half. Near the end, that takes some padding.
     const viewHeight = height - namesHeight;
     const rows = [...this.#box.querySelectorAll('li')].map((each) => each.getBoundingClientRect());
@@ -126,7 +140,9 @@ class Diagram {
 
   #selectStep(index: number): void {
     const step = this.#steps[index];
-    if (step === undefined) return;
+    if (step === undefined) {
+      return;
+    }
     this.#current = index;
     const item = this.#explanation?.item ?? (step.operation === undefined ? null : `op${step.operation}`);
     select({ at: step.timeNs / 1e9, item });
@@ -134,11 +150,15 @@ class Diagram {
 
   /** Warns if the steps at the cursor are incomplete, so that a gap is not mistaken for silence. */
   #gapNote(seconds: number | null): Html {
-    if (this.#steps.length === 0) return html`<p class="note">There are no steps to show.</p>`;
+    if (this.#steps.length === 0) {
+      return html`<p class="note">There are no steps to show.</p>`;
+    }
     const { momentsNs, radiusNs } = this.#data;
     const isCovered = (radius: number | null): boolean =>
       seconds === null || radius === null || momentsNs.some((timeNs) => Math.abs(timeNs - seconds * 1e9) < radius);
-    if (isCovered(radiusNs.important) && (!this.#routine.checked || isCovered(radiusNs.routine))) return html``;
+    if (isCovered(radiusNs.important) && (!this.#routine.checked || isCovered(radiusNs.routine))) {
+      return html``;
+    }
     const missing = isCovered(radiusNs.important) ? 'Routine steps' : 'Steps';
     return html`<p class="note">${missing} at ${formatSeconds(seconds ?? 0)} are not in this page. The nearest ones are shown.</p>`;
   }
@@ -146,14 +166,20 @@ class Diagram {
 
 /** Returns the index of the step nearest to the cursor. Of equally near ones, it prefers the cause, or else the most important. Without a cursor, it is the cause or the end. */
 function stepAt(steps: readonly ExplanationStep[], seconds: number | null, cause: number): number {
-  if (seconds === null) return cause < 0 ? steps.length - 1 : cause;
+  if (seconds === null) {
+    return cause < 0 ? steps.length - 1 : cause;
+  }
   const distance = (step: ExplanationStep): number => Math.abs(step.timeNs / 1e9 - seconds);
   // Times in links are rounded to milliseconds.
-  if (steps[cause] !== undefined && Math.abs(steps[cause].timeNs - seconds * 1e9) < 1e6) return cause;
+  if (steps[cause] !== undefined && Math.abs(steps[cause].timeNs - seconds * 1e9) < 1e6) {
+    return cause;
+  }
   let best = 0;
   for (const [index, step] of steps.entries()) {
     const other = steps[best] ?? step;
-    if ((distance(step) - distance(other) || step.priority - other.priority) < 0) best = index;
+    if ((distance(step) - distance(other) || step.priority - other.priority) < 0) {
+      best = index;
+    }
   }
   return best;
 }
@@ -161,8 +187,16 @@ function stepAt(steps: readonly ExplanationStep[], seconds: number | null, cause
 function nodesDownAfter(steps: readonly ExplanationStep[]): string[] {
   const down = new Set<string>();
   for (const { kind, nodes } of steps) {
-    if (kind === 'crash') for (const node of nodes) down.add(node);
-    if (kind === 'start') for (const node of nodes) down.delete(node);
+    if (kind === 'crash') {
+      for (const node of nodes) {
+        down.add(node);
+      }
+    }
+    if (kind === 'start') {
+      for (const node of nodes) {
+        down.delete(node);
+      }
+    }
   }
   return [...down];
 }
@@ -197,8 +231,9 @@ function describeSample({ radiusNs: { important, routine }, momentsNs }: Diagram
 }
 
 function describeTraces({ tracedUntilNs }: DiagramData): string {
-  if (tracedUntilNs === 0)
+  if (tracedUntilNs === 0) {
     return 'The run has no traces, so the steps come from its history, without the messages between nodes.';
+  }
   const legend = 'A message’s arrow runs from when it was sent to when it arrived; one that ends in a cross was lost.';
   return tracedUntilNs === null
     ? legend

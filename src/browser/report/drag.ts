@@ -20,7 +20,9 @@ export function enablePointer({ element, timeAt, click }: TimeSurface): void {
     startX = event.pointerType === 'mouse' && event.button === 0 ? event.clientX : null;
   });
   element.addEventListener('pointermove', ({ clientX, pointerId, buttons }) => {
-    if (startX === null || buttons === 0 || Math.abs(clientX - startX) < minDragPx) return;
+    if (startX === null || buttons === 0 || Math.abs(clientX - startX) < minDragPx) {
+      return;
+    }
     element.setPointerCapture(pointerId);
     band.style.left = `${Math.min(startX, clientX) - element.getBoundingClientRect().left}px`;
     band.style.width = `${Math.abs(clientX - startX)}px`;
@@ -30,9 +32,13 @@ export function enablePointer({ element, timeAt, click }: TimeSurface): void {
   element.addEventListener('click', (event) => {
     const ends = [startX ?? event.clientX, event.clientX];
     startX = null;
-    if (Math.max(...ends) - Math.min(...ends) < minDragPx) return click(event);
+    if (Math.max(...ends) - Math.min(...ends) < minDragPx) {
+      return click(event);
+    }
     const from = roundTime(timeAt(Math.min(...ends)));
     const to = roundTime(timeAt(Math.max(...ends)));
-    if (from < to) select({ at: from, range: [from, to], item: null });
+    if (from < to) {
+      select({ at: from, range: [from, to], item: null });
+    }
   });
 }

@@ -9,7 +9,9 @@ import { enableTimeline } from './view.ts';
 
 enableCopying();
 // An imported history has no diagram.
-if (document.getElementById('diagram') !== null) void enableDiagram();
+if (document.getElementById('diagram') !== null) {
+  void enableDiagram();
+}
 drawRunCharts();
 enableRedraw();
 enableRefresh();

@@ -11,13 +11,20 @@ export function enableNavigation(): void {
   byId('sections').innerHTML = html`<a href="#verdict">Verdict</a>${links}`.text;
   document.addEventListener('click', (event) => {
     const link = event.target instanceof Element ? event.target.closest('a[href^="#"]') : null;
-    if (link === null || event.defaultPrevented || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    if (link === null || event.defaultPrevented || event.ctrlKey || event.metaKey || event.shiftKey) {
+      return;
+    }
     event.preventDefault();
     const fragment = link.getAttribute('href') ?? '';
-    if (!fragment.includes('=')) return reveal(fragment.slice(1));
+    if (!fragment.includes('=')) {
+      return reveal(fragment.slice(1));
+    }
     selectLink(fragment);
-    if (fragment.includes('item=op')) reveal('operations');
-    else if (link.closest('#panels') === null) reveal('panels');
+    if (fragment.includes('item=op')) {
+      reveal('operations');
+    } else if (link.closest('#panels') === null) {
+      reveal('panels');
+    }
   });
   onSelect(({ item }) => {
     for (const element of document.querySelectorAll('#faults tr[id], .anomaly')) {
@@ -40,9 +47,13 @@ export function selectLink(fragment: string): void {
 /** Unfolds an element and scrolls to it. The keyboard continues from there. */
 function reveal(id: string): void {
   const target = document.getElementById(id);
-  if (target === null) return;
+  if (target === null) {
+    return;
+  }
   for (let outer: HTMLElement | null = target; outer !== null; outer = outer.parentElement) {
-    if (outer instanceof HTMLDetailsElement) outer.open = true;
+    if (outer instanceof HTMLDetailsElement) {
+      outer.open = true;
+    }
   }
   target.tabIndex = -1;
   target.focus({ preventScroll: true });

@@ -3,13 +3,17 @@ const intervalMs = 2000;
 /** Reloads a live report until the stored one replaces it. The selection survives, because it is in the URL. */
 export function enableRefresh(): void {
   const toggle = document.getElementById('refresh');
-  if (!(toggle instanceof HTMLInputElement)) return;
+  if (!(toggle instanceof HTMLInputElement)) {
+    return;
+  }
   // A reload would interrupt scrolling, dragging or typing.
   let wasUsed = false;
   const onUse = (event: Event): void => {
     wasUsed ||= !(event instanceof PointerEvent) || event.buttons > 0;
   };
-  for (const type of ['pointerdown', 'pointermove', 'keydown', 'wheel']) addEventListener(type, onUse, true);
+  for (const type of ['pointerdown', 'pointermove', 'keydown', 'wheel']) {
+    addEventListener(type, onUse, true);
+  }
   const timer = setInterval(() => {
     if (toggle.checked && !wasUsed && !document.hidden) {
       // Another reload would cancel this one, which takes long if the history is large.

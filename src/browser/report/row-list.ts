@@ -19,25 +19,33 @@ export class RowList {
   constructor(section: HTMLElement, faults: PanelData['faults'], onChoose: (row: Row) => void) {
     const box = section.querySelector<HTMLElement>('.list');
     const body = section.querySelector('tbody');
-    if (box === null || body === null) throw new Error(`the panel ${section.id} has no list`);
+    if (box === null || body === null) {
+      throw new Error(`the panel ${section.id} has no list`);
+    }
     this.#box = box;
     this.#body = body;
     this.#columns = [...box.querySelectorAll('th')].map(({ dataset }) => dataset['column'] ?? '');
     this.#faults = faults;
     const choose = (position: number): void => {
       const row = this.#rows[position];
-      if (row !== undefined) onChoose(row);
+      if (row !== undefined) {
+        onChoose(row);
+      }
     };
     box.addEventListener('scroll', () => this.#slide());
     body.addEventListener('click', ({ target }) => {
       const clicked = target instanceof Element ? target.closest('tr') : null;
       // Rendering again would drop text that the reader has just selected for copying.
-      if (clicked !== null && getSelection()?.isCollapsed) choose(this.#first + clicked.sectionRowIndex);
+      if (clicked !== null && getSelection()?.isCollapsed) {
+        choose(this.#first + clicked.sectionRowIndex);
+      }
     });
     box.addEventListener('keydown', (event) => {
       const cursor = this.#cursor ?? this.#first - 1;
       const position = { ArrowDown: cursor + 1, ArrowUp: cursor - 1, Home: 0, End: this.#rows.length - 1 }[event.key];
-      if (position === undefined) return;
+      if (position === undefined) {
+        return;
+      }
       event.preventDefault();
       choose(position);
     });
@@ -57,7 +65,9 @@ export class RowList {
     const { scrollTop, scrollHeight, clientHeight } = this.#box;
     const step = windowRows / 3;
     const isNearEnd = scrollHeight - scrollTop - clientHeight < edgePx && this.#first + windowRows < this.#rows.length;
-    if (!isNearEnd && (scrollTop >= edgePx || this.#first === 0)) return;
+    if (!isNearEnd && (scrollTop >= edgePx || this.#first === 0)) {
+      return;
+    }
     const anchor = this.#first + windowRows / 2;
     this.#render(this.#first + (isNearEnd ? step : -step), anchor, this.#topOf(anchor));
   }
@@ -88,10 +98,18 @@ export class RowList {
 
   #cell({ time, end, cells }: Row, column: string): Content {
     const value = cells[column] ?? '';
-    if (column === 'time') return time === null ? 'unknown' : formatTime(time);
-    if (column === 'outcome') return html`<span class="type ${value}">${value}</span>`;
-    if (column === 'text') return html`<div>${value}${!!cells['error'] && html` <em>${cells['error']}</em>`}</div>`;
-    if (column !== 'faults' || time === null) return typeof value === 'string' ? value : abbreviate(value);
+    if (column === 'time') {
+      return time === null ? 'unknown' : formatTime(time);
+    }
+    if (column === 'outcome') {
+      return html`<span class="type ${value}">${value}</span>`;
+    }
+    if (column === 'text') {
+      return html`<div>${value}${!!cells['error'] && html` <em>${cells['error']}</em>`}</div>`;
+    }
+    if (column !== 'faults' || time === null) {
+      return typeof value === 'string' ? value : abbreviate(value);
+    }
     const active = this.#faults.filter(({ from, to }) => from <= (end ?? time) && time <= (to ?? time));
     return abbreviate(active.map(({ id }) => id));
   }

@@ -8,8 +8,9 @@ import { currentSelection, onSelect, type Selection, select, setUrlParameters, u
 export function enableRows(): void {
   for (const script of document.querySelectorAll('.rows > script')) {
     const section = script.parentElement;
-    if (section !== null)
+    if (section !== null) {
       void unpack<PanelData>(JSON.parse(script.textContent)).then((data) => enablePanel(section, data));
+    }
   }
 }
 
@@ -20,7 +21,9 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
   const controls = [...form.querySelectorAll<HTMLInputElement | HTMLSelectElement>('input, select')];
   const entries = data.rows.filter(({ note }) => note === undefined);
   removeUnusedColumns(section, data, entries);
-  for (const choice of form.querySelectorAll('select')) addChoices(choice, entries);
+  for (const choice of form.querySelectorAll('select')) {
+    addChoices(choice, entries);
+  }
   const list = new RowList(section, data.faults, ({ time, items }) => select({ at: time, item: items[0] ?? null }));
   const parameter = ({ name }: { readonly name: string }): string => `${section.id}.${name}`;
 
@@ -28,7 +31,9 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
     const selection = currentSelection();
     const { range } = selection;
     const values = controls.map((control) => [control.name, urlParameters().get(parameter(control)) ?? ''] as const);
-    for (const [index, control] of controls.entries()) control.value = values[index]?.[1] ?? '';
+    for (const [index, control] of controls.entries()) {
+      control.value = values[index]?.[1] ?? '';
+    }
     const tests = values.filter(([, value]) => value.trim() !== '').map(([name, value]) => testFor(name, value.trim()));
     const rows = data.rows.filter((row) => isInRange(row, range) && tests.every((test) => test(row)));
     const count = rows.filter(({ note }) => note === undefined).length;
@@ -55,7 +60,9 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
 
 function find<Tag extends keyof HTMLElementTagNameMap>(section: HTMLElement, tag: Tag): HTMLElementTagNameMap[Tag] {
   const element = section.querySelector(tag);
-  if (element === null) throw new Error(`the panel ${section.id} has no ${tag}`);
+  if (element === null) {
+    throw new Error(`the panel ${section.id} has no ${tag}`);
+  }
   return element;
 }
 
@@ -65,7 +72,9 @@ function removeUnusedColumns(section: HTMLElement, { faults }: PanelData, entrie
     const { column = '' } = element.dataset;
     const hasValue = ({ cells, time }: Row): boolean => (column === 'time' ? time !== null : !!cells[column]?.length);
     const isUsed = column === 'faults' ? faults.length > 0 : column === 'text' || entries.some(hasValue);
-    if (!isUsed) element.remove();
+    if (!isUsed) {
+      element.remove();
+    }
   }
 }
 
@@ -73,7 +82,9 @@ function addChoices(choice: HTMLSelectElement, entries: readonly Row[]): void {
   const values = new Set(entries.flatMap(({ cells }) => cells[choice.name] ?? []));
   values.delete('');
   const sorted = [...values].sort(new Intl.Collator('en', { numeric: true }).compare);
-  for (const value of sorted) choice.add(new Option(value, value));
+  for (const value of sorted) {
+    choice.add(new Option(value, value));
+  }
 }
 
 /** A column's filter needs the exact value. The search needs each of its words somewhere in the row, in any case. */
@@ -102,7 +113,9 @@ function cursorPosition(rows: readonly Row[], { at, item }: Selection): number |
   const isItem = ({ items, cells }: Row): boolean =>
     item !== null && (items.includes(item) || cells['anomaly']?.includes(item) === true);
   const selected = rows.findIndex((row) => isItem(row) && isInRange(row, around));
-  if (selected >= 0) return selected;
+  if (selected >= 0) {
+    return selected;
+  }
   const last = at === null ? -1 : rows.findLastIndex(({ time }) => time !== null && time <= at);
   return last < 0 ? null : last;
 }

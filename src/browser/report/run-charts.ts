@@ -21,7 +21,9 @@ export function drawRunCharts(): void {
   drawThroughput();
   drawLatency();
   drawQuantiles();
-  for (const chart of Object.values(charts)) enableSelecting(chart);
+  for (const chart of Object.values(charts)) {
+    enableSelecting(chart);
+  }
   onClick('data-series', (series, button) => {
     const isVisible = button.getAttribute('aria-pressed') !== 'true';
     button.setAttribute('aria-pressed', String(isVisible));
@@ -62,9 +64,13 @@ function drawThroughput(): void {
   const wideBars: Plugin<ChartKind> = {
     id: 'wideBars',
     beforeDatasetsUpdate({ chartArea, scales: { x } }) {
-      if (x === undefined) return;
+      if (x === undefined) {
+        return;
+      }
       const width = (chartArea.width * data.bucket) / (x.max - x.min) + 0.3;
-      for (const dataset of series) dataset.barThickness = width;
+      for (const dataset of series) {
+        dataset.barThickness = width;
+      }
     },
   };
   drawOverTime('throughput', {
@@ -132,7 +138,9 @@ function drawQuantiles(): void {
 
 function drawOverTime(id: string, spec: Omit<ChartSpec, 'x' | 'options' | 'top'>): void {
   // A run with few operations has fewer charts.
-  if (document.getElementById(id) === null) return;
+  if (document.getElementById(id) === null) {
+    return;
+  }
   const isScatter = spec.type === 'scatter';
   drawChart(id, {
     ...spec,

@@ -47,7 +47,9 @@ export function select(change: Partial<Selection>): void {
 }
 
 function rangeAround(at: number | null, range: Selection['range']): Selection['range'] {
-  if (at === null || range === null || (at >= range[0] && at <= range[1])) return range;
+  if (at === null || range === null || (at >= range[0] && at <= range[1])) {
+    return range;
+  }
   const width = range[1] - range[0];
   const from = Math.max(0, at - width / 2);
   return [roundTime(from), roundTime(from + width)];
@@ -67,15 +69,20 @@ export function urlParameters(): URLSearchParams {
 export function setUrlParameters(values: Readonly<Record<string, string | number | null>>): void {
   const parameters = urlParameters();
   for (const [name, value] of Object.entries(values)) {
-    if (value === null || value === '') parameters.delete(name);
-    else parameters.set(name, String(value));
+    if (value === null || value === '') {
+      parameters.delete(name);
+    } else {
+      parameters.set(name, String(value));
+    }
   }
   history.replaceState(null, '', `#${parameters}`);
 }
 
 function notify(): void {
   const selection = currentSelection();
-  for (const listener of listeners) listener(selection);
+  for (const listener of listeners) {
+    listener(selection);
+  }
 }
 
 addEventListener('hashchange', notify);

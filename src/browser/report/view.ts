@@ -22,7 +22,9 @@ export function enableTimeline(): void {
   onClick('data-zoom', (factor) => zoom(Number(factor)));
   overview.addEventListener('keydown', moveByKey);
   enableLanes(overview, () => wholeRun);
-  if (lanes !== null) enableLanes(lanes, visibleRange);
+  if (lanes !== null) {
+    enableLanes(lanes, visibleRange);
+  }
   addEventListener('resize', () => show(currentSelection()));
   onSelect(show);
 }
@@ -56,14 +58,18 @@ function stepToAnomaly(direction: number): void {
     direction > 0
       ? (ticks.find(({ time }) => time > at) ?? ticks[0])
       : (ticks.findLast(({ time }) => time < at) ?? ticks.at(-1));
-  if (tick !== undefined) select({ at: tick.time, item: tick.item });
+  if (tick !== undefined) {
+    select({ at: tick.time, item: tick.item });
+  }
 }
 
 /** The keys of a slider. The steps are fractions of the visible range, so zooming in makes them finer. */
 function moveByKey(event: KeyboardEvent): void {
   const steps = { ArrowLeft: -0.01, ArrowRight: 0.01, PageDown: -0.1, PageUp: 0.1, Home: -Infinity, End: Infinity };
   const step = new Map(Object.entries(steps)).get(event.key);
-  if (step === undefined || event.altKey) return;
+  if (step === undefined || event.altKey) {
+    return;
+  }
   event.preventDefault();
   const [from, to] = visibleRange();
   const at = (currentSelection().at ?? from) + step * (to - from);
@@ -102,15 +108,20 @@ function show({ at, range, item }: Selection): void {
     const axis = chart.options.scales?.['x'] ?? {};
     const isSameRange = axis.min === from && axis.max === to;
     Object.assign(axis, { min: from, max: to });
-    if (isSameRange) chart.draw();
-    else chart.update('none');
+    if (isSameRange) {
+      chart.draw();
+    } else {
+      chart.update('none');
+    }
   }
   // The lanes are zoomed by scaling and shifting their inner SVG elements.
   setAll('svg.zoom', { width: `${(100 * data.end) / (to - from)}%`, x: `${(-100 * from) / (to - from)}%` });
   setAll('line.cursor', { x1: percent(at ?? -data.end), x2: percent(at ?? -data.end) });
   setAll('rect.range', { x: percent(from), width: percent(range === null ? 0 : to - from) });
   drawLabels(overview, wholeRun);
-  if (lanes !== null) drawLabels(lanes, [from, to]);
+  if (lanes !== null) {
+    drawLabels(lanes, [from, to]);
+  }
   const description = describeCursor(at, item);
   setAll('#overview', { 'aria-valuenow': String(at ?? 0), 'aria-valuetext': description });
   byId('shown').textContent = description;
@@ -118,7 +129,9 @@ function show({ at, range, item }: Selection): void {
 }
 
 function describeCursor(at: number | null, item: string | null): string {
-  if (at === null) return 'click or drag below';
+  if (at === null) {
+    return 'click or drag below';
+  }
   const tick = data.ticks.find((candidate) => candidate.item === item && candidate.time === at);
   const operation = /^op\d+$/.test(item ?? '') ? ` #${item?.slice(2)}` : '';
   // The menu already names a listed anomaly.
@@ -129,7 +142,9 @@ function describeCursor(at: number | null, item: string | null): string {
 
 function setAll(selector: string, attributes: Readonly<Record<string, string>>): void {
   for (const element of document.querySelectorAll(selector)) {
-    for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+    for (const [name, value] of Object.entries(attributes)) {
+      element.setAttribute(name, value);
+    }
   }
 }
 
@@ -139,7 +154,9 @@ function setAll(selector: string, attributes: Readonly<Record<string, string>>):
  */
 function drawLabels(container: HTMLElement, [from, to]: Range): void {
   const axis = container.querySelector('svg.axis');
-  if (axis === null) return;
+  if (axis === null) {
+    return;
+  }
   const runWidthPx = (axis.clientWidth * data.end) / (to - from);
   for (const label of container.querySelectorAll<SVGTextElement>('svg text[data-share]')) {
     const { at, share, long = '', short = '' } = label.dataset;
@@ -149,7 +166,9 @@ function drawLabels(container: HTMLElement, [from, to]: Range): void {
     const text = [long, short].find(({ length }) => length * 6.4 <= availableWidth);
     label.setAttribute('x', `${begin * 100}%`);
     label.classList.toggle('hidden', text === undefined);
-    if (text !== undefined) label.textContent = text;
+    if (text !== undefined) {
+      label.textContent = text;
+    }
   }
   const ticks = linearTicks(from, to, axis.clientWidth / 60);
   const x = (tick: number): number => (100 * (tick - from)) / (to - from);

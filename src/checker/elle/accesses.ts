@@ -49,9 +49,13 @@ export function extractAccesses(
     const key = versions.keys.at(version);
     stateKeys[version] = key;
     const mop = versions.writers.at(version);
-    if (mop !== none && intermediate[mop] !== 1 && excluded[key] === 0) writers[version] = owners[mop]!;
+    if (mop !== none && intermediate[mop] !== 1 && excluded[key] === 0) {
+      writers[version] = owners[mop]!;
+    }
   }
-  for (let key = 0; key < keyCount; key++) stateKeys[versions.count + key] = key;
+  for (let key = 0; key < keyCount; key++) {
+    stateKeys[versions.count + key] = key;
+  }
 
   const readStarts = new Int32Array(count + 1);
   const reads = new IntList(owners.length);
@@ -69,9 +73,13 @@ export function extractAccesses(
       // Whether the read observed the initial state or another transaction's final write. Reads of intermediate or never-written values are reported
       // as separate anomalies.
       const isKnown = version === none || (writer !== none && writer !== transaction);
-      if (writtenBy[key] === transaction || excluded[key] === 1 || !isKnown) continue;
+      if (writtenBy[key] === transaction || excluded[key] === 1 || !isKnown) {
+        continue;
+      }
       reads.push(version === none ? versions.count + key : version);
-      if (writer !== none) wasRead[writer] = 1;
+      if (writer !== none) {
+        wasRead[writer] = 1;
+      }
     }
     readStarts[transaction + 1] = reads.length;
   }
@@ -80,7 +88,9 @@ export function extractAccesses(
   const installed = new IntList(versions.count);
   for (let version = 0; version < versions.count; version++) {
     const writer = writers[version]!;
-    if (writer !== none && (isCommitted(transactions, writer) || wasRead[writer] === 1)) installed.push(version);
+    if (writer !== none && (isCommitted(transactions, writer) || wasRead[writer] === 1)) {
+      installed.push(version);
+    }
   }
   const installedKeys = installed.view().map((version) => stateKeys[version]!);
   const byKey = buildGraph(keyCount, installedKeys, installed.view()).edges;
@@ -101,7 +111,9 @@ export function updatesOnly(accesses: Accesses): Accesses {
     }
     for (let i = readStarts[transaction]!; i < readStarts[transaction + 1]!; i++) {
       const state = reads[i]!;
-      if (writtenBy[keys[state]!] === transaction) keptReads.push(state);
+      if (writtenBy[keys[state]!] === transaction) {
+        keptReads.push(state);
+      }
     }
     starts[transaction + 1] = keptReads.length;
   }

@@ -133,7 +133,9 @@ export function explainTimeEdge(transactions: Transactions, from: number, to: nu
   const first = txnName(transactions, from);
   const second = txnName(transactions, to);
   const process = processNames[processes[from]!];
-  if (kind === 'process') return `process ${process} had completed ${first} before it began ${second}`;
+  if (kind === 'process') {
+    return `process ${process} had completed ${first} before it began ${second}`;
+  }
   const completed = indices[completions[from]!];
   const invoked = indices[invocations[to]!];
   const suffix = processes[from] === processes[to] ? `, both by process ${process}` : '';

@@ -111,7 +111,9 @@ export const anomalyNames: readonly string[] = [...graph.keys()];
 export function resolveAnomaly(name: string): string {
   const [, base = name, scope = ''] = /^:?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
   const canonical = `${aliases[base] ?? base}${scope}`;
-  if (graph.has(canonical)) return canonical;
+  if (graph.has(canonical)) {
+    return canonical;
+  }
   throw unknownNameError('bad-option', 'anomaly', name, anomalyNames);
 }
 
@@ -123,7 +125,11 @@ export function transitiveClosure(
   return new Map(
     names.map((name) => {
       const reached = new Set([name]);
-      for (const current of reached) for (const other of next(current)) reached.add(other);
+      for (const current of reached) {
+        for (const other of next(current)) {
+          reached.add(other);
+        }
+      }
       return [name, reached];
     }),
   );
@@ -147,6 +153,10 @@ export function withImplying(anomalies: Iterable<string>): Set<string> {
 /** Returns the union of the given names' closures. An unknown name's closure is just the name itself. */
 export function union(closure: ReadonlyMap<string, ReadonlySet<string>>, names: Iterable<string>): Set<string> {
   const all = new Set<string>();
-  for (const name of names) for (const other of closure.get(name) ?? [name]) all.add(other);
+  for (const name of names) {
+    for (const other of closure.get(name) ?? [name]) {
+      all.add(other);
+    }
+  }
   return all;
 }

@@ -41,11 +41,14 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   const findingsOf = (kind: string): AnomalyCollector => (request.forbidden.has(kind) ? violations : unrequested);
   const report: ReportAnomaly = (kind, transaction, describe) => {
     // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same problem.
-    if (kind !== 'G-cursor' || !request.targets.has('G-single'))
+    if (kind !== 'G-cursor' || !request.targets.has('G-single')) {
       findingsOf(kind).add(kind, completionIndex(analysis.transactions, transaction), describe);
+    }
   };
   analysis.report(report);
-  if (request.checksSessions) analysis.reportSessions(report);
+  if (request.checksSessions) {
+    analysis.reportSessions(report);
+  }
   const quickVerdict = violations.total === 0 ? (analysis.searchOrder?.(request, true) ?? null) : null;
   const cycles =
     quickVerdict?.kind === 'holds' && quickVerdict.isSerial && unrequested.total === 0
@@ -87,12 +90,16 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   if (violations.total + lost > 0) {
     // List lost writes first: they are the most severe anomalies and often cause others.
     const all = new AnomalyCollector();
-    if (durability !== null) all.addAll(durability.findings.result());
+    if (durability !== null) {
+      all.addAll(durability.findings.result());
+    }
     all.addAll(violations.result());
     return { valid: false, reason: `anomalies: ${all.formatCounts()}${suffix}`, ...all.result(), stats };
   }
   const unknownText = unknownReason(analysis, request, cycles, ruledOutModels, orderVerdict);
-  if (unknownText !== null) return { valid: 'unknown', reason: `${unknownText}${suffix}`, anomalies: [], stats };
+  if (unknownText !== null) {
+    return { valid: 'unknown', reason: `${unknownText}${suffix}`, anomalies: [], stats };
+  }
   const committed = pluralize(stats.ok, 'committed transaction');
   return {
     valid: true,
@@ -114,7 +121,9 @@ function dropRedundant(
   otherKinds: readonly string[],
 ): readonly Cycle[] {
   const redundant = new Set(cycles.filter((cycle) => isRedundant(analysis, cycle)));
-  if (redundant.size === 0) return cycles;
+  if (redundant.size === 0) {
+    return cycles;
+  }
   const reportedKinds = [...otherKinds, ...cycles.filter((cycle) => !redundant.has(cycle)).map(({ kind }) => kind)];
   const ruledOutModels = new Set(modelsRuledOutBy(reportedKinds));
   const hasViolation = reportedKinds.some((kind) => forbidden.has(kind));
@@ -132,9 +141,12 @@ function unknownReason(
   orderVerdict: OrderVerdict | null,
 ): string | null {
   const { transactions } = analysis;
-  if (orderVerdict?.kind === 'undecided') return orderVerdict.reason;
-  if (orderVerdict?.kind === 'violated')
+  if (orderVerdict?.kind === 'undecided') {
+    return orderVerdict.reason;
+  }
+  if (orderVerdict?.kind === 'violated') {
     return `${request.description} cannot be checked, because the history has more severe anomalies`;
+  }
   const unconfirmed = request.indirectChecks.find(({ impliedBy }) => ruledOutModels.has(impliedBy));
   if (orderVerdict === null && unconfirmed !== undefined) {
     return `no violation of ${unconfirmed.name} found, but it can only be confirmed through ${unconfirmed.impliedBy}, which is violated`;
@@ -143,8 +155,9 @@ function unknownReason(
     return `no anomaly found, but ${request.description} depends on real-time order, and some transactions have no invocation`;
   }
   const [first, ...more] = analysis.uncheckedReasons();
-  if (first !== undefined)
+  if (first !== undefined) {
     return more.length === 0 ? first : `${first}; likewise for ${pluralize(more.length, 'more key')}`;
+  }
   const undecided = [...cycles.undecided].filter((kind) => request.targets.has(kind));
   if (orderVerdict === null && undecided.length > 0) {
     const cause = request.budget.deadlineReached()
@@ -152,9 +165,12 @@ function unknownReason(
       : 'the search reached its step limit';
     return `could not rule out ${undecided.join(', ')} in a strongly connected component of ${cycles.largest} transactions: ${cause}`;
   }
-  if (!transactions.writes.includes(0)) return 'no committed transaction read anything, so there is nothing to check';
-  if (cycles.dependencies === 0)
+  if (!transactions.writes.includes(0)) {
+    return 'no committed transaction read anything, so there is nothing to check';
+  }
+  if (cycles.dependencies === 0) {
     return 'no transaction read or overwrote the write of another, so there is nothing to check';
+  }
   return null;
 }
 

@@ -33,7 +33,9 @@ export function checkDurability(analysis: Analysis): Durability {
   const survivesByKey = new Map([...readsOf].map(([key, reads]) => [key, analysis.survivalPredicate(key, reads)]));
   for (let mop = 0; mop < owners.length; mop++) {
     const writer = owners[mop]!;
-    if (writes[mop] === 0 || !isCommitted(transactions, writer)) continue;
+    if (writes[mop] === 0 || !isCommitted(transactions, writer)) {
+      continue;
+    }
     const key = keys[mop]!;
     const version = operands[mop]!;
     const survives = survivesByKey.get(key);
@@ -42,7 +44,9 @@ export function checkDurability(analysis: Analysis): Durability {
       continue;
     }
     checked++;
-    if (survives(version)) continue;
+    if (survives(version)) {
+      continue;
+    }
     findings.add('lost', completionIndex(transactions, writer), () => {
       const read = readsOf.get(key)?.at(-1) as number;
       const reader = owners[read]!;
@@ -77,25 +81,39 @@ function findFinalReads(transactions: Transactions): number[] {
   const isWriter = markWriters(transactions);
   let lastWrite = none;
   for (let writer = 0; writer < count; writer++) {
-    if (isWriter[writer] === 1) lastWrite = Math.max(lastWrite, invocations[writer]!, completions[writer]!);
+    if (isWriter[writer] === 1) {
+      lastWrite = Math.max(lastWrite, invocations[writer]!, completions[writer]!);
+    }
   }
   const readers: number[] = [];
   for (let reader = 0; reader < count; reader++) {
-    if (isWriter[reader] === 1 || invocations[reader]! <= lastWrite) continue;
-    if (isCommitted(transactions, reader)) readers.push(reader);
+    if (isWriter[reader] === 1 || invocations[reader]! <= lastWrite) {
+      continue;
+    }
+    if (isCommitted(transactions, reader)) {
+      readers.push(reader);
+    }
   }
-  if (readers.length === 0) return readers;
-  if (finalReadsFrom !== none) return readers.filter((reader) => invocations[reader]! >= finalReadsFrom);
+  if (readers.length === 0) {
+    return readers;
+  }
+  if (finalReadsFrom !== none) {
+    return readers.filter((reader) => invocations[reader]! >= finalReadsFrom);
+  }
   const timeAt = (position: number | undefined): number => times[position ?? none] ?? Number.NaN;
   let maxDelay = 0;
   for (let transaction = 0; transaction < count; transaction++) {
     const duration = timeAt(completions[transaction]) - timeAt(invocations[transaction]);
-    if (duration > maxDelay && isCommitted(transactions, transaction)) maxDelay = duration;
+    if (duration > maxDelay && isCommitted(transactions, transaction)) {
+      maxDelay = duration;
+    }
   }
   // Also consider the longest gap between operations. In a test with a low transaction rate, such a gap is normal and does not count as a pause.
   for (let position = 1; position <= lastWrite; position++) {
     const gap = timeAt(position) - timeAt(position - 1);
-    if (gap > maxDelay) maxDelay = gap;
+    if (gap > maxDelay) {
+      maxDelay = gap;
+    }
   }
   const settledAt = timeAt(lastWrite) + settleTimeFactor * maxDelay;
   return readers.filter((reader) => timeAt(invocations[reader]) > settledAt);

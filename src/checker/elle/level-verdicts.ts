@@ -30,16 +30,22 @@ export function decideLevels(
   for (const [i, name] of names.entries()) {
     const bounds = allBounds[i] ?? null;
     isSerial &&= bounds?.holdsIf.rule === 'serial';
-    if (bounds === null) continue;
+    if (bounds === null) {
+      continue;
+    }
     const { holdsIf, failsIf } = bounds;
     const decision = levels.decide(holdsIf, budget);
-    if (decision.kind === 'holds') continue;
+    if (decision.kind === 'holds') {
+      continue;
+    }
     const isSame = failsIf?.rule === holdsIf.rule;
     const lowerBound = isSame || failsIf === null ? decision : levels.decide(failsIf, budget);
     if (failsIf !== null && lowerBound.kind === 'violated') {
       // Report the cycle that proves the violation. If none was returned, the dependency graph itself has a cycle, and the separate cycle search
       // reports it.
-      if (lowerBound.cycle !== null) return toVerdict(classifyViolation(failsIf, lowerBound.cycle, levels, budget));
+      if (lowerBound.cycle !== null) {
+        return toVerdict(classifyViolation(failsIf, lowerBound.cycle, levels, budget));
+      }
       return { kind: 'violated', anomaly: null };
     }
     undecided ??= { kind: 'undecided', reason: undecidedReason(name, decision) };
@@ -58,12 +64,17 @@ function classifyViolation(
   budget: SearchBudget,
 ): Violation {
   const weaker: IsolationLevel[] = [];
-  if (level.rule !== 'monotonic' && level.rule !== 'cursor') weaker.push({ rule: 'atomic', scope: 'data' });
-  if (level.scope !== 'data') weaker.push({ ...level, scope: 'data' });
+  if (level.rule !== 'monotonic' && level.rule !== 'cursor') {
+    weaker.push({ rule: 'atomic', scope: 'data' });
+  }
+  if (level.scope !== 'data') {
+    weaker.push({ ...level, scope: 'data' });
+  }
   for (const other of weaker) {
     const decision = levels.decide(other, budget);
-    if (decision.kind === 'violated' && decision.cycle !== null)
+    if (decision.kind === 'violated' && decision.cycle !== null) {
       return { kind: weakestAnomalyOf(other), cycle: decision.cycle };
+    }
   }
   // A cycle with exactly one rw edge, such as a stale read, should be called G-single whichever model was requested. Use that name if the history
   // also violates parallel snapshot isolation, the level that forbids G-single.

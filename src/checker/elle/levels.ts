@@ -56,7 +56,9 @@ export class IsolationChecker {
   get dependencies(): number {
     const { reads, writes, writers, keys, keyCount } = this.#accesses;
     const isWritten = new Uint8Array(keyCount);
-    for (const version of writes) isWritten[keys[version]!] = 1;
+    for (const version of writes) {
+      isWritten[keys[version]!] = 1;
+    }
     return reads.reduce((sum, state) => {
       const depends = writers[state] !== none || isWritten[keys[state]!] === 1;
       return sum + (depends ? 1 : 0);
@@ -108,7 +110,9 @@ export class IsolationChecker {
    */
   #checkCausal(graph: Graph, scope: Scope, budget: SearchBudget, known = graph): OrderDecision {
     const sorted = topologicalSort(graph);
-    if (sorted === null) return { kind: 'violated', cycle: null };
+    if (sorted === null) {
+      return { kind: 'violated', cycle: null };
+    }
     const orders = causalOrders(this.#accesses, known, sorted, this.#sessionsOf(scope), budget);
     return orders === null ? budgetExhausted(budget) : this.#checkAcyclic(graph, orders, known);
   }
@@ -122,29 +126,39 @@ export class IsolationChecker {
    * 3. If that fails, pick two writes whose order was only guessed, and repeat from step 1 with each of their two orders.
    */
   #checkPsi(scope: Scope, budget: SearchBudget): OrderDecision {
-    if (this.decide({ rule: 'snapshot', scope }, budget).kind === 'holds') return { kind: 'holds' };
+    if (this.decide({ rule: 'snapshot', scope }, budget).kind === 'holds') {
+      return { kind: 'holds' };
+    }
     let steps = budget.steps;
     let refuted: OrderDecision | null = null;
     const pending: (readonly Edge[])[] = [[]];
     for (let chosen = pending.pop(); chosen !== undefined; chosen = pending.pop()) {
       const graph = withEdges(this.#graphOf(scope), chosen);
       steps -= graph.edges.length;
-      if (steps < 0 || budget.deadlineReached()) return { kind: 'undecided', reason: steps < 0 ? 'steps' : 'time' };
+      if (steps < 0 || budget.deadlineReached()) {
+        return { kind: 'undecided', reason: steps < 0 ? 'steps' : 'time' };
+      }
       const forced = this.#saturate(graph, scope, { ...budget, steps });
       if (!('starts' in forced)) {
-        if (forced.kind === 'undecided') return forced;
+        if (forced.kind === 'undecided') {
+          return forced;
+        }
         refuted ??= forced;
         continue;
       }
       const sorted = topologicalSort(forced)!;
       const inOrder = this.#writesInOrder(sorted);
       const decision = this.#checkCausal(withEdges(forced, inOrder), scope, { ...budget, steps });
-      if (decision.kind !== 'violated') return decision;
+      if (decision.kind !== 'violated') {
+        return decision;
+      }
       // Whether two writes are still unordered. Always returns true once the budget is exhausted, because the search will stop in its next iteration
       // anyway.
       const isUnordered = ({ from, to }: { readonly from: number; readonly to: number }): boolean => {
         steps -= forced.edges.length;
-        if (steps < 0 || budget.deadlineReached()) return true;
+        if (steps < 0 || budget.deadlineReached()) {
+          return true;
+        }
         return shortestPath(forced, from, to) === null && shortestPath(forced, to, from) === null;
       };
       const inCycle = (decision.cycle ?? []).filter(({ kind }) => kind === 'ww');
@@ -170,12 +184,20 @@ export class IsolationChecker {
   #saturate(graph: Graph, scope: Scope, budget: SearchBudget): Graph | OrderDecision {
     for (let known = graph; ; ) {
       const sorted = topologicalSort(known);
-      if (sorted === null) return { kind: 'violated', cycle: null };
+      if (sorted === null) {
+        return { kind: 'violated', cycle: null };
+      }
       const orders = causalOrders(this.#accesses, known, sorted, this.#sessionsOf(scope), budget);
-      if (orders === null || budget.deadlineReached()) return budgetExhausted(budget);
-      if (orders.before.length === 0) return known;
+      if (orders === null || budget.deadlineReached()) {
+        return budgetExhausted(budget);
+      }
+      if (orders.before.length === 0) {
+        return known;
+      }
       const decision = this.#checkAcyclic(known, orders);
-      if (decision.kind !== 'holds') return decision;
+      if (decision.kind !== 'holds') {
+        return decision;
+      }
       known = withEdges(known, this.#edgesOf(orders));
     }
   }
@@ -186,10 +208,14 @@ export class IsolationChecker {
     const last = new Int32Array(keyCount).fill(none);
     const edges: Edge[] = [];
     for (const node of sorted) {
-      if (node >= this.#transactions.count) continue;
+      if (node >= this.#transactions.count) {
+        continue;
+      }
       for (let i = writeStarts[node]!; i < writeStarts[node + 1]!; i++) {
         const key = keys[writes[i]!]!;
-        if (last[key] !== none) edges.push({ from: last[key]!, to: node, kind: edgeKinds.ww });
+        if (last[key] !== none) {
+          edges.push({ from: last[key]!, to: node, kind: edgeKinds.ww });
+        }
         last[key] = node;
       }
     }
@@ -210,17 +236,25 @@ export class IsolationChecker {
     const initialSteps = stepsPerEdge * (1 + this.#graphOf(scope).edges.length);
     for (let steps = Math.min(budget.steps, initialSteps); ; steps = Math.min(budget.steps, stepLimitGrowth * steps)) {
       for (const level of pending) {
-        if (budget.deadlineReached()) return { kind: 'undecided', reason: 'time' };
+        if (budget.deadlineReached()) {
+          return { kind: 'undecided', reason: 'time' };
+        }
         const name = `${level.rule} ${level.scope}`;
         const search: OrderSearch = searches.get(name) ?? this.#startSearch(level, accesses, last);
         searches.set(name, search);
         const decision = search.run({ ...budget, steps });
         const isRequested = level.rule === rule && level.scope === scope;
-        if (decision.kind === 'holds' || (decision.kind === 'violated' && isRequested)) return decision;
-        if (decision.kind === 'violated') pending.delete(level);
+        if (decision.kind === 'holds' || (decision.kind === 'violated' && isRequested)) {
+          return decision;
+        }
+        if (decision.kind === 'violated') {
+          pending.delete(level);
+        }
         last = search;
       }
-      if (steps === budget.steps) return budgetExhausted(budget);
+      if (steps === budget.steps) {
+        return budgetExhausted(budget);
+      }
     }
   }
 
@@ -263,23 +297,33 @@ export class IsolationChecker {
    */
   #graphOf(scope: Scope): Graph {
     const known = this.#graphs.get(scope);
-    if (known !== undefined) return known;
+    if (known !== undefined) {
+      return known;
+    }
     const { readStarts, reads, writers } = this.#accesses;
     const { count } = this.#transactions;
     const builder = new GraphBuilder(count, reads.length + 3 * count);
     for (let reader = 0; reader < count; reader++) {
       for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
         const writer = writers[reads[i]!]!;
-        if (writer !== none) builder.add(writer, reader, edgeKinds.wr);
+        if (writer !== none) {
+          builder.add(writer, reader, edgeKinds.wr);
+        }
       }
     }
     for (const { from, to } of this.#versionEdges) {
       const first = from === none ? none : writers[from]!;
       const second = writers[to]!;
-      if (first !== none && second !== none && first !== second) builder.add(first, second, edgeKinds.ww);
+      if (first !== none && second !== none && first !== second) {
+        builder.add(first, second, edgeKinds.ww);
+      }
     }
-    if (scope === 'process') addProcessOrder(this.#transactions, builder);
-    if (scope === 'realtime') addRealtimeOrder(this.#transactions, builder);
+    if (scope === 'process') {
+      addProcessOrder(this.#transactions, builder);
+    }
+    if (scope === 'realtime') {
+      addRealtimeOrder(this.#transactions, builder);
+    }
     const graph = builder.build();
     this.#graphs.set(scope, graph);
     return graph;
@@ -289,15 +333,23 @@ export class IsolationChecker {
   #sessionsOf(scope: Scope): Int32Array {
     const { count, txnAt, processes, processNames, invocations, outcomes: allOutcomes } = this.#transactions;
     const sessions = new Int32Array(count).fill(none);
-    if (scope === 'data') return sessions;
+    if (scope === 'data') {
+      return sessions;
+    }
     const last = new Int32Array(processNames.length).fill(none);
     for (const position of recordedOrder(this.#transactions) ?? this.#transactions.txnAt.keys()) {
       const transaction = txnAt[position]!;
-      if (transaction === none || allOutcomes[transaction] === outcomes.fail) continue;
+      if (transaction === none || allOutcomes[transaction] === outcomes.fail) {
+        continue;
+      }
       const process = processes[transaction]!;
       const invoked = invocations[transaction]!;
-      if (invoked === position || invoked === none) sessions[transaction] = last[process]!;
-      if (invoked !== position && allOutcomes[transaction] === outcomes.ok) last[process] = transaction;
+      if (invoked === position || invoked === none) {
+        sessions[transaction] = last[process]!;
+      }
+      if (invoked !== position && allOutcomes[transaction] === outcomes.ok) {
+        last[process] = transaction;
+      }
     }
     return sessions;
   }
@@ -309,16 +361,22 @@ export class IsolationChecker {
   #checkAcyclic(graph: Graph, orders: WriteOrders, known = graph): OrderDecision {
     const edges = this.#edgesOf(orders);
     const extended = withEdges(graph, edges);
-    if (topologicalSort(extended) !== null) return { kind: 'holds' };
+    if (topologicalSort(extended) !== null) {
+      return { kind: 'holds' };
+    }
     const components = findComponents(extended);
     const isClosing = ({ from, to }: InferredEdge): boolean => components[from] === components[to];
     const closing = edges.filter(isClosing);
     let shortest: readonly Edge[] | null = null;
     for (const edge of closing.slice(0, maxCycleAttempts)) {
       const path = shortestPath(extended, edge.to, edge.from);
-      if (path !== null && (shortest === null || path.length + 1 < shortest.length)) shortest = [edge, ...path];
+      if (path !== null && (shortest === null || path.length + 1 < shortest.length)) {
+        shortest = [edge, ...path];
+      }
     }
-    if (shortest === null) return { kind: 'violated', cycle: null };
+    if (shortest === null) {
+      return { kind: 'violated', cycle: null };
+    }
     const events: EventGraph = buildEventGraph('serial', this.#accesses, this.#transactions.count, graph);
     return { kind: 'violated', cycle: toCycleEdges(events, shortest, edges, () => known) };
   }

@@ -43,11 +43,17 @@ export class LostUpdateDetector {
     let read = none;
     for (let before = previous[write]!; before !== none; before = previous[before]!) {
       // A transaction has at most one update per key: its first write to the key, paired with the last read before that write.
-      if (writes[before] === 1) return none;
-      if (read === none) read = before;
+      if (writes[before] === 1) {
+        return none;
+      }
+      if (read === none) {
+        read = before;
+      }
     }
     const slot = read === none ? none : this.#slotOf(read);
-    if (slot === none) return none;
+    if (slot === none) {
+      return none;
+    }
     if (this.#reads[slot] === none) {
       this.#reads[slot] = read;
       this.#writes[slot] = write;
@@ -55,8 +61,11 @@ export class LostUpdateDetector {
     }
     const conflicts = this.#conflicts.get(slot);
     const first = { read: this.#reads[slot]!, write: this.#writes[slot]! };
-    if (conflicts === undefined) this.#conflicts.set(slot, [first, { read, write }]);
-    else conflicts.push({ read, write });
+    if (conflicts === undefined) {
+      this.#conflicts.set(slot, [first, { read, write }]);
+    } else {
+      conflicts.push({ read, write });
+    }
     return read;
   }
 

@@ -136,7 +136,9 @@ export const consistencyModelNames: readonly string[] = [...Object.keys(models),
 export function resolveConsistencyModel(name: string): string {
   const bareName = name.replace(/^:/, '');
   const canonical = aliases[bareName] ?? bareName;
-  if (Object.hasOwn(models, canonical)) return canonical;
+  if (Object.hasOwn(models, canonical)) {
+    return canonical;
+  }
   throw unknownNameError('bad-option', 'consistency model', name, consistencyModelNames);
 }
 

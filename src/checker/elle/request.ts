@@ -92,7 +92,9 @@ function needsSessionChecks(name: string): boolean {
 
 function scopeOfModel(name: string): Scope {
   const forbidden = anomaliesRuledOutBy([name]);
-  if (forbidden.has('G0-realtime')) return 'realtime';
+  if (forbidden.has('G0-realtime')) {
+    return 'realtime';
+  }
   return forbidden.has('G0-process') ? 'process' : 'data';
 }
 

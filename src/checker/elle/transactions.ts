@@ -77,7 +77,9 @@ export function readTransactions(
   createOperandParser: (versions: Versions) => OperandParser,
 ): Transactions {
   const reader = new TransactionReader(createOperandParser, Array.isArray(history) ? history.length : 0);
-  for (const operation of history) reader.add(operation);
+  for (const operation of history) {
+    reader.add(operation);
+  }
   return reader.finish();
 }
 
@@ -120,12 +122,18 @@ class TransactionReader {
     this.#txnAt.push(none);
     const { process, type, time = Number.NaN } = operation;
     this.#times.push(time);
-    if (operation.recorded !== undefined) this.#recorded[position] = operation.recorded;
+    if (operation.recorded !== undefined) {
+      this.#recorded[position] = operation.recorded;
+    }
     if (process === 'nemesis') {
-      if (operation.f === 'recovery') this.#finalReadsFrom = position;
+      if (operation.f === 'recovery') {
+        this.#finalReadsFrom = position;
+      }
       return;
     }
-    if (operation.final === true && this.#finalReadsFrom === none) this.#finalReadsFrom = position;
+    if (operation.final === true && this.#finalReadsFrom === none) {
+      this.#finalReadsFrom = position;
+    }
     if (type === 'invoke') {
       addToList(this.#pending, process, { position, operation });
       return;
@@ -134,7 +142,9 @@ class TransactionReader {
     const match = open.length < 2 ? 0 : open.findIndex((entry) => isSameTransaction(entry.operation, operation));
     const [invocation] = open.splice(Math.max(0, match), 1);
     // An `info` with no invocation and no micro-operations is a Jepsen-style note, not a transaction.
-    if (type === 'info' && invocation === undefined && !Array.isArray(operation.value)) return;
+    if (type === 'info' && invocation === undefined && !Array.isArray(operation.value)) {
+      return;
+    }
     // Whether the completion contains the micro-operations. A `fail` or `info` may omit them, in which case they are taken from the invocation.
     const hasMops = type === 'ok' || Array.isArray(operation.value) || invocation === undefined;
     this.#addTransaction(
@@ -181,8 +191,12 @@ class TransactionReader {
     this.#completions.push(completed);
     this.#processes.push(getOrCreate(this.#processIds, sessionOf(operation), () => this.#processIds.size));
     this.#starts.push(this.#owners.length);
-    if (invoked !== none) this.#txnAt.set(invoked, transaction);
-    if (completed !== none) this.#txnAt.set(completed, transaction);
+    if (invoked !== none) {
+      this.#txnAt.set(invoked, transaction);
+    }
+    if (completed !== none) {
+      this.#txnAt.set(completed, transaction);
+    }
     const { value, version } = operation;
     if (version !== undefined && outcome !== outcomes.fail) {
       this.#revisions.byTransaction.set(transaction, this.#parseRevision(operation, version));
@@ -190,7 +204,9 @@ class TransactionReader {
     if (!Array.isArray(value)) {
       throw this.#invalid(operation, `expected an array of micro-operations, found ${stringify(value)}`);
     }
-    for (let i = 0; i < value.length; i++) this.#addMop(operation, value[i], transaction, outcome);
+    for (let i = 0; i < value.length; i++) {
+      this.#addMop(operation, value[i], transaction, outcome);
+    }
   }
 
   #addMop(operation: Operation, mop: unknown, transaction: number, outcome: number): void {
@@ -203,8 +219,11 @@ class TransactionReader {
     if (write === 'w' && revision !== null && hasEffect) {
       this.#revisions.byMop.set(this.#owners.length, this.#parseRevision(operation, revision));
     }
-    if (mop[0] === write) this.#addWrite(operation, mop, transaction, outcome);
-    else if (outcome === outcomes.ok) this.#addRead(operation, mop, transaction);
+    if (mop[0] === write) {
+      this.#addWrite(operation, mop, transaction, outcome);
+    } else if (outcome === outcomes.ok) {
+      this.#addRead(operation, mop, transaction);
+    }
   }
 
   #addWrite(operation: Operation, mop: readonly unknown[], transaction: number, outcome: number): void {
@@ -223,14 +242,18 @@ class TransactionReader {
     try {
       this.#push(transaction, 0, key, this.#parser.operandOf(key, mop[2]));
     } catch (error) {
-      if (error instanceof InvalidValueError) throw this.#invalid(operation, `${stringify(mop)}: ${error.message}`);
+      if (error instanceof InvalidValueError) {
+        throw this.#invalid(operation, `${stringify(mop)}: ${error.message}`);
+      }
       throw error;
     }
   }
 
   #parseRevision(operation: Operation, raw: unknown): Revision {
     const version = parseRevision(raw);
-    if (version !== null) return version;
+    if (version !== null) {
+      return version;
+    }
     throw this.#invalid(operation, `expected a non-negative version number, found ${stringify(raw)}`);
   }
 
@@ -253,9 +276,13 @@ export function intermediateWrites({ owners, writes, keys, versions }: Transacti
   const intermediate = new Uint8Array(owners.length);
   const writtenBy = new Int32Array(versions.keyCount).fill(none);
   for (let mop = owners.length - 1; mop >= 0; mop--) {
-    if (writes[mop] === 0) continue;
+    if (writes[mop] === 0) {
+      continue;
+    }
     const key = keys[mop]!;
-    if (writtenBy[key] === owners[mop]) intermediate[mop] = 1;
+    if (writtenBy[key] === owners[mop]) {
+      intermediate[mop] = 1;
+    }
     writtenBy[key] = owners[mop]!;
   }
   return intermediate;
@@ -268,7 +295,9 @@ interface PendingInvocation {
 
 /** Whether two operations have the same micro-operations, ignoring read results. */
 function isSameTransaction({ value: invoked }: Operation, { value }: Operation): boolean {
-  if (!Array.isArray(invoked) || !Array.isArray(value) || invoked.length !== value.length) return false;
+  if (!Array.isArray(invoked) || !Array.isArray(value) || invoked.length !== value.length) {
+    return false;
+  }
   return invoked.every((mop: readonly unknown[], i) => {
     const completed = value[i] as readonly unknown[];
     const compared = mop[0] === 'r' ? 2 : 3;

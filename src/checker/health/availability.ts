@@ -38,10 +38,12 @@ export function checkAvailability(history: readonly Operation[], options: Availa
     return invoked.filter(wasSent).length >= invoked.length / 2;
   };
   const longOutages = outages.filter((outage) => lengthNs(outage) > maxOutageMs * 1e6);
-  for (const outage of longOutages.filter(isObserved))
+  for (const outage of longOutages.filter(isObserved)) {
     findings.add('outage', outage.operations[0], () => outageAnomaly(outage, maxOutageMs));
-  if (okShare < minOkRate)
+  }
+  if (okShare < minOkRate) {
     findings.add('unavailable', undefined, () => unavailableAnomaly(successes.length, pairs.length, minOkRate));
+  }
   const stats = {
     operations: pairs.length,
     ok: successes.length,
@@ -53,8 +55,12 @@ export function checkAvailability(history: readonly Operation[], options: Availa
     faults: extractFaults(history).map((fault) => recoveryTimes(fault, successes)),
   };
   return findings.verdict(stats, () => {
-    if (successes.length === 0) return ['unknown', 'no operation succeeded'];
-    if (longOutages.length > 0) return ['unknown', 'clients were disconnected for longer than the outage limit'];
+    if (successes.length === 0) {
+      return ['unknown', 'no operation succeeded'];
+    }
+    if (longOutages.length > 0) {
+      return ['unknown', 'clients were disconnected for longer than the outage limit'];
+    }
     const summary = `${pluralize(successes.length, 'operation')} of ${pairs.length}${pairs.length < all.length ? ' sent' : ''} succeeded`;
     return [true, `${summary}, and the longest outage took ${Math.round(stats.longestOutageMs)} ms`];
   });
@@ -79,13 +85,17 @@ function lengthNs({ fromNs, toNs }: Outage): number {
 function findOutages(history: readonly Operation[], successes: readonly Success[]): Outage[] | null {
   const first = history.find(({ process, time }) => process !== 'nemesis' && time !== undefined);
   const last = history.findLast(({ process, time }) => process !== 'nemesis' && time !== undefined);
-  if (first?.time === undefined || last?.time === undefined) return null;
+  if (first?.time === undefined || last?.time === undefined) {
+    return null;
+  }
   const outages: Outage[] = [];
   let fromNs = first.time;
   let before: readonly number[] = [];
   for (const { completion } of successes) {
     const { time, index } = completion;
-    if (time === undefined) continue;
+    if (time === undefined) {
+      continue;
+    }
     outages.push({ fromNs, toNs: time, operations: [...before, index] });
     fromNs = time;
     before = [index];
@@ -116,11 +126,15 @@ function okRatesByWindow(pairs: readonly Pair[], windowNs: number): (number | nu
   const counts: { operations: number; ok: number }[] = [];
   for (const pair of pairs) {
     const { time } = pair.invocation;
-    if (time === undefined) continue;
+    if (time === undefined) {
+      continue;
+    }
     const window = Math.floor(time / windowNs);
     counts[window] ??= { operations: 0, ok: 0 };
     counts[window].operations++;
-    if (isOk(pair)) counts[window].ok++;
+    if (isOk(pair)) {
+      counts[window].ok++;
+    }
   }
   return Array.from(counts, (count) => (count === undefined ? null : count.ok / count.operations));
 }
@@ -137,7 +151,9 @@ function recoveryTimes(fault: FaultRecord, successes: readonly Success[]) {
 }
 
 function firstOkAfterMs(fromNs: number | undefined, successes: readonly Success[]): number | null {
-  if (fromNs === undefined) return null;
+  if (fromNs === undefined) {
+    return null;
+  }
   const success = successes.find(({ invocation }) => (invocation.time ?? Number.NEGATIVE_INFINITY) >= fromNs);
   const time = success?.completion.time;
   return time === undefined ? null : (time - fromNs) / 1e6;

@@ -63,7 +63,9 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
     const externalReason = externalCauses[cause];
     if (externalReason === null) {
       // A fault may start a crashed node again. Its later crashes usually follow from the first.
-      if (anomalies.some(({ nodes }) => nodes?.[0] === node)) continue;
+      if (anomalies.some(({ nodes }) => nodes?.[0] === node)) {
+        continue;
+      }
       const times = restarted.filter((other) => other === node).length;
       const restartNote = times === 0 ? '' : ` It had been restarted ${times === 1 ? 'once' : `${times} times`}.`;
       const origin = origins?.get(node)?.[earlier] ?? {};
@@ -82,8 +84,12 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
   if (anomalies.length > 0) {
     return { valid: false, reason: pluralize(anomalies.length, 'node crash', 'node crashes'), anomalies };
   }
-  if (externalKills.length > 0) return { valid: 'unknown', reason: externalKills.join('; '), anomalies };
-  if (restarted.length === 0) return { valid: true, reason: 'no node crashed', anomalies };
+  if (externalKills.length > 0) {
+    return { valid: 'unknown', reason: externalKills.join('; '), anomalies };
+  }
+  if (restarted.length === 0) {
+    return { valid: true, reason: 'no node crashed', anomalies };
+  }
   const times = `${pluralize(restarted.length, 'node crash', 'node crashes')} followed by a restart`;
   return {
     valid: true,
@@ -95,11 +101,15 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
 
 /** Makes a failed check of liveness unknown if a node was killed externally. Nothing says when that outage began or ended: an eviction has a grace period. */
 export function unlessKilledExternally(result: CheckerResult, history: readonly Operation[]): CheckerResult {
-  if (result.valid !== false) return result;
+  if (result.valid !== false) {
+    return result;
+  }
   const killed = nemesisEvents(history, 'node-crash')
     .map(({ value }) => value as NodeCrashValue)
     .find(({ cause = 'itself' }) => externalCauses[cause] !== null);
-  if (killed === undefined) return result;
+  if (killed === undefined) {
+    return result;
+  }
   const reason = `${result.reason.replace(/\.$/, '')}, but ${killed.node} was killed externally`;
   return { valid: 'unknown', reason, anomalies: [], stats: result.stats ?? {} };
 }
@@ -119,7 +129,9 @@ export function restartWarnings(history: readonly Operation[]): readonly string[
     .map(({ value }) => value as NodeCrashValue)
     .filter(({ restart }) => restart !== undefined);
   const last = crashes.at(-1);
-  if (last === undefined) return [];
+  if (last === undefined) {
+    return [];
+  }
   const nodes = formatList([...new Set(crashes.map(({ node }) => node))].sort());
   return [
     `${pluralize(crashes.length, 'crash', 'crashes')} of ${nodes}, each followed by a restart. ${describeCrash(last)}`,
@@ -131,15 +143,18 @@ function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): strin
   if (cause === 'memory-limit') {
     return `The process of ${node} was OOM-killed for exceeding its container's memory limit.`;
   }
-  if (cause === 'liveness-probe')
+  if (cause === 'liveness-probe') {
     return `The process of ${node} exited with code ${exitCode}, probably because the kubelet stopped it after a failed probe.`;
+  }
   const code = exitCode === null ? '' : ` with exit code ${exitCode}`;
   const line = lastOutputLine(output);
   return `The process of ${node} crashed${code}${line === null ? '. It printed nothing' : `: ${line}`}.`;
 }
 
 function describeOrigin({ source, connection }: CrashOrigin): string {
-  if (source !== undefined) return ` That happened at ${source}.`;
+  if (source !== undefined) {
+    return ` That happened at ${source}.`;
+  }
   return connection === undefined ? '' : ` That happened on ${connection}.`;
 }
 

@@ -20,7 +20,9 @@ export function checkDriverErrors(history: readonly Operation[]): CheckerResult 
     const { code } = value as DriverErrorValue;
     counts.set(code, (counts.get(code) ?? 0) + 1);
   }
-  if (counts.size === 0) return null;
+  if (counts.size === 0) {
+    return null;
+  }
   const codes = [...counts]
     .map(([code, count]) => `${count} ${code === 'unknown' ? 'without a code' : code}`)
     .join(', ');

@@ -85,13 +85,19 @@ export function coverageWarnings(
       : leaderships.some(({ node, fromNs, toNs }) => hit.includes(node) && fromNs <= endTime && toNs >= startTime);
   const sentences = [...new Set(nemeses)].flatMap((nemesis) => {
     const effective = faults.filter((fault) => fault.nemesis === nemesis && fault.effective);
-    if (effective.length === 0) return [`no ${nemesis} fault took effect`];
+    if (effective.length === 0) {
+      return [`no ${nemesis} fault took effect`];
+    }
     const hit = new Set(effective.flatMap((fault) => fault.hit ?? []));
     // Some faults, such as a leadership transfer, do not target particular nodes, so there are no missed nodes to report.
-    if (hit.size === 0) return [];
+    if (hit.size === 0) {
+      return [];
+    }
     const missed = nodes.filter((node) => !hit.has(node));
     const neverTargeted = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];
-    if (neverTargeted.length === 0) return [];
+    if (neverTargeted.length === 0) {
+      return [];
+    }
     const verb = neverTargeted.length === 1 ? 'was' : 'were';
     return [`${formatList(neverTargeted)} ${verb} never ${ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`}`];
   });
@@ -109,7 +115,11 @@ export const reachedOpName = 'reached';
 export function notTried(faults: readonly FaultRecord[], history: readonly Operation[], finalRestart = 'none') {
   const restart = finalRestartIndex(history);
   const reached = new Set(nemesisEvents(history, reachedOpName).map(({ value }) => value));
-  for (const { nemesis, effective } of faults) if (effective) reached.add(nemesis);
+  for (const { nemesis, effective } of faults) {
+    if (effective) {
+      reached.add(nemesis);
+    }
+  }
   const leaders = findLeaderships(restart < 0 ? history : history.slice(0, restart)).map(({ node }) => node);
   const { size } = new Set(nemesisEvents(history, 'node-role').map(({ value }) => recordOf(value)['node']));
   const isKnown = reached.has('snapshotIndex');
@@ -143,10 +153,15 @@ function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
   const claimants = new Map<string, { readonly term: number; readonly sinceNs: number }>();
   for (const { time = 0, value } of nemesisEvents(history, 'node-role')) {
     const { node = '', role, term } = recordOf(value) as Partial<NodeRole>;
-    if (role === 'leader') claimants.set(node, { term: term ?? 0, sinceNs: time });
-    else claimants.delete(node);
+    if (role === 'leader') {
+      claimants.set(node, { term: term ?? 0, sinceNs: time });
+    } else {
+      claimants.delete(node);
+    }
     const [latest] = [...claimants].sort(([, a], [, b]) => b.term - a.term || b.sinceNs - a.sinceNs);
-    if (latest?.[0] !== changes.at(-1)?.node) changes.push({ node: latest?.[0], fromNs: time });
+    if (latest?.[0] !== changes.at(-1)?.node) {
+      changes.push({ node: latest?.[0], fromNs: time });
+    }
   }
   return changes.flatMap(({ node, fromNs }, index) => {
     const toNs = changes[index + 1]?.fromNs ?? Number.POSITIVE_INFINITY;
@@ -157,7 +172,9 @@ function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
 function uncuttableLinks(history: readonly Operation[]): readonly string[] {
   const nodesByTarget = new Map<string, Set<string>>();
   for (const { from, to, port, isOutside } of recordedConnections(history)) {
-    if (isOutside) addToSet(nodesByTarget, `${to}:${port}`, from);
+    if (isOutside) {
+      addToSet(nodesByTarget, `${to}:${port}`, from);
+    }
   }
   return [...nodesByTarget].map(
     ([to, nodes]) => `no fault can cut ${formatList([...nodes].sort())} off from ${to}, which is outside the cluster`,

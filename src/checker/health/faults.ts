@@ -22,11 +22,17 @@ export function extractFaults(history: readonly Operation[]): FaultRecord[] {
   const stops = new Map<string, Pair>();
   for (const pair of pairOperations(history)) {
     const { process, f } = pair.invocation;
-    if (process !== 'nemesis') continue;
+    if (process !== 'nemesis') {
+      continue;
+    }
     const name = faultName(pair.invocation);
     // A nemesis may make several attempts to heal a fault. Use the last successful `stop-` operation, or the last attempt if none succeeded.
-    if (f.startsWith('start-') && !starts.has(name)) starts.set(name, pair);
-    if (f.startsWith('stop-') && (isHealed(pair) || !isHealed(stops.get(name)))) stops.set(name, pair);
+    if (f.startsWith('start-') && !starts.has(name)) {
+      starts.set(name, pair);
+    }
+    if (f.startsWith('stop-') && (isHealed(pair) || !isHealed(stops.get(name)))) {
+      stops.set(name, pair);
+    }
   }
   return [...starts].map(([name, start]) => toFaultRecord(start, stops.get(name) ?? null));
 }
@@ -36,7 +42,9 @@ export function extractFaults(history: readonly Operation[]): FaultRecord[] {
  * a shrunk run often ends before that.
  */
 export function describeEffect({ effective, endTime }: FaultRecord): string {
-  if (effective) return 'effective';
+  if (effective) {
+    return 'effective';
+  }
   return endTime === undefined ? 'the run ended before its effect could be measured' : 'no effect seen';
 }
 

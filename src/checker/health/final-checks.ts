@@ -17,18 +17,25 @@ export interface FinalCheckOutcome {
 /** Reports each final check that found violations as a `final-check` anomaly. The verdict is unknown if a check did not run. */
 export function checkFinalChecks(history: readonly Operation[]): CheckerResult {
   const operation = nemesisEvents(history.slice(finalRestartIndex(history) + 1), finalChecksOpName).at(-1);
-  if (operation === undefined) return { valid: 'unknown', reason: 'the final checks did not run', anomalies: [] };
+  if (operation === undefined) {
+    return { valid: 'unknown', reason: 'the final checks did not run', anomalies: [] };
+  }
   const outcomes = operation.value as readonly FinalCheckOutcome[];
   const anomalies = outcomes.flatMap(({ name, violations, detail }) => {
-    if (violations === null || violations === 0) return [];
+    if (violations === null || violations === 0) {
+      return [];
+    }
     const sentence = `The final check "${name}" found ${pluralize(violations, 'violation')}: ${detail}.`;
     return [{ kind: 'final-check', sentence, operations: [operation.index], details: { check: name, violations } }];
   });
-  if (anomalies.length > 0)
+  if (anomalies.length > 0) {
     return { valid: false, reason: `${pluralize(anomalies.length, 'final check')} failed`, anomalies };
+  }
   const errors = outcomes
     .filter(({ violations }) => violations === null)
     .map(({ name, detail }) => `"${name}" could not run: ${detail}`);
-  if (errors.length > 0) return { valid: 'unknown', reason: errors.join('; '), anomalies };
+  if (errors.length > 0) {
+    return { valid: 'unknown', reason: errors.join('; '), anomalies };
+  }
   return { valid: true, reason: `in the end, ${formatList(outcomes.map(({ name }) => `"${name}"`))} held`, anomalies };
 }

@@ -22,9 +22,13 @@ export function aroundFinalRestart(checker: Checker, isPrefixClosed: boolean): C
   return (history) => {
     const whole = checker(history);
     const index = finalRestartIndex(history);
-    if (index < 0 || (isPrefixClosed && whole.valid !== false)) return whole;
+    if (index < 0 || (isPrefixClosed && whole.valid !== false)) {
+      return whole;
+    }
     const before = checker(history.slice(0, index));
-    if (before.valid !== true) return before.valid === 'unknown' && whole.valid === false ? whole : before;
+    if (before.valid !== true) {
+      return before.valid === 'unknown' && whole.valid === false ? whole : before;
+    }
     const explain = (sentence: string): string => `After the final restart: ${sentence} ${advice}`;
     return { ...whole, anomalies: whole.anomalies.map((each) => ({ ...each, sentence: explain(each.sentence) })) };
   };

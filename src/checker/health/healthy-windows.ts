@@ -28,12 +28,16 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
   );
   return boundaries.slice(1).flatMap((toNs, index): HealthyWindow[] => {
     const fromNs = boundaries[index] ?? beginNs;
-    if (toNs - fromNs < minDurationNs) return [];
+    if (toNs - fromNs < minDurationNs) {
+      return [];
+    }
     const active = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
     const isSettled = active.every(
       ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
     );
-    if (!isSettled || !preserveQuorum(active)) return [];
+    if (!isSettled || !preserveQuorum(active)) {
+      return [];
+    }
     return [{ beginNs: fromNs, endNs: toNs, faults: active, hit: affectedNodes(active) }];
   });
 }
@@ -44,8 +48,9 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
  */
 function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
   const { nemesis, leavesQuorum, endTime } = fault;
-  if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power', 'delete-pod'].includes(nemesis))
+  if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power', 'delete-pod'].includes(nemesis)) {
     return fault;
+  }
   const firstSuccess = history.find(
     ({ type, process, time = 0 }) => type === 'ok' && process !== 'nemesis' && time > endTime,
   );
@@ -64,7 +69,9 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
     ? (history.find((operation) => isFirst(operation) && operation.type === 'info') ?? history.at(-1))
     : history.find(({ process }) => process !== 'nemesis');
   const isEndOfLoad = ({ f, process, index, type, value }: Operation): boolean => {
-    if (process !== 'nemesis') return false;
+    if (process !== 'nemesis') {
+      return false;
+    }
     // Look for healthy windows only up to the first unexpected node crash, because the history does not show which nodes are healthy afterwards. A
     // crash during startup does not count if the node was restarted.
     const isUpAgain = recordOf(value)['restart'] !== undefined && index < (first?.index ?? 0);
@@ -83,12 +90,18 @@ export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   const hit = affectedNodes(faults);
   const hubs = new Set(faults.flatMap((fault) => fault.hub ?? []));
   const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));
-  if (!faults.every((fault) => fault.leavesQuorum)) return false;
-  if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) return false;
+  if (!faults.every((fault) => fault.leavesQuorum)) {
+    return false;
+  }
+  if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) {
+    return false;
+  }
   // In a partial partition, one node (the hub) may be the only link between two sides. Combined with another fault, this can block elections even
   // though a majority is connected. For example, a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach a
   // majority, but the nodes that have those entries will not vote for it.
-  if (hubs.size > 0 && faults.filter((fault) => (fault.hit ?? []).length > 0).length > 1) return false;
+  if (hubs.size > 0 && faults.filter((fault) => (fault.hit ?? []).length > 0).length > 1) {
+    return false;
+  }
   return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
 }
 

@@ -88,20 +88,28 @@ export function searchLogs(
       lineNumber++;
       // Rust prints the message of a panic on the next line.
       const previous = failing.at(-1);
-      if (previous?.node === node && previous.line === lineNumber - 1 && /panicked at \S+:$/.test(previous.text))
+      if (previous?.node === node && previous.line === lineNumber - 1 && /panicked at \S+:$/.test(previous.text)) {
         failing[failing.length - 1] = { ...previous, text: truncateLine(`${previous.text} ${line.trim()}`) };
+      }
       // The first matching pattern determines the kind of anomaly. Use `search` rather than `test`, because `search` ignores a regular expression's
       // `lastIndex`.
       const match = compiled.find(
         ({ pattern, except }) => line.search(pattern) >= 0 && (except === null || line.search(except) < 0),
       );
-      if (match === undefined || isHarmless(line, node, match.kind)) continue;
+      if (match === undefined || isHarmless(line, node, match.kind)) {
+        continue;
+      }
       const { kind } = match;
       // One crash prints several matching lines, and repeats them after each restart.
-      if (kind === 'crash' && failing.some((found) => found.kind === kind && found.node === node)) continue;
+      if (kind === 'crash' && failing.some((found) => found.kind === kind && found.node === node)) {
+        continue;
+      }
       const isListed = failing.filter((found) => found.kind === kind).length < maxListedPerKind;
-      if (isListed) failing.push({ kind, node, source, line: lineNumber, text: truncateLine(line.trim()) });
-      else unlisted.set(kind, (unlisted.get(kind) ?? 0) + 1);
+      if (isListed) {
+        failing.push({ kind, node, source, line: lineNumber, text: truncateLine(line.trim()) });
+      } else {
+        unlisted.set(kind, (unlisted.get(kind) ?? 0) + 1);
+      }
     }
     total.lines += lineNumber;
   }

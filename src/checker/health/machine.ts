@@ -56,7 +56,9 @@ export class MachineLoad {
     this.#tolerance = tolerance;
     const measured = pairOperations([...operations].filter(({ f }) => f === 'machine-load'));
     this.#busy = measured.flatMap(({ invocation, completion }) => {
-      if (completion === null || !isDelays(completion.value)) return [];
+      if (completion === null || !isDelays(completion.value)) {
+        return [];
+      }
       const load = completion.value as Delays;
       const lost = stalledFraction(load, tolerance);
       return lost === 0 ? [] : [{ beginNs: invocation.time ?? 0, endNs: completion.time ?? 0, load, lost }];
@@ -75,7 +77,9 @@ export class MachineLoad {
 
   /** Describes which resources were too slow, with measurements and advice. Returns null if none were, or if nothing was measured. */
   describe(): string | null {
-    if (this.#busy.length === 0) return null;
+    if (this.#busy.length === 0) {
+      return null;
+    }
     const loads = this.#busy.map(({ load }) => load);
     const { nodesMs, controllerMs, slowThresholdMs = Number.POSITIVE_INFINITY, remedy } = this.#tolerance;
     const limitOf = (host: string): number => Math.min(host === 'controller' ? controllerMs : nodesMs, slowThresholdMs);
@@ -110,7 +114,9 @@ export function stalledFraction(load: Delays, tolerance: DelayTolerance): number
   const { controller = 0, ...nodeTimers } = load.timersLateMs;
   const nodeDelays = [nodeTimers, load.processorWaitMs, load.diskWriteMs].flatMap(Object.values<number>);
   const worstMs = Math.max(controller, ...nodeDelays);
-  if (controller > controllerMs || nodeDelays.some((delayMs) => delayMs > nodesMs)) return 1;
+  if (controller > controllerMs || nodeDelays.some((delayMs) => delayMs > nodesMs)) {
+    return 1;
+  }
   return Math.max(0, 1 - slowThresholdMs / worstMs);
 }
 
@@ -122,7 +128,9 @@ function describeWorstDelay(
 ): string[] {
   const exceeded = loads.flatMap(Object.entries<number>).filter(([host, delayMs]) => delayMs > limitOf(host));
   const [worst] = exceeded.toSorted(([, a], [, b]) => b - a);
-  if (worst === undefined) return [];
+  if (worst === undefined) {
+    return [];
+  }
   const [host, delayMs] = worst;
   return [`${template.replace('%s', `${(delayMs / 1000).toFixed(1)} s`)} (${host})`];
 }

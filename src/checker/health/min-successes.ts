@@ -33,7 +33,9 @@ export function requireMinSuccesses(
   const { attempted, answered } = progress.stats as { readonly attempted: number; readonly answered: number };
   const target = Math.min(minSuccesses, minSuccessesPerSecond * seconds, (rate * seconds) / 2);
   const needed = Math.max(minSuccessRatio * attempted, isMachineTooBusy ? target : Math.min(target, attempted / 2));
-  if (progress.valid !== true || answered >= needed) return progress;
+  if (progress.valid !== true || answered >= needed) {
+    return progress;
+  }
   const duration = seconds < 0.5 ? '' : ` in ${Math.round(seconds)} s`;
   const reason = `only ${answered} of ${attempted} operations sent under load succeeded${duration}, too few for a verdict`;
   return { ...progress, valid: 'unknown', reason };
@@ -48,6 +50,8 @@ export function requireMinSuccessesInHistory(sanityResult: CheckerResult, overvi
   const neverSucceeded = [...byFunction].find(
     ([f, n]) => n.ok === 0 && !declined.has(f) && n.fail + n.info >= minFailedAttempts,
   );
-  if (valid !== true || neverSucceeded === undefined) return { ...sanityResult, valid, reason };
+  if (valid !== true || neverSucceeded === undefined) {
+    return { ...sanityResult, valid, reason };
+  }
   return { ...sanityResult, valid: 'unknown', reason: `no ${neverSucceeded[0]} ever succeeded` };
 }

@@ -39,14 +39,18 @@ export function faultsAt(faults: readonly FaultRecord[], timesNs: readonly numbe
 export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly number[]): Finding['nearby'] {
   const begun = faults.filter((fault) => mayHaveEffect(fault) && timesNs.some((timeNs) => fault.startTime <= timeNs));
   const between = begun.filter((fault) => timesNs.some((timeNs) => timeNs <= endOf(fault)));
-  if (between.length > 0) return { when: 'between', faults: between.map((fault) => faults.indexOf(fault)) };
+  if (between.length > 0) {
+    return { when: 'between', faults: between.map((fault) => faults.indexOf(fault)) };
+  }
   const last = begun.sort((a, b) => endOf(a) - endOf(b)).at(-1);
   return last && { when: 'before', faults: [faults.indexOf(last)] };
 }
 
 /** Says that no fault was active at a finding's marks, and names those that may have caused it nevertheless. */
 export function describeNoFault(faults: readonly FaultRecord[], { nearby }: Finding): string {
-  if (nearby === undefined) return 'none at that time';
+  if (nearby === undefined) {
+    return 'none at that time';
+  }
   const label = nearby.when === 'between' ? 'while the anomaly developed' : 'the last one before';
   return `none at that time; ${label}: ${nameFaults(faults, nearby.faults)}`;
 }
@@ -69,8 +73,11 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
         const count = (last?.served ?? 0) + sinceLast;
         const continues =
           last?.hasEnded === true && fromNs - last.toNs <= maxReliefNs && count * longGapNs <= toNs - last.fromNs;
-        if (continues) periods[periods.length - 1] = { fromNs: last.fromNs, toNs, served: count, hasEnded };
-        else periods.push({ fromNs, toNs, served: 0, hasEnded });
+        if (continues) {
+          periods[periods.length - 1] = { fromNs: last.fromNs, toNs, served: count, hasEnded };
+        } else {
+          periods.push({ fromNs, toNs, served: 0, hasEnded });
+        }
         sinceLast = 0;
       }
       sinceLast++;
@@ -79,7 +86,9 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
   }
   return periods.flatMap((period) => {
     const { fromNs, toNs } = period;
-    if (toNs - fromNs < minOutageNs) return [];
+    if (toNs - fromNs < minOutageNs) {
+      return [];
+    }
     const overlapping = faults.flatMap((fault, index) =>
       fault.startTime < toNs && endOf(fault) > fromNs ? [index] : [],
     );
@@ -97,7 +106,9 @@ export function withPauses(faults: readonly FaultRecord[], requests: RequestTime
   return faults.map((fault) => {
     const after = (time: number): number => binarySearch(0, served.length, (index) => served[index]! > time);
     const around = served.subarray(Math.max(0, after(fault.startTime) - 1), after(endOf(fault)) + 1);
-    if (around.length < 2) return fault;
+    if (around.length < 2) {
+      return fault;
+    }
     return {
       ...fault,
       longestPauseNs: around.reduce((max, time, i) => Math.max(max, time - (around[i - 1] ?? time)), 0),
@@ -121,8 +132,11 @@ function busyPeriods({ began, ended }: RequestTimes, idleNs: number): [beginNs: 
   const periods: [number, number][] = [];
   for (const [index, beginNs] of Float64Array.from(began).sort().entries()) {
     const last = periods.at(-1);
-    if (last !== undefined && beginNs - last[1] <= idleNs) last[1] = ends[index]!;
-    else periods.push([beginNs, ends[index]!]);
+    if (last !== undefined && beginNs - last[1] <= idleNs) {
+      last[1] = ends[index]!;
+    } else {
+      periods.push([beginNs, ends[index]!]);
+    }
   }
   return periods;
 }
@@ -144,7 +158,9 @@ export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'ou
   const last = own.at(-1);
   if (last === undefined) {
     const { longestPauseNs } = fault;
-    if (longestPauseNs === undefined) return 'No outage was seen.';
+    if (longestPauseNs === undefined) {
+      return 'No outage was seen.';
+    }
     return `No outage: results paused for at most ${formatDuration(longestPauseNs)}.`;
   }
   const sentences = own.map((outage) => {
@@ -155,9 +171,12 @@ export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'ou
 }
 
 function describeRecovery({ startTime, stopTime }: FaultRecord, { toNs, hasEnded }: Outage): string {
-  if (!hasEnded) return 'Service had not resumed when the clients stopped.';
-  if (stopTime !== undefined && toNs >= stopTime)
+  if (!hasEnded) {
+    return 'Service had not resumed when the clients stopped.';
+  }
+  if (stopTime !== undefined && toNs >= stopTime) {
     return `Service resumed ${formatDuration(toNs - stopTime)} after healing began.`;
+  }
   return `Service resumed ${formatDuration(toNs - startTime)} after the fault began, before it was healed.`;
 }
 
@@ -167,19 +186,27 @@ function describeRecovery({ startTime, stopTime }: FaultRecord, { toNs, hasEnded
  */
 export function describeQuorum(faults: readonly FaultRecord[], index: number): string {
   const fault = faults[index]!;
-  if (!fault.leavesQuorum) return 'no';
+  if (!fault.leavesQuorum) {
+    return 'no';
+  }
   let answer = 'yes';
   // The set of active faults grows only when a fault starts.
   for (const { startTime } of faults) {
     const active = faults.filter((other) => other.startTime <= startTime && endOf(other) > startTime);
-    if (!active.includes(fault) || preserveQuorum(active)) continue;
+    if (!active.includes(fault) || preserveQuorum(active)) {
+      continue;
+    }
     const others = active.filter((other) => other !== fault).map((other) => faults.indexOf(other));
-    if (others.length === 0) continue;
+    if (others.length === 0) {
+      continue;
+    }
     const isLost =
       active.some(({ leavesQuorum }) => !leavesQuorum) ||
       2 * affectedNodes(active).size >= (fault.nodeCount ?? Number.POSITIVE_INFINITY);
     answer = `${isLost ? 'no' : 'uncertain'}, together with ${nameFaults(faults, others)}`;
-    if (isLost) break;
+    if (isLost) {
+      break;
+    }
   }
   return answer;
 }

@@ -41,7 +41,9 @@ export function checkProgress(
   const findings = new AnomalyCollector();
   for (const window of windows) {
     const outage = longestOutage(window, attempts, maxOutageMs * 1e6, machine);
-    if (outage === null) continue;
+    if (outage === null) {
+      continue;
+    }
     const anomaly = describeOutage(outage, window);
     const sentence = `${anomaly.sentence}${describeLastReports(history, outage.endNs)}`;
     findings.add('no-progress', anomaly.operations[0], () => ({ ...anomaly, sentence }));
@@ -70,13 +72,17 @@ export function checkProgress(
   ] as const) {
     for (const window of windows) {
       const outage = longestOutage(window, requests, maxOutageMs * 1e6);
-      if (outage === null) continue;
+      if (outage === null) {
+        continue;
+      }
       const { sentence } = describeOutage(outage, window);
       return result('unknown', `${sentence.slice(0, -1)}, but ${caveat}`);
     }
   }
   const neverSucceeded = describeAlwaysFailing(attempts);
-  if (neverSucceeded !== null) return result('unknown', neverSucceeded);
+  if (neverSucceeded !== null) {
+    return result('unknown', neverSucceeded);
+  }
   // A failed compare-and-set shows progress too, but is not among the operations that other figures count as successes.
   const verb = attempts.some(({ outcome }) => outcome === 'refused') ? 'got a result' : 'succeeded';
   const formatWindows = (times: number) => `${pluralize(times, 'window')} in which faults left a majority healthy`;
@@ -106,7 +112,9 @@ export function checkProgress(
 function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
   for (const f of new Set(attempts.map(({ invocation }) => invocation.f))) {
     const ofKind = attempts.filter(({ invocation }) => invocation.f === f);
-    if (ofKind.length < minFailedAttempts || ofKind.some(({ outcome }) => outcome !== 'denied')) continue;
+    if (ofKind.length < minFailedAttempts || ofKind.some(({ outcome }) => outcome !== 'denied')) {
+      continue;
+    }
     const error = ofKind.findLast((attempt) => attempt.error !== undefined)?.error;
     const lastError = error === undefined ? '' : `; the last error: ${error.message} (${error.code})`;
     return `no ${f} ever succeeded in ${ofKind.length} attempts${lastError}`;
@@ -119,7 +127,9 @@ function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
  * entirely unanswered.
  */
 function countServed(window: HealthyWindow, attempts: readonly Attempt[]): number {
-  if (window.hit.size === 0) return 0;
+  if (window.hit.size === 0) {
+    return 0;
+  }
   const requests = attempts.filter(
     ({ invocation, beginNs }) =>
       beginNs > window.beginNs && beginNs < window.endNs && !window.hit.has(invocation.node ?? ''),
@@ -165,12 +175,19 @@ function withoutLockWaits(attempts: readonly Attempt[], maxOutageNs: number): At
     const holder = holders.get(key);
     const isUnknown = outcome === 'denied' || (f === 'release' && outcome === 'unsent');
     if (f === 'acquire') {
-      if (isUnknown && holder !== undefined && beginNs < holder.untilNs) return false;
-      if (outcome === 'succeeded') holders.set(key, { owner: value, untilNs: Number.POSITIVE_INFINITY });
+      if (isUnknown && holder !== undefined && beginNs < holder.untilNs) {
+        return false;
+      }
+      if (outcome === 'succeeded') {
+        holders.set(key, { owner: value, untilNs: Number.POSITIVE_INFINITY });
+      }
     }
-    if (f === 'release' && holder?.owner === value) holders.delete(key);
-    if (isUnknown && (f === 'acquire' || f === 'release'))
+    if (f === 'release' && holder?.owner === value) {
+      holders.delete(key);
+    }
+    if (isUnknown && (f === 'acquire' || f === 'release')) {
       holders.set(key, { owner: value, untilNs: endNs + maxOutageNs });
+    }
     return true;
   });
 }
@@ -186,8 +203,12 @@ function toAttempt({ invocation, completion }: Pair): Attempt {
 /** Classifies a completed operation for the progress check: it succeeded, was never sent, was declined by a working system, or failed otherwise. */
 export function attemptOutcome(completion: Pick<Operation, 'f' | 'type' | 'error'>): Attempt['outcome'] {
   const { f, type, error } = completion;
-  if (type === 'ok') return 'succeeded';
-  if (isUnsent(completion)) return 'unsent';
+  if (type === 'ok') {
+    return 'succeeded';
+  }
+  if (isUnsent(completion)) {
+    return 'unsent';
+  }
   return type === 'fail' && (f === 'cas' || declinedCodes.includes(error?.code ?? '')) ? 'refused' : 'denied';
 }
 
@@ -261,7 +282,9 @@ function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[
  *   `maxOutageNs`).
  */
 function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Gap, maxOutageNs: number): boolean {
-  if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + maxOutageNs) return false;
+  if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + maxOutageNs) {
+    return false;
+  }
   return endNs > gap.endNs ? gap.endNs - beginNs > maxOutageNs / 5 : !isResponse(outcome);
 }
 

@@ -81,11 +81,13 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     }
     const limit = redirecting.length === 0 ? '' : ` (${formatList(redirecting)} only with NotLeader)`;
     const within = `within ${Math.max(0, ...times)} ms of`;
-    if (restart < 0)
+    if (restart < 0) {
       return { valid: true, reason: `every node responded ${within} the last heal${limit}`, anomalies: [], stats };
+    }
     const before = checkRecovery(history.slice(0, restart), machine);
-    if (before.valid === true && history.some(({ process, f }) => process === 'nemesis' && f === unreadOpName))
+    if (before.valid === true && history.some(({ process, f }) => process === 'nemesis' && f === unreadOpName)) {
       return { ...before, valid: 'unknown', reason: 'some reads never succeeded after the final restart of all nodes' };
+    }
     return { ...before, reason: `${before.reason}; after a final restart of all nodes, ${within} their start` };
   }
   // Healing can fail because of the system under test, for example if it refuses to readmit a member. In that case, the message must not claim that
@@ -167,7 +169,9 @@ function wereMostlyUnsent(history: readonly Operation[], silent: readonly string
 
 function describeFailure(silent: readonly string[], restored: boolean): string {
   const unresponsiveText = `${silent.join(', ')} did not complete an operation`;
-  if (restored) return unresponsiveText;
+  if (restored) {
+    return unresponsiveText;
+  }
   return silent.length > 0
     ? `${unresponsiveText}, and not all nodes became voters again,`
     : 'Not all nodes became voters again';
@@ -178,7 +182,9 @@ function describeFailure(silent: readonly string[], restored: boolean): string {
  * whole cluster is refusing requests.
  */
 function sharedError([first, ...others]: readonly UnresponsiveNode[]): string | null {
-  if (first === undefined || others.length === 0) return null;
+  if (first === undefined || others.length === 0) {
+    return null;
+  }
   return others.every(({ error }) => error === first.error) ? first.error : null;
 }
 
@@ -196,7 +202,9 @@ function findLeader(states: States): (ReportedState & { readonly id: string }) |
 function describeMembershipChange(states: States): string | null {
   const { id, members = [] } = findLeader(states) ?? {};
   const changing = members.filter(({ role }) => !['voter', 'learner'].includes(role));
-  if (changing.length === 0) return null;
+  if (changing.length === 0) {
+    return null;
+  }
   const roles = changing.map((member) => `${member.id} (${member.role})`);
   return `the leader ${id} had not finished a membership change, with ${formatList(roles)}`;
 }
@@ -207,11 +215,15 @@ function describeMembershipChange(states: States): string | null {
  */
 function describeLag(silent: readonly string[], states: States): string | null {
   const leader = findLeader(states);
-  if (leader?.commitIndex === undefined) return null;
+  if (leader?.commitIndex === undefined) {
+    return null;
+  }
   const { id, commitIndex, matchIndexes } = leader;
   const parts = silent.flatMap((node) => {
     const lastIndex = states[node]?.lastIndex;
-    if (lastIndex === undefined || lastIndex >= commitIndex) return [];
+    if (lastIndex === undefined || lastIndex >= commitIndex) {
+      return [];
+    }
     const match = matchIndexes?.[node];
     const matchNote = match === undefined ? '' : `; the leader ${id} had matchIndex ${match} for it`;
     return [`the log of ${node} ended at entry ${lastIndex}, and entry ${commitIndex} was committed${matchNote}`];
@@ -235,7 +247,9 @@ function describeLastErrors(unresponsive: Readonly<Record<string, UnresponsiveNo
  */
 function describeStates(states: States): readonly string[] {
   const parts = Object.entries(states).map(([node, state]) => {
-    if (state === null) return `${node} did not respond`;
+    if (state === null) {
+      return `${node} did not respond`;
+    }
     const { isLeader, leader, term, lastIndex, commitIndex, members } = state;
     const following = leader === undefined ? 'did not lead' : leader === null ? 'knew no leader' : `followed ${leader}`;
     const role = isLeader ? 'led' : following;

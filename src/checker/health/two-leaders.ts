@@ -29,7 +29,9 @@ export function twoLeaderWarnings(history: readonly Operation[]): string[] {
     }),
   );
   const [overlap] = overlaps;
-  if (overlap === undefined) return [];
+  if (overlap === undefined) {
+    return [];
+  }
   const { first, second, toNs } = overlap;
   const role = first.term === null ? 'the leader' : `the leader of term ${first.term}`;
   const period = `from ${formatElapsed(second.fromNs)} until at least ${formatElapsed(toNs)}`;
@@ -46,9 +48,13 @@ function findClaims(history: readonly Operation[]): Claim[] {
   for (const { time = 0, value } of nemesisEvents(history, 'node-role')) {
     const { node = '', role, term = null } = recordOf(value) as Partial<NodeRole>;
     const previous = current.get(node);
-    if (previous !== undefined) previous.toNs = time - pollingDelayNs;
+    if (previous !== undefined) {
+      previous.toNs = time - pollingDelayNs;
+    }
     current.delete(node);
-    if (role !== 'leader') continue;
+    if (role !== 'leader') {
+      continue;
+    }
     const claim = { node, term, fromNs: time, toNs: endNs - pollingDelayNs };
     claims.push(claim);
     current.set(node, claim);

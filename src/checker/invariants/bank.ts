@@ -77,17 +77,22 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
     negativeBalances: options.negativeBalances === true,
   };
   const findings = new AnomalyCollector();
-  for (const balances of reads) checkBalances(balances, expected, findings);
+  for (const balances of reads) {
+    checkBalances(balances, expected, findings);
+  }
   const { linearizable = false } = options;
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, { linearizable });
   const checked = (linearizable ? filterCalls(calls, 'read').filter(isOk) : convergence.reads).filter(
     ({ invocation }) => invocation.index > first.read.completion.index,
   );
   const problems = wrongBalances(checked, filterCalls(calls, 'transfer'), first, new Set(convergence.reads));
-  if (findings.total === 0) convergence.checkStates((read) => problems.get(read), stateOf);
+  if (findings.total === 0) {
+    convergence.checkStates((read) => problems.get(read), stateOf);
+  }
   if (findings.total === 0 && linearizable) {
-    for (const { sentence, operations } of problems.values())
+    for (const { sentence, operations } of problems.values()) {
       findings.add('stale', operations.at(-1), () => ({ sentence, operations }));
+    }
   }
   const stats = {
     reads: reads.length,
@@ -187,7 +192,9 @@ function changesOf({ invocation }: Pair): Changes {
 }
 
 function apply(changes: Changes, balances: Map<string, Numeric>): void {
-  for (const [account, change] of changes) balances.set(account, addExact(balances.get(account) ?? 0, change));
+  for (const [account, change] of changes) {
+    balances.set(account, addExact(balances.get(account) ?? 0, change));
+  }
 }
 
 /** Formats balances so that equal states have equal strings. A read may omit an empty account. */
@@ -210,12 +217,16 @@ function wrongBalances(
     .filter((call) => operationOutcome(call) !== 'fail')
     .map((call) => (call.invocation.index > first.read.completion.index ? call : { ...call, completion: null }));
   for (const { read, acknowledged, possible } of updatesByRead(reads, updates)) {
-    for (const transfer of acknowledged) apply(changesOf(transfer), balances);
+    for (const transfer of acknowledged) {
+      apply(changesOf(transfer), balances);
+    }
     const transfers = { balances, possible: possible.map(changesOf) };
     const observed = parseBalances(read).balances;
     const accounts = finals.has(read) ? unexplainedAccounts(observed, transfers) : outOfBounds(observed, transfers);
     const [account] = accounts;
-    if (account === undefined) continue;
+    if (account === undefined) {
+      continue;
+    }
     const { index } = read.completion;
     const { lower, upper } = boundsOf(account, transfers);
     const expected = lower === upper ? `${lower}` : `between ${lower} and ${upper}`;
@@ -252,7 +263,9 @@ function outOfBounds(read: Balances['balances'], transfers: Transfers): readonly
 function unexplainedAccounts(read: Balances['balances'], transfers: Transfers): readonly string[] {
   const outOfRange = outOfBounds(read, transfers);
   const { possible, balances } = transfers;
-  if (outOfRange.length > 0 || possible.length > maxUncertainTransfers) return outOfRange;
+  if (outOfRange.length > 0 || possible.length > maxUncertainTransfers) {
+    return outOfRange;
+  }
   const accounts = [...new Set([...read.keys(), ...possible.flat().map(([account]) => account)])];
   // Meet in the middle. Apply every subset of the first half of the transfers to the known balances, and undo every subset of the second half from
   // the read's balances. The read is explained if the two sets of results overlap.
@@ -281,8 +294,11 @@ function boundsOf(account: string, { balances, possible }: Transfers): { lower: 
   let lower = balances.get(account) ?? 0;
   let upper = lower;
   for (const [, change] of possible.flat().filter(([changed]) => changed === account)) {
-    if (change < 0) lower = addExact(lower, change);
-    else upper = addExact(upper, change);
+    if (change < 0) {
+      lower = addExact(lower, change);
+    } else {
+      upper = addExact(upper, change);
+    }
   }
   return { lower, upper };
 }

@@ -58,15 +58,19 @@ export class Convergence {
     const finals = reads.filter((read) => read.invocation.index > (isMarkedFinal(read) ? restartIndex : fromIndex));
     this.reads = finals.filter(isOk);
     // Reads are repeated through the node that was asked, whichever node answers them.
-    for (const read of this.reads)
+    for (const read of this.reads) {
       getOrCreate(this.#byNode, read.invocation.node ?? readerOf(read), () => []).push(read);
+    }
     this.last = [...this.#byNode.values()].flatMap((nodeReads) => nodeReads.slice(-1));
     const nodes = new Set(finals.flatMap(({ invocation }) => invocation.node ?? []));
     this.#unreadNodes = [...nodes].filter((node) => !this.#byNode.has(node));
     this.mustAgree = start !== undefined;
     this.#startNs = (start ?? finals[0]?.invocation)?.time ?? 0;
-    if (options.eventual === true && this.reads.length === 0) this.#inconclusiveReason = 'no final read succeeded';
-    else if (start !== undefined) this.#inconclusiveReason = inconclusive[String(end?.value ?? 'interrupted')];
+    if (options.eventual === true && this.reads.length === 0) {
+      this.#inconclusiveReason = 'no final read succeeded';
+    } else if (start !== undefined) {
+      this.#inconclusiveReason = inconclusive[String(end?.value ?? 'interrupted')];
+    }
     this.#isLinearizable = options.linearizable === true;
     this.#findings = findings;
   }
@@ -75,8 +79,11 @@ export class Convergence {
   report(kind: string, mark: number | undefined, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
     this.missing += missing;
     const isProven = this.#inconclusiveReason === undefined || (this.#isLinearizable && kind !== 'not-converged');
-    if (isProven) this.#findings.add(kind, mark, describe);
-    else this.#isInconclusive = true;
+    if (isProven) {
+      this.#findings.add(kind, mark, describe);
+    } else {
+      this.#isInconclusive = true;
+    }
   }
 
   /** Reports a `not-converged` anomaly for the node that served a final read. `problem` describes what is wrong with the read. */
@@ -96,10 +103,12 @@ export class Convergence {
     for (const [index, read] of this.last.entries()) {
       const problem = problems[index];
       if (correct === undefined) {
-        if (problem && index === 0)
+        if (problem && index === 0) {
           this.report(problem.kind, read.completion.index, () => problem, Number(problem.details?.['missing']) || 1);
-      } else if (problem !== undefined) this.reportNode(read, problem);
-      else if (this.mustAgree && stateOf(read) !== stateOf(correct)) {
+        }
+      } else if (problem !== undefined) {
+        this.reportNode(read, problem);
+      } else if (this.mustAgree && stateOf(read) !== stateOf(correct)) {
         const sentence = `It returned ${stateOf(read)}, but ${readerOf(correct)} returned ${stateOf(correct)}.`;
         this.reportNode(read, { sentence, operations: sortedIndices(read.completion.index, correct.completion.index) });
       }
@@ -113,13 +122,16 @@ export class Convergence {
     defaultVerdict: Parameters<AnomalyCollector['verdict']>[1],
   ) {
     const result: CheckerResult = this.#findings.verdict({ ...stats, missing: this.missing }, () => {
-      if (this.#isInconclusive)
+      if (this.#isInconclusive) {
         return ['unknown', `data is missing, but may only be late: ${this.#inconclusiveReason}`];
+      }
       return this.#unreadNodes.length > 0
         ? ['unknown', `no final read succeeded on ${formatList(this.#unreadNodes)}`]
         : defaultVerdict();
     });
-    if (result.valid !== true || this.reads.length === 0) return result;
+    if (result.valid !== true || this.reads.length === 0) {
+      return result;
+    }
     const firstAfterStaleRead = (all: readonly Success[]) =>
       all[all.findLastIndex((read) => !isComplete(read)) + 1 || Infinity];
     const timesNs = [...this.#byNode.values()].map((reads) => firstAfterStaleRead(reads)?.invocation.time ?? 0);

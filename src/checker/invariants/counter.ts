@@ -41,7 +41,9 @@ export interface CounterOptions extends Pick<ConvergenceOptions, 'eventual'> {
 export function checkCounter(history: readonly Operation[], { initial, eventual }: CounterOptions = {}): CheckerResult {
   const calls = validatedCalls(history, counterVocabulary);
   const first = initial ?? 0;
-  if (!isNumeric(first)) throw badInitialError('a number');
+  if (!isNumeric(first)) {
+    throw badInitialError('a number');
+  }
   const additions = indexAdditions(filterCalls(calls, 'add'), first);
   const attempts = filterCalls(calls, 'read');
   const isEventual = eventual ?? attempts.some(isMarkedFinal);
@@ -53,7 +55,9 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
   const problemOf = (read: Success, mayBeStale = false): Anomaly | undefined => {
     const found = countOf(read);
     const bounds = additions.boundsOf(read, mayBeStale);
-    if (found >= bounds.lower && found <= bounds.upper) return mayBeStale ? undefined : impossible.get(read);
+    if (found >= bounds.lower && found <= bounds.upper) {
+      return mayBeStale ? undefined : impossible.get(read);
+    }
     return outOfBounds(read, found, bounds, additions, additions.explainByFailedAdds(read, found, bounds));
   };
   const isComplete = (read: Success): boolean => problemOf(read) === undefined;
@@ -62,13 +66,19 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
     const { lower, upper } = additions.boundsOf(read, isEventual && !last.includes(read));
     boundWidths.push(addExact(upper, -lower));
     const problem = problemOf(read, isEventual);
-    if (problem === undefined) continue;
-    if (last.includes(read) && countOf(read) < lower) convergence.missing++;
+    if (problem === undefined) {
+      continue;
+    }
+    if (last.includes(read) && countOf(read) < lower) {
+      convergence.missing++;
+    }
     const isLate = last.length > 0 && countOf(read) < lower && last.every(isComplete);
     const late = isLate ? ' The final reads include all additions, so this read may only be stale.' : '';
     findings.add(problem.kind, read.completion.index, () => ({ ...problem, sentence: `${problem.sentence}${late}` }));
   }
-  if (findings.total === 0) convergence.checkStates(problemOf, (read) => `${countOf(read)}`);
+  if (findings.total === 0) {
+    convergence.checkStates(problemOf, (read) => `${countOf(read)}`);
+  }
   const stats = {
     additions: additions.count,
     acknowledged: additions.acknowledged,
@@ -78,7 +88,9 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
   };
   return convergence.verdict(stats, isComplete, () => {
     if (isEventual) {
-      if (last.length === 0) return ['unknown', 'no final read succeeded, and other reads may be stale'];
+      if (last.length === 0) {
+        return ['unknown', 'no final read succeeded, and other reads may be stale'];
+      }
       const subject = last.length === 1 ? 'the final read has' : `all ${last.length} final reads have`;
       return [true, `${subject} all additions; ${reads.length - last.length} earlier reads may have been stale`];
     }
@@ -86,7 +98,9 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
       const subject = reads.length === 1 ? 'the only read lies' : `all ${reads.length} reads lie`;
       return [true, `${subject} within the expected bounds`];
     }
-    if (additions.acknowledged === 0) return ['unknown', 'no operation on the counter succeeded'];
+    if (additions.acknowledged === 0) {
+      return ['unknown', 'no operation on the counter succeeded'];
+    }
     const added = `${pluralize(additions.acknowledged, 'addition')} were acknowledged`;
     return [true, `the counter was never read, so no bound was violated; ${added}`];
   });
@@ -95,7 +109,9 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
 function countOf({ completion }: Success): Numeric {
   // Null counts as 0, because in many stores the counter does not exist before the first addition.
   const found = completion.value === null ? 0 : completion.value;
-  if (!isNumeric(found)) throw malformedError(completion, 'the value of a read must be a number');
+  if (!isNumeric(found)) {
+    throw malformedError(completion, 'the value of a read must be a number');
+  }
   return found;
 }
 
@@ -113,11 +129,17 @@ function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initi
     const found = addExact(countOf(read), 0);
     const sums = new Set([addExact(certain, 0)]);
     for (const addition of possible) {
-      if (sums.has(found) || sums.size > max) break;
-      for (const sum of [...sums]) sums.add(addExact(sum, amountOf(addition)));
+      if (sums.has(found) || sums.size > max) {
+        break;
+      }
+      for (const sum of [...sums]) {
+        sums.add(addExact(sum, amountOf(addition)));
+      }
     }
     // The order of floating-point additions changes their sum slightly, so only integers are compared exactly.
-    if (sums.has(found) || sums.size > max || ![...sums].every(isInteger)) continue;
+    if (sums.has(found) || sums.size > max || ![...sums].every(isInteger)) {
+      continue;
+    }
     const { index } = read.completion;
     const sentence = `A read returned ${found} (operation #${index}), but ${certain} had definitely been added, and no subset of ${pluralize(possible.length, 'other addition')} makes up the difference.`;
     anomalies.set(read, { kind: 'impossible-sum', sentence, operations: [index] });
@@ -154,11 +176,20 @@ function indexAdditions(calls: readonly Pair[], initial: Numeric): Additions {
   for (const pair of calls) {
     const { invocation, completion } = pair;
     const amount = invocation.value;
-    if (!isNumeric(amount)) throw malformedError(invocation, 'the value of an addition must be a number');
-    if (completion?.type === 'fail') failed.push({ index: completion.index, amount });
-    else possible.push({ index: invocation.index, amount });
-    if (completion?.type !== 'ok') continue;
-    if (returnsSum(pair)) throw returnedSumError(completion);
+    if (!isNumeric(amount)) {
+      throw malformedError(invocation, 'the value of an addition must be a number');
+    }
+    if (completion?.type === 'fail') {
+      failed.push({ index: completion.index, amount });
+    } else {
+      possible.push({ index: invocation.index, amount });
+    }
+    if (completion?.type !== 'ok') {
+      continue;
+    }
+    if (returnsSum(pair)) {
+      throw returnedSumError(completion);
+    }
     certain.push({ index: completion.index, amount });
   }
   const bySign = (additions: readonly Addition[]) => ({
@@ -206,7 +237,9 @@ interface Addition {
 function runningSum(additions: readonly Addition[]): (index: number) => Numeric {
   const sorted = additions.toSorted((a, b) => a.index - b.index);
   const sums: Numeric[] = [0];
-  for (const { amount } of sorted) sums.push(addExact(sums.at(-1) ?? 0, amount));
+  for (const { amount } of sorted) {
+    sums.push(addExact(sums.at(-1) ?? 0, amount));
+  }
   return (index) => sums[binarySearch(0, sorted.length, (entry) => (sorted[entry]?.index ?? 0) >= index)] ?? 0;
 }
 

@@ -48,7 +48,9 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
   let reads = 0;
   for (const pair of transactions.filter(isOk)) {
     const read = readOf(pair);
-    if (read === null) continue;
+    if (read === null) {
+      continue;
+    }
     reads++;
     if (groupSize !== undefined && read.keys.length !== groupSize) {
       problems.push(
@@ -61,9 +63,13 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
   checkLostWrites(history, transactions, writes, findings);
   const stats = { reads, keys: writes.keys.size, ...findings.counts() };
   return findings.verdict(stats, () => {
-    if (reads === 0) return ['unknown', 'no read succeeded'];
+    if (reads === 0) {
+      return ['unknown', 'no read succeeded'];
+    }
     const [problem] = [...writes.duplicates, ...problems];
-    if (problem !== undefined) return ['unknown', `the history is not a long-fork test: ${problem}`];
+    if (problem !== undefined) {
+      return ['unknown', `the history is not a long-fork test: ${problem}`];
+    }
     return [true, `${pluralize(reads, 'read')} agree on one order of the writes`];
   });
 }
@@ -93,9 +99,13 @@ type MicroOp = readonly [name: string, key: unknown, value: unknown];
 function parseMicroOps(operation: Operation): readonly MicroOp[] {
   const { value, type } = operation;
   // An invocation without a value is a read whose keys only appear in its completion.
-  if (type === 'invoke' && (value === null || value === undefined)) return [];
+  if (type === 'invoke' && (value === null || value === undefined)) {
+    return [];
+  }
   const isMicroOp = (microOp: unknown): microOp is MicroOp => Array.isArray(microOp) && typeof microOp[0] === 'string';
-  if (Array.isArray(value) && value.every(isMicroOp)) return value;
+  if (Array.isArray(value) && value.every(isMicroOp)) {
+    return value;
+  }
   throw malformedError(operation, 'the value of a transaction must be a list of ["r",k,v] and ["w",k,v]');
 }
 
@@ -104,7 +114,9 @@ function collectWrites(transactions: readonly Pair[]): Writes {
   const duplicates: string[] = [];
   for (const pair of transactions) {
     for (const [name, key, value] of parseMicroOps(pair.invocation)) {
-      if (name !== 'w' && name !== 'write') continue;
+      if (name !== 'w' && name !== 'write') {
+        continue;
+      }
       const id = identityOf(key);
       const outcome = operationOutcome(pair);
       const failed = outcome === 'fail';
@@ -137,18 +149,24 @@ function checkValues(
 ): void {
   const { index } = pair.completion;
   for (const { key, value } of keys) {
-    if (value === null) continue;
+    if (value === null) {
+      continue;
+    }
     const id = identityOf(key);
     // If the history contains no writes, reads can only be compared with each other.
     if (writes.keys.size === 0) {
       const other = firstValues.get(id);
-      if (other === undefined) firstValues.set(id, identityOf(value));
-      else if (other !== identityOf(value))
+      if (other === undefined) {
+        firstValues.set(id, identityOf(value));
+      } else if (other !== identityOf(value)) {
         problems.push(`reads show two values of key ${displayValue(key)} (operation #${index})`);
+      }
       continue;
     }
     const write = writes.keys.get(id);
-    if (write?.value === identityOf(value) && !write.failed) continue;
+    if (write?.value === identityOf(value) && !write.failed) {
+      continue;
+    }
     if (write !== undefined && writes.duplicates.length > 0) {
       problems.push(
         `operation #${index} reads ${displayValue(value)} of key ${displayValue(key)}, which is written more than once`,
@@ -194,7 +212,9 @@ function checkLostWrites(
   }
   for (const [id, { pair, key, isSeen }] of found) {
     const write = writes.keys.get(id);
-    if (isSeen || write?.acknowledged !== true) continue;
+    if (isSeen || write?.acknowledged !== true) {
+      continue;
+    }
     findings.add('lost', write.index, () => ({
       sentence: `The write of key ${displayValue(key)} was acknowledged (operation #${write.index}), but no final read shows it (operation #${pair.completion.index}).`,
       operations: sortedIndices(write.index, pair.completion.index),
@@ -217,10 +237,14 @@ function checkForks(
     const after = getOrCreate(partialReads, id, () => new Map<Identity, PartialRead>());
     for (const { key: other } of unseen) {
       const otherId = identityOf(other);
-      if (!after.has(otherId)) after.set(otherId, { pair, value });
+      if (!after.has(otherId)) {
+        after.set(otherId, { pair, value });
+      }
       const reverse = partialReads.get(otherId)?.get(id);
       // Report at most one fork per read, because all of the read's keys reveal the same fork.
-      if (reverse === undefined || isReported) continue;
+      if (reverse === undefined || isReported) {
+        continue;
+      }
       isReported = true;
       findings.add('long-fork', pair.completion.index, () => longFork(pair, { key, value }, reverse, other));
     }

@@ -17,8 +17,9 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
   const calls = validatedCalls(history, monotonicVocabulary);
   for (const { invocation } of filterCalls(calls, 'add', 'increment')) {
     const { value } = invocation;
-    if (isNumeric(value) && value < 0)
+    if (isNumeric(value) && value < 0) {
       throw malformedError(invocation, 'a monotonic value cannot have a negative addition');
+    }
   }
   const reads = filterCalls(calls, 'read').filter(isOk);
   const highest = new Map<Operation['process'], { readonly read: Success; readonly value: Numeric }>();
@@ -31,7 +32,9 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
       throw malformedError(completion, 'the value of a read must be a number');
     }
     const previous = highest.get(sessionOf(invocation));
-    if (previous !== undefined) compared++;
+    if (previous !== undefined) {
+      compared++;
+    }
     if (previous === undefined || value >= previous.value) {
       highest.set(sessionOf(invocation), { read, value });
       continue;
@@ -40,7 +43,9 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
   }
   const stats = { reads: reads.length, processes: highest.size, ...findings.counts() };
   return findings.verdict(stats, () => {
-    if (compared === 0) return ['unknown', 'no process read more than once'];
+    if (compared === 0) {
+      return ['unknown', 'no process read more than once'];
+    }
     const processes = pluralize(highest.size, 'process', 'processes');
     return [true, `reads by ${processes} never decreased (${pluralize(reads.length, 'read')})`];
   });

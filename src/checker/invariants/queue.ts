@@ -59,19 +59,25 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   );
   const count = missing.reduce((sum, element) => sum + element.acknowledged.length - element.dequeued.length, 0);
   const convergence = new Convergence(history, queue.dequeues, findings, options);
-  if (count > queue.uncertain)
-    for (const element of missing)
+  if (count > queue.uncertain) {
+    for (const element of missing) {
       convergence.report('lost', element.acknowledged.at(-1), () => lost(element, count, queue.uncertain));
+    }
+  }
   // Keep the run waiting for all missing elements, even those that a dequeue with an unknown outcome may have taken: they may be redelivered.
   convergence.missing = count;
   let lastArrival = initialIndex;
-  for (const { dequeued } of queue.elements.values()) lastArrival = Math.max(lastArrival, dequeued[0] ?? initialIndex);
+  for (const { dequeued } of queue.elements.values()) {
+    lastArrival = Math.max(lastArrival, dequeued[0] ?? initialIndex);
+  }
   // A dequeue that found the queue empty shows convergence only if no new element was dequeued after it.
   const isComplete = ({ completion }: Success) => completion.index > lastArrival || dequeuedBy(completion).length > 0;
   const stats = { ...computeStats(queue), ...findings.counts() };
   return convergence.verdict(stats, isComplete, () => {
     const times = options.atLeastOnce ? 'at least once' : 'once';
-    if (count === 0) return queueVerdict(stats, `every acknowledged element was dequeued, each ${times}`);
+    if (count === 0) {
+      return queueVerdict(stats, `every acknowledged element was dequeued, each ${times}`);
+    }
     const consumers = queue.uncertain === Number.POSITIVE_INFINITY ? 'a drain' : pluralize(queue.uncertain, 'dequeue');
     return [
       'unknown',
@@ -119,17 +125,26 @@ function observe(history: readonly Operation[], { initial }: QueueOptions): Queu
     const { invocation, completion } = pair;
     const outcome = operationOutcome(pair);
     if (invocation.f !== 'enqueue') {
-      if (outcome === 'info') uncertain += invocation.f === 'drain' ? Number.POSITIVE_INFINITY : 1;
+      if (outcome === 'info') {
+        uncertain += invocation.f === 'drain' ? Number.POSITIVE_INFINITY : 1;
+      }
       continue;
     }
     const element = elementOf(invocation.value);
-    if (outcome === 'fail') element.failed ??= completion?.index ?? null;
-    else element.enqueued.push(invocation.index);
-    if (outcome === 'ok' && completion !== null) element.acknowledged.push(completion.index);
+    if (outcome === 'fail') {
+      element.failed ??= completion?.index ?? null;
+    } else {
+      element.enqueued.push(invocation.index);
+    }
+    if (outcome === 'ok' && completion !== null) {
+      element.acknowledged.push(completion.index);
+    }
   }
   const dequeues = filterCalls(pairs, 'dequeue', 'drain');
   for (const { completion } of dequeues.filter(isOk).sort((a, b) => a.completion.index - b.completion.index)) {
-    for (const value of dequeuedBy(completion)) elementOf(value).dequeued.push(completion.index);
+    for (const value of dequeuedBy(completion)) {
+      elementOf(value).dequeued.push(completion.index);
+    }
   }
   return { elements, uncertain, dequeues };
 }
@@ -137,9 +152,15 @@ function observe(history: readonly Operation[], { initial }: QueueOptions): Queu
 /** Returns the elements that an operation removed from the queue. Some systems return nil when the queue is empty. */
 function dequeuedBy(completion: Operation): readonly unknown[] {
   const { f, value } = completion;
-  if (value === null || value === undefined) return [];
-  if (f === 'dequeue') return [value];
-  if (Array.isArray(value)) return value;
+  if (value === null || value === undefined) {
+    return [];
+  }
+  if (f === 'dequeue') {
+    return [value];
+  }
+  if (Array.isArray(value)) {
+    return value;
+  }
   throw malformedError(completion, 'the value of a drain must be the list of the elements that it removed');
 }
 
@@ -147,10 +168,17 @@ function checkDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOption
   for (const element of elements.values()) {
     let available = 0;
     element.dequeued.forEach((index, taken) => {
-      while ((element.enqueued[available] ?? Number.POSITIVE_INFINITY) < index) available++;
-      if (taken < available) return;
-      if (available === 0) findings.add('unexpected', index, () => unexpected(element, index));
-      else if (!atLeastOnce) findings.add('duplicated', index, () => duplicated(element, index, available));
+      while ((element.enqueued[available] ?? Number.POSITIVE_INFINITY) < index) {
+        available++;
+      }
+      if (taken < available) {
+        return;
+      }
+      if (available === 0) {
+        findings.add('unexpected', index, () => unexpected(element, index));
+      } else if (!atLeastOnce) {
+        findings.add('duplicated', index, () => duplicated(element, index, available));
+      }
     });
   }
 }
@@ -205,7 +233,9 @@ function computeStats({ elements, uncertain }: Queue) {
     dequeued += element.dequeued.length;
     const surplus = Math.min(element.dequeued.length, element.enqueued.length) - element.acknowledged.length;
     recovered += Math.max(0, surplus);
-    if (element.enqueued.length > 0) repeated += Math.max(0, element.dequeued.length - element.enqueued.length);
+    if (element.enqueued.length > 0) {
+      repeated += Math.max(0, element.dequeued.length - element.enqueued.length);
+    }
   }
   return {
     elements: elements.size,

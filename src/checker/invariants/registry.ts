@@ -150,7 +150,9 @@ function isReadWhere(condition: (value: unknown) => boolean): (operation: Operat
 
 /** Whether the operation's value is a list of reads and writes, such as `[["r",0,null],["r",1,1]]`. Register operations never have such values. */
 function hasMicroOps({ process, value }: Operation): boolean {
-  if (process === 'nemesis' || isMissing(value)) return true;
+  if (process === 'nemesis' || isMissing(value)) {
+    return true;
+  }
   const isMicroOp = (part: unknown): boolean => Array.isArray(part) && microOpNames.includes(part[0]);
   return Array.isArray(value) && value.length > 0 && value.every(isMicroOp);
 }

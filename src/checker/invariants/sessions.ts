@@ -68,7 +68,9 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
       const problem = `${displayValue(ambiguous.duplicateValue)} is written to it more than once`;
       return ['unknown', `${registerName(ambiguous)} cannot be checked: ${problem}`];
     }
-    if (steps === 0) return ['unknown', 'no session did more than one operation on a key'];
+    if (steps === 0) {
+      return ['unknown', 'no session did more than one operation on a key'];
+    }
     const summary = `${pluralize(steps, 'step')} on ${pluralize(registers.size, 'key')}`;
     return [true, `no session went back to an older version (${summary})`];
   });
@@ -108,10 +110,15 @@ function collectRegisters(history: readonly Operation[], initial: unknown): Map<
     const outcome = operationOutcome(pair);
     const first = identityOf(initialAt(initial, key));
     // Writing the initial value counts as a duplicate write, because reads cannot distinguish it from the initial state.
-    if (f === 'write' && first !== null && identityOf(invocation.value) === first)
+    if (f === 'write' && first !== null && identityOf(invocation.value) === first) {
       register.duplicateValue ??= invocation.value;
-    if (f === 'write') recordWrite(register, pair);
-    if (outcome === 'fail' || (f === 'read' && !isOk(pair))) continue;
+    }
+    if (f === 'write') {
+      recordWrite(register, pair);
+    }
+    if (outcome === 'fail' || (f === 'read' && !isOk(pair))) {
+      continue;
+    }
     const { index, value } = f === 'read' && isOk(pair) ? pair.completion : invocation;
     addToList(register.sessions, process, {
       kind: f === 'read' ? 'read' : 'write',
@@ -129,7 +136,9 @@ function recordWrite(register: Register, pair: Pair): void {
   const outcome = operationOutcome(pair);
   const version = identityOf(value);
   const known = register.writes.get(version);
-  if (known !== undefined && known.outcome !== 'fail' && outcome !== 'fail') register.duplicateValue ??= value;
+  if (known !== undefined && known.outcome !== 'fail' && outcome !== 'fail') {
+    register.duplicateValue ??= value;
+  }
   if (known === undefined || known.outcome === 'fail') {
     register.writes.set(version, { outcome, index: (pair.completion ?? pair.invocation).index });
   }
@@ -148,17 +157,25 @@ function checkRegister(register: Register, recovered: number, findings: AnomalyC
   let steps = 0;
   for (const accesses of register.sessions.values()) {
     accesses.forEach((access, position) => {
-      if (access.kind === 'read') checkRead(register, access, findings);
+      if (access.kind === 'read') {
+        checkRead(register, access, findings);
+      }
       const before = accesses[position - 1];
-      if (before === undefined) return;
+      if (before === undefined) {
+        return;
+      }
       steps++;
-      if (before.version !== access.version)
+      if (before.version !== access.version) {
         edges.push({ from: before.version, to: access.version, accesses: [before, access] });
+      }
     });
   }
   const [cycle] = findVersionCycles(edges, null);
-  if (cycle !== undefined) reportCycle(register, cycle, findings);
-  else checkLostWrites(register, edges, recovered, findings);
+  if (cycle !== undefined) {
+    reportCycle(register, cycle, findings);
+  } else {
+    checkLostWrites(register, edges, recovered, findings);
+  }
   return steps;
 }
 
@@ -172,10 +189,14 @@ function checkLostWrites(
   const accesses = [...register.sessions.values()].flat();
   const finalReads = accesses.filter(({ kind, index }) => kind === 'read' && index > recovered);
   const last = finalReads.at(-1);
-  if (last === undefined) return;
+  if (last === undefined) {
+    return;
+  }
   const isReplaced = followsAll(new Set(finalReads.map(({ version }) => version)), null, edges);
   for (const [version, { outcome, index }] of register.writes) {
-    if (outcome !== 'ok' || !isReplaced(version)) continue;
+    if (outcome !== 'ok' || !isReplaced(version)) {
+      continue;
+    }
     findings.add('lost', index, () => ({
       sentence: `The write of ${displayValue(version)} to ${registerName(register)} was acknowledged (operation #${index}), but the final reads show only an older value: ${displayValue(last.value)} (operation #${last.index}).`,
       operations: sortedIndices(index, last.index),
@@ -187,9 +208,13 @@ function checkLostWrites(
 function checkRead(register: Register, { version, value, index }: Access, findings: AnomalyCollector): void {
   // Skip the check for never-written values in two cases: the read returned the initial state, or the history records no writes to this key to
   // compare it with.
-  if (version === null || register.writes.size === 0) return;
+  if (version === null || register.writes.size === 0) {
+    return;
+  }
   const write = register.writes.get(version);
-  if (write !== undefined && write.outcome !== 'fail') return;
+  if (write !== undefined && write.outcome !== 'fail') {
+    return;
+  }
   const reason =
     write === undefined ? 'which was never written' : `whose write definitely failed (operation #${write.index})`;
   findings.add('garbage-read', index, () => ({

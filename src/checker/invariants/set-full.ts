@@ -75,22 +75,34 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
         break;
       case 'vanished':
         vanished++;
-        if (!dirtyReads) convergence.report('vanished', element.absent?.completion.index, () => lost(element, labels));
+        if (!dirtyReads) {
+          convergence.report('vanished', element.absent?.completion.index, () => lost(element, labels));
+        }
         break;
       case 'stable': {
         stable++;
-        if (!dirtyReads || element.attempt.acknowledged !== null) required.push(element);
+        if (!dirtyReads || element.attempt.acknowledged !== null) {
+          required.push(element);
+        }
         const delayNs = delayOf(element);
-        if (delayNs !== null) delaysNs.push(delayNs);
-        if (!isStale(element)) break;
+        if (delayNs !== null) {
+          delaysNs.push(delayNs);
+        }
+        if (!isStale(element)) {
+          break;
+        }
         stale++;
-        if (linearizable) findings.add('stale', element.absent?.completion.index, () => staleRead(element, labels));
+        if (linearizable) {
+          findings.add('stale', element.absent?.completion.index, () => staleRead(element, labels));
+        }
       }
     }
   }
   for (const read of convergence.last) {
     const missing = missingFrom(read, required, convergence.mustAgree);
-    if (missing.length > 0) convergence.reportNode(read, describeMissing(read, missing, labels));
+    if (missing.length > 0) {
+      convergence.reportNode(read, describeMissing(read, missing, labels));
+    }
   }
   const stats = {
     attempted: attempts.size,
@@ -155,22 +167,27 @@ function trackElements(
       const isRepeated = seen.has(id);
       seen.add(id);
       // Reads are visited from latest to earliest, so overwriting the entry leaves the earliest read that has the duplicate.
-      if (isRepeated) repeated.set(id, { value, read });
+      if (isRepeated) {
+        repeated.set(id, { value, read });
+      }
       const elementIndex = elementIndices.get(id);
       if (elementIndex !== undefined) {
         unresolved.mark(elementIndex, readNumber);
         markPresent(elements[elementIndex]!, read);
       }
-      if (isPossible(attempts.get(id), read) || reported.has(id)) continue;
+      if (isPossible(attempts.get(id), read) || reported.has(id)) {
+        continue;
+      }
       reported.add(id);
       findings.add('unexpected', read.completion.index, () => unexpected(value, attempts.get(id), read, labels));
     }
     unresolved.markAbsent(read, readNumber);
   });
-  for (const [id, { value, read }] of [...repeated].reverse())
+  for (const [id, { value, read }] of [...repeated].reverse()) {
     findings.add('duplicated', attempts.get(id)?.invoked ?? read.completion.index, () =>
       duplicated(value, read, labels, attempts.get(id)),
     );
+  }
   return elements;
 }
 
@@ -178,7 +195,9 @@ function trackElements(
 function markPresent(element: TrackedElement, read: Success): void {
   element.present ??= read;
   const { index, time } = read.completion;
-  if (element.known === null || index < element.known.index) element.known = { index, time };
+  if (element.known === null || index < element.known.index) {
+    element.known = { index, time };
+  }
 }
 
 /**
@@ -217,7 +236,9 @@ class UnresolvedElements {
     let before = count;
     for (let index = this.#next[before]!; index < count; index = this.#next[index]!) {
       const element = this.#elements[index]!;
-      if (element.attempt.invoked > read.completion.index) return;
+      if (element.attempt.invoked > read.completion.index) {
+        return;
+      }
       if (this.#marks[index] === readNumber) {
         before = index;
         continue;
@@ -232,7 +253,9 @@ type ElementOutcome = 'stable' | 'lost' | 'vanished' | 'never-read' | 'unknown';
 
 /** Classifies an element. `isKept` says that the last final read of some node contains it, so it is not lost even if a later read misses it. */
 function classifyElement({ attempt, known, present, absent }: TrackedElement, isKept: boolean): ElementOutcome {
-  if (known === null) return 'unknown';
+  if (known === null) {
+    return 'unknown';
+  }
   const lastSeen = present?.invocation.index ?? -1;
   if (absent !== null && known.index < absent.invocation.index && lastSeen < absent.invocation.index && !isKept) {
     const isAcknowledged = attempt.acknowledged !== null && attempt.acknowledged < absent.invocation.index;
@@ -271,8 +294,12 @@ function isStale({ known, absent }: TrackedElement): boolean {
  * has no timestamps.
  */
 function delayOf({ known, absent }: TrackedElement): number | null {
-  if (known?.time === undefined) return null;
-  if (absent === null) return 0;
+  if (known?.time === undefined) {
+    return null;
+  }
+  if (absent === null) {
+    return 0;
+  }
   const { time } = absent.invocation;
   return time === undefined ? null : Math.max(0, time - known.time);
 }
@@ -318,7 +345,9 @@ function elementName({ element }: Attempt, { noun }: SetLabels): string {
 
 /** Computes quantiles with the nearest-rank method. Returns null if there are no values. */
 function quantilesOf(values: readonly number[]) {
-  if (values.length === 0) return null;
+  if (values.length === 0) {
+    return null;
+  }
   const sorted = Float64Array.from(values).sort();
   const at = (q: number): number => quantile(sorted, q)!;
   return { min: at(0), p50: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) };

@@ -43,13 +43,19 @@ export function checkSet(history: readonly Operation[], { initial }: SetOptions 
   let recovered = 0;
   let concurrent = 0;
   for (const [id, attempt] of attempts) {
-    if (attempt.acknowledged !== null) acknowledged++;
+    if (attempt.acknowledged !== null) {
+      acknowledged++;
+    }
     if (seen.has(id)) {
-      if (attempt.acknowledged === null && isPossible(attempt, read)) recovered++;
+      if (attempt.acknowledged === null && isPossible(attempt, read)) {
+        recovered++;
+      }
     } else if (attempt.acknowledged !== null) {
-      if (attempt.acknowledged < read.invocation.index)
+      if (attempt.acknowledged < read.invocation.index) {
         findings.add('lost', attempt.acknowledged, () => lost(attempt, read));
-      else concurrent++;
+      } else {
+        concurrent++;
+      }
     }
   }
   const stats = { attempted: attempts.size, acknowledged, read: seen.size, recovered, ...findings.counts() };
@@ -58,7 +64,9 @@ export function checkSet(history: readonly Operation[], { initial }: SetOptions 
       const subject = `${pluralize(concurrent, 'element')} acknowledged during the last read`;
       return ['unknown', `${subject} could not be checked: the read is not required to contain them`];
     }
-    if (acknowledged === 0 && seen.size === 0) return ['unknown', 'no add was acknowledged, and no element was read'];
+    if (acknowledged === 0 && seen.size === 0) {
+      return ['unknown', 'no add was acknowledged, and no element was read'];
+    }
     return [true, `all ${acknowledged} acknowledged elements were read in the end`];
   });
 }
@@ -68,10 +76,11 @@ function checkRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, find
   const seen = new Set<Identity>();
   for (const element of readElements(read.completion)) {
     const id = identityOf(element);
-    if (seen.has(id))
+    if (seen.has(id)) {
       findings.add('duplicated', attempts.get(id)?.invoked ?? read.completion.index, () => duplicated(element, read));
-    else if (!isPossible(attempts.get(id), read))
+    } else if (!isPossible(attempts.get(id), read)) {
       findings.add('unexpected', read.completion.index, () => unexpected(element, attempts.get(id), read));
+    }
     seen.add(id);
   }
   return seen;
@@ -201,7 +210,11 @@ export function isPossible(attempt: Attempt | undefined, { completion }: Success
 /** Returns the elements in a read's result. Some systems return nil for an empty set. */
 export function readElements(completion: Operation): readonly unknown[] {
   const { value } = completion;
-  if (Array.isArray(value)) return value;
-  if (value === null || value === undefined) return [];
+  if (Array.isArray(value)) {
+    return value;
+  }
+  if (value === null || value === undefined) {
+    return [];
+  }
   throw malformedError(completion, 'the value of a read must be the list of all elements');
 }

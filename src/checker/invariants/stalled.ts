@@ -10,7 +10,9 @@ export function withStalledWork(result: CheckerResult, history: readonly Operati
   const recovery = history.findLast(
     ({ process, f, type }) => process === 'nemesis' && f === 'recovery' && type === 'invoke',
   );
-  if (recovery === undefined || !result.anomalies.some(({ kind }) => kind === 'lost')) return result;
+  if (recovery === undefined || !result.anomalies.some(({ kind }) => kind === 'lost')) {
+    return result;
+  }
   const calls = clientPairs(history)
     .filter(isOk)
     .filter(({ invocation }) => invocation.index > recovery.index);
@@ -18,7 +20,9 @@ export function withStalledWork(result: CheckerResult, history: readonly Operati
     calls.flatMap(({ invocation, completion }) => (invocation.f === 'read' ? completion.value : [])),
   );
   const requests = calls.filter(({ invocation }) => invocation.f !== 'read');
-  if (requests.length === 0 || requests.some(({ invocation }) => effects.has(invocation.value))) return result;
+  if (requests.length === 0 || requests.some(({ invocation }) => effects.has(invocation.value))) {
+    return result;
+  }
   const sentence = `Work did not resume: ${pluralize(requests.length, 'request')} got an acknowledgement after all faults were healed, and none took effect.`;
   const operations = requests.map(({ completion }) => completion.index);
   const anomalies = [{ kind: 'not-resumed', sentence, operations }, ...result.anomalies];

@@ -18,13 +18,21 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
   for (const [item, operations] of splitByKey(history.filter(({ process }) => process !== 'nemesis'))) {
     const calls = validatedCalls(operations, { name: 'stock', functions: ['create', 'take'], needsInvocations: true });
     const [create] = filterCalls(calls, 'create');
-    if (create === undefined) continue;
+    if (create === undefined) {
+      continue;
+    }
     const quantity = Number(create.invocation.value);
     const takes = filterCalls(calls, 'take').filter(isOk);
     const sales = takes.filter(({ completion }) => completion.value === true);
-    if (sales.length === quantity && takes.length > quantity) soldOut++;
-    if (filterCalls(calls, 'take').some(isFinal) && !takes.some(isFinal)) stuck++;
-    if (sales.length <= quantity) continue;
+    if (sales.length === quantity && takes.length > quantity) {
+      soldOut++;
+    }
+    if (filterCalls(calls, 'take').some(isFinal) && !takes.some(isFinal)) {
+      stuck++;
+    }
+    if (sales.length <= quantity) {
+      continue;
+    }
     const indices = sortedIndices(...sales.map(({ completion }) => completion.index));
     findings.add('oversold', indices[quantity], () => ({
       sentence: `Item ${item} has ${pluralize(quantity, 'unit')} (operation #${create.invocation.index}), but ${sales.length} takes succeeded.`,
@@ -33,8 +41,12 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
     }));
   }
   return findings.verdict({ soldOut, ...findings.counts() }, () => {
-    if (soldOut === 0) return ['unknown', 'no item was seen to sell out, so its limit was not tested'];
-    if (stuck > 0) return ['unknown', `every take of ${pluralize(stuck, 'item')} failed after the faults were healed`];
+    if (soldOut === 0) {
+      return ['unknown', 'no item was seen to sell out, so its limit was not tested'];
+    }
+    if (stuck > 0) {
+      return ['unknown', `every take of ${pluralize(stuck, 'item')} failed after the faults were healed`];
+    }
     return [true, `${pluralize(soldOut, 'item')} sold out, and none was oversold`];
   });
 }

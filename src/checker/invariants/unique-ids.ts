@@ -17,7 +17,9 @@ export function checkUniqueIds(history: readonly Operation[]): CheckerResult {
   const successes = pairs.filter(isOk).toSorted((a, b) => a.completion.index - b.completion.index);
   for (const { completion } of successes) {
     const { value, index } = completion;
-    if (value === null || value === undefined) throw malformedError(completion, 'the value must be the generated id');
+    if (value === null || value === undefined) {
+      throw malformedError(completion, 'the value must be the generated id');
+    }
     const id = identityOf(value);
     const first = firstIndexById.get(id);
     if (first === undefined) {

@@ -43,7 +43,9 @@ export function* updatesByRead(reads: readonly Success[], updates: readonly Pair
   let next = 0;
   for (const read of reads) {
     const isInvoked = (update?: Pair): update is Pair => (update?.invocation.index ?? Infinity) < read.completion.index;
-    for (let update = updates[next]; isInvoked(update); update = updates[++next]) open.push(update);
+    for (let update = updates[next]; isInvoked(update); update = updates[++next]) {
+      open.push(update);
+    }
     const isAcknowledged = (update: Pair): boolean => isOk(update) && update.completion.index < read.invocation.index;
     const acknowledged = open.filter(isAcknowledged);
     open = open.filter((update) => !isAcknowledged(update) && operationOutcome(update) !== 'fail');
@@ -70,8 +72,12 @@ export function describeAck(index: number | null | undefined): string {
 
 /** The initial elements of a set or queue. */
 export function initialElements(initial: unknown): readonly unknown[] {
-  if (initial === undefined || initial === null) return [];
-  if (!Array.isArray(initial)) throw badInitialError('a list');
+  if (initial === undefined || initial === null) {
+    return [];
+  }
+  if (!Array.isArray(initial)) {
+    throw badInitialError('a list');
+  }
   return initial;
 }
 
@@ -108,10 +114,15 @@ export function returnsSum({ invocation, completion }: Pair): boolean {
 export function addExact(a: Numeric, b: Numeric): Numeric {
   if (typeof a === 'number' && typeof b === 'number') {
     const sum = a + b;
-    if (Number.isSafeInteger(sum)) return sum;
-    if (!Number.isInteger(a) || !Number.isInteger(b))
+    if (Number.isSafeInteger(sum)) {
+      return sum;
+    }
+    if (!Number.isInteger(a) || !Number.isInteger(b)) {
       return roundTo(sum, Math.max(fractionDigits(a), fractionDigits(b)));
-  } else if (!isInteger(a) || !isInteger(b)) return Number(a) + Number(b);
+    }
+  } else if (!isInteger(a) || !isInteger(b)) {
+    return Number(a) + Number(b);
+  }
   const exact = BigInt(a) + BigInt(b);
   return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
 }

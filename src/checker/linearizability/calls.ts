@@ -49,14 +49,24 @@ export function partitionHistory(
   let required = 0;
   for (const pair of model.preprocess?.(pairs) ?? pairs) {
     const { process, key } = pair.invocation;
-    if (process === 'nemesis') continue;
-    if (operations++ % budgetCheckInterval === 0) checkBudget();
+    if (process === 'nemesis') {
+      continue;
+    }
+    if (operations++ % budgetCheckInterval === 0) {
+      checkBudget();
+    }
     const group = getOrCreate(byKey, key, () => ({ pairs: [], calls: [], failed: [] }));
     const action = toAction(pair, model, semantics);
-    if (action === null && pair.completion?.type === 'fail') group.failed.push(pair);
-    if (action === null) continue;
+    if (action === null && pair.completion?.type === 'fail') {
+      group.failed.push(pair);
+    }
+    if (action === null) {
+      continue;
+    }
     const call = toCall(pair, action, model);
-    if (call.required) required++;
+    if (call.required) {
+      required++;
+    }
     group.pairs.push(pair);
     group.calls.push(call);
   }
@@ -82,7 +92,9 @@ interface Group {
 /** Splits the calls on one key into groups that can be checked independently, if the model allows it. */
 function partitionGroup(keyGroup: Group, model: SequentialModel): readonly Group[] {
   const partitionKey = model.partition?.(keyGroup.pairs) ?? null;
-  if (partitionKey === null || keyGroup.pairs.length === 0) return [keyGroup];
+  if (partitionKey === null || keyGroup.pairs.length === 0) {
+    return [keyGroup];
+  }
   const byName = new Map<string, Group>();
   for (const [index, pair] of keyGroup.pairs.entries()) {
     const name = partitionKey(pair);
@@ -106,7 +118,9 @@ function toAction(pair: Pair, model: SequentialModel, semantics: Semantics): unk
   try {
     return model.action(pair, semantics);
   } catch (error) {
-    if (!(error instanceof InvalidOpError)) throw error;
+    if (!(error instanceof InvalidOpError)) {
+      throw error;
+    }
     const remedy = `Fix the operation, or use a model other than ${model.name}.`;
     throw new RejectedOperationError(invocation, error.message, remedy);
   }
@@ -116,7 +130,9 @@ function initialState(model: SequentialModel, semantics: Semantics): unknown {
   try {
     return model.initial(semantics);
   } catch (error) {
-    if (!(error instanceof InvalidOpError)) throw error;
+    if (!(error instanceof InvalidOpError)) {
+      throw error;
+    }
     throw new UsageError('bad-option', `${model.name}: ${error.message}`, { remedy: 'Fix the --initial value.' });
   }
 }

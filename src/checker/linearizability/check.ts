@@ -70,9 +70,15 @@ function check(
     const subject = parts.length === 1 ? 'the history is' : `${invalid.length} of ${pluralize(parts.length, noun)} are`;
     const found = new AnomalyCollector();
     for (const { anomaly } of invalid) {
-      if (anomaly !== undefined) found.add(anomaly.kind, Number(anomaly.details?.['unplaced']), () => anomaly);
+      if (anomaly !== undefined) {
+        found.add(anomaly.kind, Number(anomaly.details?.['unplaced']), () => anomaly);
+      }
     }
-    for (const { unlisted } of invalid) if (unlisted !== undefined) found.add(unlisted.kind, unlisted.mark);
+    for (const { unlisted } of invalid) {
+      if (unlisted !== undefined) {
+        found.add(unlisted.kind, unlisted.mark);
+      }
+    }
     const suffix = undecided.length === 0 ? '' : `; the search stopped early for ${pluralize(undecided.length, noun)}`;
     return { valid: false, reason: `${subject} not linearizable${suffix}`, ...found.result(), stats };
   }
@@ -144,10 +150,14 @@ function checkParts(parts: readonly ObjectCalls[], budget: Budget): readonly Par
   let remaining = [...parts.entries()];
   for (const roundLimit of roundWorkLimits) {
     const workLimit = remaining.length < 2 ? Number.POSITIVE_INFINITY : roundLimit;
-    for (const [index, part] of remaining) verdicts[index] = checkPart(part, workLimit);
+    for (const [index, part] of remaining) {
+      verdicts[index] = checkPart(part, workLimit);
+    }
     remaining = remaining.filter(([index]) => verdicts[index]?.kind === 'undecided');
     const isDecided = budget.timeMs === undefined && verdicts.some(({ kind }) => kind === 'invalid');
-    if (remaining.length === 0 || isDecided || workLimit === Number.POSITIVE_INFINITY) break;
+    if (remaining.length === 0 || isDecided || workLimit === Number.POSITIVE_INFINITY) {
+      break;
+    }
   }
   return verdicts;
 }
@@ -176,7 +186,9 @@ export const models: readonly SequentialModel[] = [
 /** Returns the model with this name or alias. If there is none, throws a UsageError listing the known models. */
 export function getModel(name: string): SequentialModel {
   const model = models.find((candidate) => candidate.name === name || candidate.aliases?.includes(name));
-  if (model !== undefined) return model;
+  if (model !== undefined) {
+    return model;
+  }
   const names = models.flatMap((candidate) => [candidate.name, ...(candidate.aliases ?? [])]);
   throw unknownNameError('unknown-model', 'model', name, names);
 }

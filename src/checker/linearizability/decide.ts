@@ -39,7 +39,9 @@ function tryFastPath(problem: Problem, budget: Budget): LinearizationResult | nu
   if (decision?.kind === 'linearizable' && verifyLinearization(problem, decision.order, budget) === null) {
     return decision;
   }
-  if (decision?.kind !== 'contradiction') return null;
+  if (decision?.kind !== 'contradiction') {
+    return null;
+  }
   const { items } = decision;
   const result = search(toProblem(problem.model, problem.initial, items), withPollLimit(budget, confirmWorkLimit));
   return result.kind === 'not-linearizable' ? { kind: 'not-linearizable', explained: 0, contradiction: items } : null;

@@ -51,9 +51,13 @@ export function defineModel<State>(definition: ModelDefinition<State>): Sequenti
     functions,
     initial: ({ initial: override }: Semantics) => (override === undefined ? initial : (override as State)),
     action: ({ invocation, completion }: Pair) => {
-      if (completion?.type === 'fail') return null;
+      if (completion?.type === 'fail') {
+        return null;
+      }
       const output = completion?.type === 'ok' ? (completion.value ?? null) : undefined;
-      if (output === undefined && reads.includes(invocation.f)) return null;
+      if (output === undefined && reads.includes(invocation.f)) {
+        return null;
+      }
       return { f: invocation.f, input: invocation.value, output };
     },
     step: (state, operation) => {
@@ -103,8 +107,12 @@ function checkedStep<State>(
     };
     const next = runStep();
     const repeated = runStep();
-    if (stateKey(state) !== before) throw stepError('mutated its state argument', 'Return a new state instead.');
-    if (typeof recordOf(next)['then'] === 'function') throw stepError('returned a promise', 'Make step synchronous.');
+    if (stateKey(state) !== before) {
+      throw stepError('mutated its state argument', 'Return a new state instead.');
+    }
+    if (typeof recordOf(next)['then'] === 'function') {
+      throw stepError('returned a promise', 'Make step synchronous.');
+    }
     const after = next === undefined ? undefined : stateKey(next);
     if (after !== (repeated === undefined ? undefined : stateKey(repeated))) {
       throw stepError('is not deterministic', 'Make it depend only on its arguments.');

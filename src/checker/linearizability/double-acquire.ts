@@ -10,7 +10,9 @@ import type { Witness } from './witness.ts';
  * has no value. Returns undefined if there is no such pair, or if one owner releases a lock that another acquired.
  */
 export function findDoubleAcquire({ problem, pairs }: ObjectCalls): readonly CallRef[] | undefined {
-  if (problem.model.name !== mutex.name) return undefined;
+  if (problem.model.name !== mutex.name) {
+    return undefined;
+  }
   const holds: { readonly item: CallRef; releasedAt: number }[] = [];
   const open = new Map<unknown, (typeof holds)[number]>();
   for (const [id, call] of problem.calls.entries()) {
@@ -18,12 +20,18 @@ export function findDoubleAcquire({ problem, pairs }: ObjectCalls): readonly Cal
     const owner = value ?? process;
     const hold = open.get(owner);
     if (call.action === 'acquire') {
-      if (hold?.item.call.required) return undefined;
+      if (hold?.item.call.required) {
+        return undefined;
+      }
       const next = { item: { id, call }, releasedAt: Number.POSITIVE_INFINITY };
       open.set(owner, next);
-      if (call.required) holds.push(next);
+      if (call.required) {
+        holds.push(next);
+      }
     } else if (call.action === 'release') {
-      if (hold === undefined) return undefined;
+      if (hold === undefined) {
+        return undefined;
+      }
       hold.releasedAt = call.invoked;
       open.delete(owner);
     }
@@ -43,16 +51,22 @@ export function describeDoubleAcquire(
 ): string | null {
   const areBothAcquires = calls.length === 2 && calls.every(({ action, required }) => action === 'acquire' && required);
   const [first, second] = [1 - unplaced, unplaced].map((index) => pairs[ids[index] ?? -1]);
-  if (model.name !== mutex.name || !areBothAcquires || first === undefined || second === undefined) return null;
+  if (model.name !== mutex.name || !areBothAcquires || first === undefined || second === undefined) {
+    return null;
+  }
   const holder = formatOwner(first);
   const next = formatOwner(second);
-  if (holder === next) return null;
+  if (holder === next) {
+    return null;
+  }
   const node = nodeOf(second);
   const grant =
     node === undefined ? `${key ?? 'The lock'} went to ${next}` : `${node} granted ${key ?? 'the lock'} to ${next}`;
   const heldSince = first.completion?.time;
   const acquiredAt = second.completion?.time;
-  if (heldSince === undefined || acquiredAt === undefined) return `${grant}, while ${holder} held it.`;
+  if (heldSince === undefined || acquiredAt === undefined) {
+    return `${grant}, while ${holder} held it.`;
+  }
   // The times get enough digits to tell them apart.
   const digits = [1, 3, 6].find((count) => acquiredAt - heldSince >= Number(`1e${9 - count}`)) ?? 9;
   const seconds = (ns: number): string => `${(ns / 1e9).toFixed(digits)} s`;
@@ -60,6 +74,8 @@ export function describeDoubleAcquire(
 }
 
 function formatOwner({ invocation: { value, process } }: Pair): string {
-  if (value === undefined || value === null) return `process ${process}`;
+  if (value === undefined || value === null) {
+    return `process ${process}`;
+  }
   return typeof value === 'string' ? value : stringify(value);
 }

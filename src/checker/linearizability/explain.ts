@@ -49,7 +49,9 @@ export function describeViolation(part: ObjectCalls, witness: Witness): Anomaly 
 /** Returns the kind of a violation, given the index of the call that cannot be explained. */
 export function violationKind(part: ObjectCalls, unplaced: number): string {
   const origin = findSource(part, unplaced);
-  if (origin === null) return 'nonlinearizable';
+  if (origin === null) {
+    return 'nonlinearizable';
+  }
   return origin.isKnown ? 'stale-read' : 'thin-air-read';
 }
 
@@ -62,12 +64,16 @@ const truncationNote = ' (This counterexample may not be minimal: shrinking ran 
 function findFailedWrite(part: ObjectCalls, call: Pair): Pair | undefined {
   const { pairs, failed, problem } = part;
   const value = call.completion?.type === 'ok' ? call.completion.value : undefined;
-  if (value === undefined || failed.length === 0) return undefined;
+  if (value === undefined || failed.length === 0) {
+    return undefined;
+  }
   const returnedValues = new Set((Array.isArray(value) ? [value, ...value] : [value]).map(stringify));
   for (const [index, other] of pairs.entries()) {
     const action = problem.calls[index]?.action;
     const mayLeaveValue = action !== undefined && problem.model.effect(action) !== 'observe';
-    if (mayLeaveValue && other !== call) returnedValues.delete(stringify(writtenValue(other.invocation)));
+    if (mayLeaveValue && other !== call) {
+      returnedValues.delete(stringify(writtenValue(other.invocation)));
+    }
   }
   return failed.find(({ invocation }) => {
     const written = writtenValue(invocation) ?? null;
@@ -97,7 +103,9 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
   const describeAt = (index: number): string => describeCall(part, part.problem, index, index);
   const time = ends[explained];
   const first = `the first ${pluralize(explained, 'operation')}${formatKeySuffix(part)} of ${ends.length} are linearizable`;
-  if (time === undefined) return first;
+  if (time === undefined) {
+    return first;
+  }
   const next = calls.findIndex(({ completed }) => completed === time);
   const pending = calls.flatMap(({ invoked, completed }, index) =>
     completed === Number.POSITIVE_INFINITY && invoked < time ? [index] : [],
@@ -106,7 +114,9 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
     explained === 0
       ? `none of ${pluralize(ends.length, 'operation')}${formatKeySuffix(part)} was linearized yet; the first to complete is ${describeAt(next)}`
       : `${first}, ${describeAt(next)} could not be linearized yet`;
-  if (pending.length === 0) return blocked;
+  if (pending.length === 0) {
+    return blocked;
+  }
   const listed = pending.slice(-3).map(describeAt);
   const more = pending.length > listed.length ? [`${pending.length - listed.length} more`] : [];
   return `${blocked}; indeterminate operations: ${formatList([...listed, ...more])}`;
@@ -129,7 +139,9 @@ interface Provenance {
 function findSource(part: ObjectCalls, reader: number): Provenance | null {
   const { model, initial, calls } = part.problem;
   const observedState = observedStateKey(model, calls[reader]?.action);
-  if (observedState === null) return null;
+  if (observedState === null) {
+    return null;
+  }
   const writers = findWriters(part, reader);
   const pair = part.pairs[writers.at(-1) ?? none] ?? null;
   return { isKnown: pair !== null || model.stateKey(initial) === observedState, pair, isUnique: writers.length === 1 };
@@ -142,16 +154,22 @@ function summarize(
   origin: Provenance | null,
 ): string {
   const twoHolders = describeDoubleAcquire(part, witness);
-  if (twoHolders !== null) return twoHolders;
+  if (twoHolders !== null) {
+    return twoHolders;
+  }
   const { unplaced, problem, ids } = witness;
   const { calls, model } = problem;
   const call = calls[unplaced];
   const pair = part.pairs[ids[unplaced]!];
-  if (call === undefined || pair === undefined) return '';
+  if (call === undefined || pair === undefined) {
+    return '';
+  }
   const { name, outcome } = model.describe(call.action);
   const keySuffix = part.key === undefined ? '' : ` of ${stringify(part.key)}`;
   const read = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${clientOf(pair)} ${outcome} (operation #${operationIndex(pair)})`;
-  if (origin?.isKnown === false) return `${read}, but that value was never written.`;
+  if (origin?.isKnown === false) {
+    return `${read}, but that value was never written.`;
+  }
   const subject = `${read}${describeSource(origin, pair)}`;
   const pairOf = (index: number): Pair => part.pairs[ids[index]!]!;
   const others = required.filter((index) => index !== unplaced);
@@ -164,7 +182,9 @@ function summarize(
     const [end, begin] = formatInOrder(earlier.completion, pair.invocation);
     return `${subject}, but ${brief} by ${clientOf(earlier)} (operation #${operationIndex(earlier)}) had completed${end && `${end},`} before it began${begin}.`;
   }
-  if (others.length === 0 && witness.states === null) return `${subject}, which no other operation explains.`;
+  if (others.length === 0 && witness.states === null) {
+    return `${subject}, which no other operation explains.`;
+  }
   const indices = others.map((index) => operationIndex(pairOf(index)));
   const context =
     descriptions.length <= maxListed
@@ -172,18 +192,25 @@ function summarize(
       : `the ${descriptions.length} related operations (from #${indices[0]} to #${indices.at(-1)})`;
   // The reported call is legal at some point in the order, but placing it there makes another call impossible. The message therefore blames the calls
   // together.
-  if (witness.isLegalAlone)
+  if (witness.isLegalAlone) {
     return `${subject}, ${origin === null ? 'which no order explains' : 'but no order explains that'} together with ${context}.`;
+  }
   const possibleStates = describeStates(witness);
-  if (others.length === 0) return `${subject}, but only ${possibleStates} was possible then.`;
+  if (others.length === 0) {
+    return `${subject}, but only ${possibleStates} was possible then.`;
+  }
   return `${subject}, but given ${context}, only ${possibleStates} was possible then.`;
 }
 
 /** Describes the source of a value that was read, such as `, which n1 had written at 68.612 s (operation #30)`. */
 function describeSource(origin: Provenance | null, reader: Pair): string {
-  if (origin === null) return '';
+  if (origin === null) {
+    return '';
+  }
   const { pair, isUnique } = origin;
-  if (pair === null) return ', the initial value';
+  if (pair === null) {
+    return ', the initial value';
+  }
   const { completion } = pair;
   const isDone = completion?.type === 'ok' && completion.index < operationIndex(reader);
   const verb = isDone ? `had written${formatTime(completion)}` : `had begun to write${formatTime(pair.invocation)}`;
@@ -202,7 +229,9 @@ function formatInOrder(earlier: Operation | null, later: Operation): readonly [s
 }
 
 function describeStates({ states, problem }: Witness): string {
-  if (states === null) return 'something else';
+  if (states === null) {
+    return 'something else';
+  }
   const labels = states.slice(0, 5).map((state) => problem.model.describeState(state));
   const all = states.length > labels.length ? [...labels, 'others'] : labels;
   return all.length < 2 ? (all[0] ?? 'nothing') : `${all.slice(0, -1).join(', ')} or ${all.at(-1)}`;

@@ -110,7 +110,9 @@ export interface Semantics {
  * `initial` itself is the value.
  */
 export function initialAt(initial: unknown, key: Operation['key']): unknown {
-  if (key === undefined || !isRecord(initial)) return initial;
+  if (key === undefined || !isRecord(initial)) {
+    return initial;
+  }
   return Object.hasOwn(initial, `${key}`) ? initial[`${key}`] : undefined;
 }
 
@@ -174,24 +176,32 @@ export class InvalidOpError extends Error {
 }
 
 export function requireArray(value: unknown, label: string): readonly unknown[] {
-  if (Array.isArray(value)) return value;
+  if (Array.isArray(value)) {
+    return value;
+  }
   throw new InvalidOpError(`${label} must be a list`);
 }
 
 /** Returns an operation's value in string form. Throws an InvalidOpError if it has none. */
 export function requireValue({ value }: Operation): string {
-  if (value === undefined) throw new InvalidOpError('a value is required');
+  if (value === undefined) {
+    throw new InvalidOpError('a value is required');
+  }
   return stringify(value);
 }
 
 /** Returns what a read returned, with null for nil. Returns undefined if the read carries no information. */
 export function readResult({ completion }: Pair, { nilRead }: Semantics): unknown {
-  if (completion?.type !== 'ok') return undefined;
+  if (completion?.type !== 'ok') {
+    return undefined;
+  }
   return completion.value ?? (nilRead === 'unknown' ? undefined : null);
 }
 
 export function parseCas({ value }: Operation): readonly [from: unknown, to: unknown] {
-  if (Array.isArray(value) && value.length === 2) return [value[0], value[1]];
+  if (Array.isArray(value) && value.length === 2) {
+    return [value[0], value[1]];
+  }
   throw new InvalidOpError('the value of a cas must be [from, to]');
 }
 
@@ -248,15 +258,21 @@ export function isAmbiguousWrite(invocation: Operation, completion: Operation): 
  * 0.
  */
 export function wasRejected({ invocation, completion }: Pair): boolean {
-  if (completion?.type !== 'ok' || completion.value === invocation.value) return false;
+  if (completion?.type !== 'ok' || completion.value === invocation.value) {
+    return false;
+  }
   return completion.value === false || completion.value === 0;
 }
 
 /** Returns `cas` if the cas may have changed the value, `differs` if it found a different value, and null if its result carries no information. */
 export function classifyCas(pair: Pair, { failedCas }: Semantics): 'cas' | 'differs' | null {
   const { completion } = pair;
-  if (wasRejected(pair)) return 'differs';
-  if (completion?.type !== 'fail') return 'cas';
+  if (wasRejected(pair)) {
+    return 'differs';
+  }
+  if (completion?.type !== 'fail') {
+    return 'cas';
+  }
   const isMismatch = (completion.error?.code ?? 'cas-mismatch') === 'cas-mismatch';
   return isMismatch && failedCas === 'value-differed' ? 'differs' : null;
 }

@@ -42,16 +42,24 @@ export function longestOrders(problem: Problem, budget: Budget): readonly LegalP
   let longest: Configuration[] = [];
   const isComplete = explore(problem, [...calls.keys()], budget, (config) => {
     const maxRequired = longest[0]?.required ?? 0;
-    if (config.required > maxRequired) longest = [];
-    if (config.required >= maxRequired) longest.push(config);
+    if (config.required > maxRequired) {
+      longest = [];
+    }
+    if (config.required >= maxRequired) {
+      longest.push(config);
+    }
   });
-  if (!isComplete) return null;
+  if (!isComplete) {
+    return null;
+  }
   const orders = new Map<string, LegalPrefix>();
   for (const { remaining, state, path } of longest.sort((a, b) => a.length - b.length)) {
     const firstEnd = earliestCompletion(calls, remaining);
     const blocked = remaining.filter((index) => calls[index]?.required && (calls[index]?.invoked ?? 0) < firstEnd);
     const key = `${blocked.join(' ')} ${model.stateKey(state)}`;
-    if (!orders.has(key)) orders.set(key, { steps: pathToSteps(path), blocked });
+    if (!orders.has(key)) {
+      orders.set(key, { steps: pathToSteps(path), blocked });
+    }
   }
   return [...orders.values()];
 }
@@ -66,7 +74,9 @@ export function statesDuring(problem: Problem, unplaced: number, budget: Budget)
   const others = [...calls.keys()].filter((other) => other !== unplaced);
   const invoked = calls[unplaced]?.invoked ?? 0;
   const isComplete = explore(problem, others, budget, ({ remaining, state }) => {
-    if (earliestCompletion(calls, remaining) > invoked) states.set(model.stateKey(state), state);
+    if (earliestCompletion(calls, remaining) > invoked) {
+      states.set(model.stateKey(state), state);
+    }
   });
   return isComplete ? [...states.values()] : null;
 }
@@ -80,28 +90,39 @@ function explore(
   budget: Budget,
   visit: (config: Configuration) => void,
 ): boolean {
-  if (indices.length > maxCalls) return false;
+  if (indices.length > maxCalls) {
+    return false;
+  }
   const step = withDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
   const seen = new Set<string>();
   const stack: Configuration[] = [{ remaining: indices, state: initial, path: null, length: 0, required: 0 }];
   const exploreAll = (): boolean => {
     for (let config = stack.pop(); config !== undefined; config = stack.pop()) {
       const key = `${String.fromCharCode(...config.remaining)} ${model.stateKey(config.state)}`;
-      if (seen.has(key)) continue;
+      if (seen.has(key)) {
+        continue;
+      }
       seen.add(key);
-      if (seen.size > maxConfigurations) return false;
+      if (seen.size > maxConfigurations) {
+        return false;
+      }
       visit(config);
       const firstEnd = earliestCompletion(calls, config.remaining);
       for (const index of config.remaining) {
         const { action, invoked, required } = calls[index]!;
-        if (firstEnd < invoked) continue;
+        if (firstEnd < invoked) {
+          continue;
+        }
         const nextStates = step(config.state, action);
-        if (nextStates.length === 0) continue;
+        if (nextStates.length === 0) {
+          continue;
+        }
         // The calls that can still take effect. An optional call that completed before the chosen call began has missed its chance, so it is dropped.
         const remaining = config.remaining.filter((other) => other !== index && calls[other]!.completed > invoked);
         const counts = { length: config.length + 1, required: config.required + (required ? 1 : 0) };
-        for (const state of nextStates)
+        for (const state of nextStates) {
           stack.push({ remaining, state, path: { index, state, previous: config.path }, ...counts });
+        }
       }
     }
     return true;
@@ -111,7 +132,9 @@ function explore(
 
 function pathToSteps(last: Path | null): OrderStep[] {
   const steps: OrderStep[] = [];
-  for (let path = last; path !== null; path = path.previous) steps.push({ index: path.index, state: path.state });
+  for (let path = last; path !== null; path = path.previous) {
+    steps.push({ index: path.index, state: path.state });
+  }
   return steps.reverse();
 }
 
@@ -120,7 +143,9 @@ function earliestCompletion(calls: readonly Call[], indices: readonly number[]):
   let first = Number.POSITIVE_INFINITY;
   for (const index of indices) {
     const { required, completed } = calls[index]!;
-    if (required && completed < first) first = completed;
+    if (required && completed < first) {
+      first = completed;
+    }
   }
   return first;
 }

@@ -29,7 +29,9 @@ interface RecordedState {
  * the history makes no allowance for skew, because no constraints were lost.
  */
 export function withRecordedOrder({ pairs, problem: { model, initial, calls } }: ObjectCalls): Problem | null {
-  if (pairs[0]?.invocation.recorded === undefined) return null;
+  if (pairs[0]?.invocation.recorded === undefined) {
+    return null;
+  }
   const recorded = calls.map((call, i) => {
     const { invocation, completion } = pairs[i]!;
     const { position: begin = 0, process, node } = invocation.recorded ?? {};
@@ -57,9 +59,13 @@ function enforceRecordedOrder(model: SequentialModel): SequentialModel<RecordedS
     initial: (semantics) => ({ state: model.initial(semantics), latest: new Map() }),
     action: () => null,
     step: ({ state, latest }, { action, begin, end, clocks }) => {
-      if (clocks.some((clock) => end < (latest.get(clock) ?? 0))) return [];
+      if (clocks.some((clock) => end < (latest.get(clock) ?? 0))) {
+        return [];
+      }
       const next = new Map(latest);
-      for (const clock of clocks) next.set(clock, Math.max(begin, latest.get(clock) ?? 0));
+      for (const clock of clocks) {
+        next.set(clock, Math.max(begin, latest.get(clock) ?? 0));
+      }
       return model.step(state, action).map((nextState) => ({ state: nextState, latest: next }));
     },
     stateKey: ({ state, latest }) => `${JSON.stringify([...latest].sort())} ${model.stateKey(state)}`,

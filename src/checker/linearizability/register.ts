@@ -16,7 +16,13 @@ export function checkRegister(history: readonly Operation[], options: Linearizab
 
 function findMissingCoverage(history: readonly Operation[]): string | null {
   const succeeded = new Set<string>();
-  for (const { type, process, f } of history) if (type === 'ok' && process !== 'nemesis') succeeded.add(f);
-  if (!succeeded.has('read') && !succeeded.has('cas')) return 'no read succeeded';
+  for (const { type, process, f } of history) {
+    if (type === 'ok' && process !== 'nemesis') {
+      succeeded.add(f);
+    }
+  }
+  if (!succeeded.has('read') && !succeeded.has('cas')) {
+    return 'no read succeeded';
+  }
   return succeeded.has('write') || succeeded.has('cas') ? null : 'no write succeeded';
 }

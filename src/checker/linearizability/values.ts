@@ -3,16 +3,29 @@
  * keep their full precision.
  */
 export function stringify(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value);
-  if (typeof value === 'bigint') return value.toString();
-  if (Array.isArray(value)) return `[${value.map(stringify).join(',')}]`;
-  if (value instanceof Map) return `Map{${joinSorted(value, ([key, item]) => `${stringify(key)}:${stringify(item)}`)}}`;
-  if (value instanceof Set) return `Set{${joinSorted(value, stringify)}}`;
-  if (ArrayBuffer.isView(value))
+  if (typeof value === 'string') {
+    return JSON.stringify(value);
+  }
+  if (typeof value === 'bigint') {
+    return value.toString();
+  }
+  if (Array.isArray(value)) {
+    return `[${value.map(stringify).join(',')}]`;
+  }
+  if (value instanceof Map) {
+    return `Map{${joinSorted(value, ([key, item]) => `${stringify(key)}:${stringify(item)}`)}}`;
+  }
+  if (value instanceof Set) {
+    return `Set{${joinSorted(value, stringify)}}`;
+  }
+  if (ArrayBuffer.isView(value)) {
     return `${value.constructor.name}[${new Uint8Array(value.buffer, value.byteOffset, value.byteLength)}]`;
+  }
   if (typeof value === 'object' && value !== null) {
     // Honor `toJSON`, as `JSON.stringify` does. A Date, for example, has no fields that hold its value.
-    if ('toJSON' in value && typeof value.toJSON === 'function') return stringify(value.toJSON());
+    if ('toJSON' in value && typeof value.toJSON === 'function') {
+      return stringify(value.toJSON());
+    }
     const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
     return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${stringify(field)}`).join(',')}}`;
   }
@@ -28,13 +41,17 @@ function joinSorted<Item>(items: Iterable<Item>, text: (item: Item) => string): 
  * other value.
  */
 export function swapNumericType(value: unknown): string | number | undefined {
-  if (typeof value === 'number') return `${value}`;
+  if (typeof value === 'number') {
+    return `${value}`;
+  }
   return typeof value === 'string' && `${Number(value)}` === value ? Number(value) : undefined;
 }
 
 /** Shortens a long string for use in a message by eliding its middle. */
 export function truncateMiddle(text: string, maxLength = 60): string {
-  if (text.length <= maxLength) return text;
+  if (text.length <= maxLength) {
+    return text;
+  }
   const half = Math.floor((maxLength - 3) / 2);
   return `${text.slice(0, half)}...${text.slice(text.length - half)}`;
 }
@@ -44,11 +61,17 @@ export function compareValues(a: string, b: string): number {
   const left = Number(a);
   const right = Number(b);
   if (Number.isNaN(left) || Number.isNaN(right)) {
-    if (Number.isNaN(left) !== Number.isNaN(right)) return Number.isNaN(left) ? 1 : -1;
+    if (Number.isNaN(left) !== Number.isNaN(right)) {
+      return Number.isNaN(left) ? 1 : -1;
+    }
     return a < b ? -1 : a > b ? 1 : 0;
   }
-  if (left !== right) return left - right;
+  if (left !== right) {
+    return left - right;
+  }
   // Use BigInt to compare integers above 2^53 exactly.
-  if (/^-?\d+$/.test(a) && /^-?\d+$/.test(b)) return Number(BigInt(a) - BigInt(b));
+  if (/^-?\d+$/.test(a) && /^-?\d+$/.test(b)) {
+    return Number(BigInt(a) - BigInt(b));
+  }
   return a < b ? -1 : a > b ? 1 : 0;
 }

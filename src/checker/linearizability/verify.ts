@@ -18,13 +18,21 @@ export function verifyLinearization(
   for (let index = 0; index < order.length; index++) {
     const id = order[index]!;
     const call = calls[id];
-    if (call === undefined) return `there is no call ${id}`;
-    if (seen[id] === 1) return `call ${id} takes effect twice`;
+    if (call === undefined) {
+      return `there is no call ${id}`;
+    }
+    if (seen[id] === 1) {
+      return `call ${id} takes effect twice`;
+    }
     seen[id] = 1;
-    if (call.completed < latestInvocation) return `call ${id} completed before a preceding call was invoked`;
+    if (call.completed < latestInvocation) {
+      return `call ${id} completed before a preceding call was invoked`;
+    }
     latestInvocation = Math.max(latestInvocation, call.invoked);
     states = states.length === 1 ? step(states[0], call.action) : states.flatMap((state) => step(state, call.action));
-    if (states.length === 0) return `call ${id} is illegal at its position in the order`;
+    if (states.length === 0) {
+      return `call ${id} is illegal at its position in the order`;
+    }
   }
   const missing = calls.findIndex((call, id) => call.required && seen[id] === 0);
   return missing < 0 ? null : `call ${missing} took effect, but is not in the order`;

@@ -13,7 +13,9 @@ export function prefixUpTo({ model, calls }: Problem, end: number): CallRef[] {
 /** Selects the calls invoked up to time `end`. Calls that had not completed by then become optional. */
 export function problemUpTo(model: SequentialModel, items: readonly CallRef[], end: number): CallRef[] {
   return items.flatMap((item) => {
-    if (item.call.invoked > end) return [];
+    if (item.call.invoked > end) {
+      return [];
+    }
     return item.call.completed <= end ? [item] : makeOptional(model, item, Number.POSITIVE_INFINITY);
   });
 }
@@ -25,7 +27,9 @@ export function problemUpTo(model: SequentialModel, items: readonly CallRef[], e
 export function windowFrom(model: SequentialModel, items: readonly CallRef[], start: number): CallRef[] {
   return items.flatMap((item) => {
     const { invoked, completed } = item.call;
-    if (invoked >= start) return [item];
+    if (invoked >= start) {
+      return [item];
+    }
     return completed < start ? [] : makeOptional(model, item, completed);
   });
 }
@@ -77,12 +81,16 @@ export function shrinkWitness(
         return isChosen ? makeOptional(model, item, item.call.completed) : [item];
       });
       const isWeaker = weaker.length < items.length || weaker.some(({ call }, index) => call !== items[index]?.call);
-      if (!isWeaker || !oracle.isContradiction(weaker)) continue;
+      if (!isWeaker || !oracle.isContradiction(weaker)) {
+        continue;
+      }
       items = weaker;
       shrank = true;
     }
     items = prune(model, items, initial);
-    if (size <= 1 && !shrank) return items;
+    if (size <= 1 && !shrank) {
+      return items;
+    }
   }
 }
 
@@ -90,6 +98,8 @@ export function shrinkWitness(
 function prune(model: SequentialModel, items: readonly CallRef[], initial: unknown): readonly CallRef[] {
   const calls = items.map(({ call }) => call);
   const reduced = model.reduce?.(calls, initial);
-  if (reduced === undefined || reduced === null) return items;
+  if (reduced === undefined || reduced === null) {
+    return items;
+  }
   return items.filter((_, index) => reduced.actions[index] !== null);
 }

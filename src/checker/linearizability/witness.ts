@@ -96,8 +96,12 @@ function findEarliest(
     const last = ends.reduce((latest, end) => Math.max(latest, end), 0);
     const prefix = prefixUpTo(problem, last - 1);
     const result = searcher.run(toProblem(problem.model, problem.initial, prefix), attemptWorkLimit);
-    if (result.kind !== 'not-linearizable') return { items, isFirst: result.kind === 'linearizable' };
-    if (result.contradiction === undefined) return null;
+    if (result.kind !== 'not-linearizable') {
+      return { items, isFirst: result.kind === 'linearizable' };
+    }
+    if (result.contradiction === undefined) {
+      return null;
+    }
     items = result.contradiction.map(({ id, call }) => ({ id: idAt(prefix, id), call }));
   }
 }
@@ -126,7 +130,9 @@ function firstUnexplained(
   let validPrefix = explained;
   const lastEnd = gallopingSearch(explained, ends.length - 1, (end) => {
     const result = searcher.run(toProblem(model, initial, problemUpTo(model, all, timeOf(end))), prefixWorkLimit).kind;
-    if (result === 'linearizable') validPrefix = Math.max(validPrefix, end + 1);
+    if (result === 'linearizable') {
+      validPrefix = Math.max(validPrefix, end + 1);
+    }
     return result === 'not-linearizable';
   });
   return { time: timeOf(lastEnd), validPrefix };
@@ -171,12 +177,16 @@ function orderOfOthers(problem: Problem, unplaced: number, searcher: BoundedSear
   const { model, initial, calls } = problem;
   const others = calls.flatMap((call, id) => (id === unplaced ? [] : [{ id, call }]));
   const result = searcher.run(toProblem(model, initial, others), prefixWorkLimit);
-  if (result.kind !== 'linearizable') return null;
+  if (result.kind !== 'linearizable') {
+    return null;
+  }
   const steps: OrderStep[] = [];
   let state = initial;
   for (const index of Array.from(result.order, (id) => idAt(others, id))) {
     const [next, ...more] = searcher.isExhausted ? [] : model.step(state, calls[index]!.action);
-    if (next === undefined || more.length > 0) return null;
+    if (next === undefined || more.length > 0) {
+      return null;
+    }
     state = next;
     steps.push({ index, state });
   }
@@ -191,7 +201,9 @@ function findWindow(
   isContradiction: (items: readonly CallRef[], initial: unknown) => boolean,
 ): readonly CallRef[] | null {
   const { anyState } = model;
-  if (anyState === undefined) return null;
+  if (anyState === undefined) {
+    return null;
+  }
   const alwaysFails = (items: readonly CallRef[]): boolean => isContradiction(items, anyState);
   // A contradiction is easier to understand if no call overlaps the last one, so first try making all overlapping calls optional.
   const isolated = isolateLastCall(model, prefix, end);
@@ -218,7 +230,9 @@ class BoundedSearch {
 
   run(problem: Problem, workLimit: number): LinearizationResult {
     this.#costLeft -= problem.calls.length + costPerAttempt;
-    if (this.isExhausted) return { kind: 'gave-up', reason: 'time', explained: 0 };
+    if (this.isExhausted) {
+      return { kind: 'gave-up', reason: 'time', explained: 0 };
+    }
     let remaining = workLimit;
     const workLimitReached = (): boolean => {
       this.#workLeft--;
@@ -237,8 +251,11 @@ function gallopingSearch(low: number, high: number, predicate: (id: number) => b
   let from = low;
   let to = high;
   for (let step = 1; from + step <= to; step *= 2) {
-    if (predicate(from + step - 1)) to = from + step - 1;
-    else from += step;
+    if (predicate(from + step - 1)) {
+      to = from + step - 1;
+    } else {
+      from += step;
+    }
   }
   return binarySearch(from, to, predicate);
 }
@@ -257,6 +274,8 @@ function latestWindow(
     if (isContradiction(last(count))) {
       return last(gallopingSearch(Math.floor(count / 2) + 1, count, (smaller) => isContradiction(last(smaller))));
     }
-    if (count === prefix.length) return null;
+    if (count === prefix.length) {
+      return null;
+    }
   }
 }

@@ -32,13 +32,19 @@ export function checkAcksDelivered(observations: Observations, log: Log, finding
   const uncheckedNodes: string[] = [];
   let restored = 0;
   const members = readsOfMembers(observations);
-  if (members.size === 0) for (const ack of acks) unchecked.add(ack);
+  if (members.size === 0) {
+    for (const ack of acks) {
+      unchecked.add(ack);
+    }
+  }
   for (const [node, readIndices] of members) {
     const state = new FinalState(node, observations, readIndices);
     let gaps = false;
     for (const ack of acks) {
       const verdict = state.classify(ack);
-      if (verdict === 'delivered') continue;
+      if (verdict === 'delivered') {
+        continue;
+      }
       // The message's position is covered by a snapshot that the node received, and reads cannot see inside snapshots. Assume that the snapshot
       // contains the message, provided that some node was seen to deliver it.
       if (verdict === 'restored' && log.firstDelivery(ack.id) !== null) {
@@ -52,9 +58,13 @@ export function checkAcksDelivered(observations: Observations, log: Log, finding
         addToList(losses, ack, verdict);
       }
     }
-    if (gaps) uncheckedNodes.push(node);
+    if (gaps) {
+      uncheckedNodes.push(node);
+    }
   }
-  for (const [ack, found] of losses) findings.add('lost', ack.completed, () => lost(observations, log, ack, found));
+  for (const [ack, found] of losses) {
+    findings.add('lost', ack.completed, () => lost(observations, log, ack, found));
+  }
   checkAckPositions(observations, log, findings);
   const example = acks.find((ack) => unchecked.has(ack)) ?? null;
   return { unchecked: unchecked.size, uncheckedNodes, example, restored };
@@ -63,9 +73,15 @@ export function checkAcksDelivered(observations: Observations, log: Log, finding
 /** Maps each node to the indices of its reads, sorted by boot and then by time. Nodes that left the cluster are omitted. */
 function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, number[]> {
   const members = new Map<string, number[]>();
-  for (const node of nodes) if (!departed.has(node)) members.set(node, []);
+  for (const node of nodes) {
+    if (!departed.has(node)) {
+      members.set(node, []);
+    }
+  }
   reads.forEach(({ node }, index) => void members.get(node)?.push(index));
-  for (const readIndices of members.values()) readIndices.sort((a, b) => reads[a]!.boot - reads[b]!.boot || a - b);
+  for (const readIndices of members.values()) {
+    readIndices.sort((a, b) => reads[a]!.boot - reads[b]!.boot || a - b);
+  }
   return members;
 }
 
@@ -112,11 +128,17 @@ class FinalState {
     const coveringRead = reads[this.#readByPosition.get(position)];
     if (position > this.#restored) {
       const last = this.#finals.endingBefore(position, Math.max(completed, coveringRead?.completed ?? 0));
-      if (last !== null) return { node: this.#node, read: last, replacedBy: null };
+      if (last !== null) {
+        return { node: this.#node, read: last, replacedBy: null };
+      }
     }
-    if (coveringRead === undefined) return position <= this.#restored ? 'restored' : 'unknown';
+    if (coveringRead === undefined) {
+      return position <= this.#restored ? 'restored' : 'unknown';
+    }
     const deliveredId = coveringRead.ids[position - coveringRead.from]!;
-    if (deliveredId === id || this.#hasAnywhere(id)) return 'delivered';
+    if (deliveredId === id || this.#hasAnywhere(id)) {
+      return 'delivered';
+    }
     return { node: this.#node, read: coveringRead, replacedBy: messages[deliveredId]! };
   }
 
@@ -132,7 +154,9 @@ class FinalState {
     for (const index of this.#readIndices) {
       const { ids, from } = reads[index]!;
       ids.forEach((id, offset) => {
-        if (this.#readByPosition.get(from + offset) === index) delivered[id] = 1;
+        if (this.#readByPosition.get(from + offset) === index) {
+          delivered[id] = 1;
+        }
       });
     }
     return delivered;
@@ -153,7 +177,9 @@ class FinalReads {
     this.#reads = reads.toSorted((a, b) => a.invoked - b.invoked);
     let shortest: Read | undefined;
     for (const read of this.#reads.toReversed()) {
-      if (shortest === undefined || read.end <= shortest.end) shortest = read;
+      if (shortest === undefined || read.end <= shortest.end) {
+        shortest = read;
+      }
       this.#shortest.push(shortest);
     }
     this.#shortest.reverse();
@@ -225,15 +251,21 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
   acks.forEach((ack, index) => {
     positions[ack.id] = ack.position;
     const other = ackAt.get(ack.position);
-    if (other < 0) ackAt.set(ack.position, index);
-    else if (!log.hasConflict(ack.position))
+    if (other < 0) {
+      ackAt.set(ack.position, index);
+    } else if (!log.hasConflict(ack.position)) {
       findings.add('split-brain', ack.completed, () => sharedPosition(acks[other]!, ack));
+    }
   });
   const confirmed = confirmedBy(reads, positions);
   for (const ack of acks) {
-    if (confirmed[ack.id] === 1) continue;
+    if (confirmed[ack.id] === 1) {
+      continue;
+    }
     const delivery = log.firstDelivery(ack.id);
-    if (delivery === null) continue;
+    if (delivery === null) {
+      continue;
+    }
     const read = reads[delivery.read]!;
     findings.add('wrong-ack', ack.completed, () => ({
       sentence: `Message ${JSON.stringify(ack.message)} was acknowledged${formatAckNode(ack)} at position ${ack.position} (operation #${ack.completed}), but ${read.node} delivered it at position ${delivery.position} (operation #${read.completed}).`,
@@ -250,7 +282,9 @@ function confirmedBy(reads: readonly Read[], positions: Float64Array): Uint8Arra
   for (const { ids, from } of reads) {
     for (let offset = 0; offset < ids.length; offset++) {
       const id = ids[offset]!;
-      if (positions[id] === from + offset) confirmed[id] = 1;
+      if (positions[id] === from + offset) {
+        confirmed[id] = 1;
+      }
     }
   }
   return confirmed;

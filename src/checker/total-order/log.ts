@@ -27,7 +27,9 @@ export class Log {
     this.#entries = new PositionTable(messages.length);
     this.#firstReads = new Int32Array(messages.length).fill(-1);
     this.#firstPositions = new Float64Array(messages.length);
-    for (const [readIndex, read] of reads.entries()) this.#addRead(read, readIndex);
+    for (const [readIndex, read] of reads.entries()) {
+      this.#addRead(read, readIndex);
+    }
   }
 
   #addRead({ ids, from }: Read, readIndex: number): void {
@@ -35,8 +37,9 @@ export class Log {
       const id = ids[offset]!;
       const position = from + offset;
       const entry = this.#entries.get(position);
-      if (entry < 0) this.#append(position, id, readIndex);
-      else if (this.ids[entry] !== id && this.#conflictingReads[entry] === -1) {
+      if (entry < 0) {
+        this.#append(position, id, readIndex);
+      } else if (this.ids[entry] !== id && this.#conflictingReads[entry] === -1) {
         this.#conflictingReads[entry] = readIndex;
         this.conflictCount++;
       }
@@ -95,7 +98,9 @@ export function checkLog(observations: Observations, log: Log, findings: Anomaly
   }
   for (let id = 0; id < observations.messages.length; id++) {
     const delivery = log.firstDelivery(id);
-    if (delivery !== null) checkIntegrity(observations, id, delivery, findings);
+    if (delivery !== null) {
+      checkIntegrity(observations, id, delivery, findings);
+    }
   }
 }
 
@@ -131,7 +136,9 @@ function checkIntegrity(
 export function isPremature(observations: Observations, log: Log, id: number): boolean {
   const delivery = log.firstDelivery(id);
   const broadcast = observations.broadcasts[id];
-  if (delivery === null || broadcast === undefined) return false;
+  if (delivery === null || broadcast === undefined) {
+    return false;
+  }
   return broadcast.invoked > observations.reads[delivery.read]!.completed;
 }
 
@@ -143,8 +150,11 @@ function toRanges(positions: readonly number[]): (readonly [first: number, last:
   const ranges: [number, number][] = [];
   for (const position of Float64Array.from(positions).sort()) {
     const range = ranges.at(-1);
-    if (range !== undefined && range[1] === position - 1) range[1] = position;
-    else ranges.push([position, position]);
+    if (range !== undefined && range[1] === position - 1) {
+      range[1] = position;
+    } else {
+      ranges.push([position, position]);
+    }
   }
   return ranges;
 }

@@ -34,7 +34,9 @@ export class MessageIds {
   /** Returns a message's ID, assigning the next one if the message is new. */
   #intern(message: string): number {
     const id = this.#ids.get(message);
-    if (id !== undefined) return id;
+    if (id !== undefined) {
+      return id;
+    }
     this.add(message);
     return this.messages.length - 1;
   }

@@ -81,7 +81,9 @@ export interface Read {
 
 export function observe(history: Iterable<Operation>): Observations {
   const observer = new Observer();
-  for (const operation of history) observer.add(operation);
+  for (const operation of history) {
+    observer.add(operation);
+  }
   return observer.end();
 }
 
@@ -117,8 +119,9 @@ class Observer {
       return;
     }
     const client = this.#clients.get(process);
-    if (type === 'invoke') this.#begin(operation, getOrCreate(this.#clients, process, newClient));
-    else if (client !== undefined && client.call !== null) {
+    if (type === 'invoke') {
+      this.#begin(operation, getOrCreate(this.#clients, process, newClient));
+    } else if (client !== undefined && client.call !== null) {
       this.#complete(client.call, operation, type, client.broadcast);
       client.call = null;
     }
@@ -128,14 +131,18 @@ class Observer {
     const { messages } = this.#ids;
     const acks = this.#broadcasts.filter(isAck);
     const expected = new PositionTable(messages.length);
-    for (const { position, id } of acks) expected.set(position, id);
+    for (const { position, id } of acks) {
+      expected.set(position, id);
+    }
     // Process the reads only now, when every broadcast message already has its ID. A message's ID then equals its index in `broadcasts`, and any
     // higher ID marks a message that was delivered but never broadcast.
     const reads = this.#reads
       .sort((a, b) => a.invocation.index - b.invocation.index)
       .map(({ invocation, completion }) => toRead(invocation, completion, this.#ids, expected))
       .sort((a, b) => a.completed - b.completed);
-    for (const { node } of reads) this.#nodes.add(node);
+    for (const { node } of reads) {
+      this.#nodes.add(node);
+    }
     return {
       messages,
       broadcasts: this.#broadcasts,
@@ -153,9 +160,15 @@ class Observer {
     client.call = invocation;
     client.broadcast = null;
     checkCall({ invocation, completion: null }, totalOrderVocabulary);
-    if (node !== undefined) this.#nodes.add(node);
-    if (f === 'deliveries' || f === 'open-session') return;
-    if (typeof message !== 'string') throw malformed(invocation, 'the value of a broadcast must be a string');
+    if (node !== undefined) {
+      this.#nodes.add(node);
+    }
+    if (f === 'deliveries' || f === 'open-session') {
+      return;
+    }
+    if (typeof message !== 'string') {
+      throw malformed(invocation, 'the value of a broadcast must be a string');
+    }
     const id = this.#broadcasts.length;
     if (!this.#ids.add(message)) {
       throw malformed(invocation, `message ${JSON.stringify(message)} is broadcast twice`);
@@ -179,12 +192,16 @@ class Observer {
     broadcast: Mutable<Broadcast> | null,
   ): void {
     if (broadcast === null) {
-      if (type === 'ok' && invocation.f === 'deliveries') this.#reads.push({ invocation, completion });
+      if (type === 'ok' && invocation.f === 'deliveries') {
+        this.#reads.push({ invocation, completion });
+      }
       return;
     }
     broadcast.outcome = type;
     broadcast.completed = completion.index;
-    if (type !== 'ok') return;
+    if (type !== 'ok') {
+      return;
+    }
     const { message, position } = broadcastValue(completion);
     if (message !== broadcast.message) {
       this.#mismatchedAcks.push({ broadcast, acknowledged: message });
@@ -192,16 +209,25 @@ class Observer {
     }
     broadcast.position = position;
     broadcast.node = completion.node ?? broadcast.node;
-    if (isAck(broadcast)) this.#completedAcks.push(broadcast);
+    if (isAck(broadcast)) {
+      this.#completedAcks.push(broadcast);
+    }
   }
 
   /** Tracks which nodes join and leave the cluster, based on the `join` and `leave` nemesis operations. */
   #trackMembership({ f, value }: Operation): void {
-    if (f !== 'join' && f !== 'leave') return;
+    if (f !== 'join' && f !== 'leave') {
+      return;
+    }
     for (const node of parseNodeNames(value)) {
-      if (f === 'leave') this.#departed.add(node);
-      else this.#departed.delete(node);
-      if (f === 'join') this.#joined.add(node);
+      if (f === 'leave') {
+        this.#departed.add(node);
+      } else {
+        this.#departed.delete(node);
+      }
+      if (f === 'join') {
+        this.#joined.add(node);
+      }
     }
   }
 }
@@ -219,7 +245,9 @@ function inferSnapshots(reads: readonly Read[], joined: ReadonlySet<string>): Re
   const bootOf = ({ node, boot }: Read): string => `${boot} ${node}`;
   const firstPositions = new Map<string, number>();
   for (const read of reads) {
-    if (read.ids.length === 0) continue;
+    if (read.ids.length === 0) {
+      continue;
+    }
     firstPositions.set(bootOf(read), Math.min(read.from, firstPositions.get(bootOf(read)) ?? read.from));
   }
   return reads.map((read) => {
@@ -255,7 +283,9 @@ function toRead(invocation: Operation, completion: Operation, messageIds: Messag
 
 function broadcastValue(completion: Operation): BroadcastValue {
   const { message, position } = recordOf(completion.value);
-  if (typeof message === 'string' && isPosition(position)) return { message, position };
+  if (typeof message === 'string' && isPosition(position)) {
+    return { message, position };
+  }
   throw malformed(
     completion,
     'the value of an acknowledgement must be {"message","position"}, with positions starting at 1',
@@ -266,8 +296,12 @@ function deliveriesValue(completion: Operation): DeliveriesValue {
   const { node, boot, from, messages, snapshot } = recordOf(completion.value);
   const wellFormed = Array.isArray(messages) && messages.every((message) => typeof message === 'string');
   if (wellFormed && typeof node === 'string' && isPosition(boot) && isPosition(from)) {
-    if (snapshot === undefined) return { node, boot, from, messages };
-    if (snapshot === 0 || isPosition(snapshot)) return { node, boot, from, messages, snapshot };
+    if (snapshot === undefined) {
+      return { node, boot, from, messages };
+    }
+    if (snapshot === 0 || isPosition(snapshot)) {
+      return { node, boot, from, messages, snapshot };
+    }
   }
   throw malformed(
     completion,

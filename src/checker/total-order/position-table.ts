@@ -15,8 +15,11 @@ export class PositionTable {
   }
 
   set(position: number, value: number): void {
-    if (position < this.#dense.length) this.#dense[position] = value;
-    else this.#sparse.set(position, value);
+    if (position < this.#dense.length) {
+      this.#dense[position] = value;
+    } else {
+      this.#sparse.set(position, value);
+    }
   }
 
   /** Sets all positions from `first` to `last`, inclusive. */

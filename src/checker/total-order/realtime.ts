@@ -45,7 +45,9 @@ export class PositionClaims {
 
   /** Records that an acknowledgement or read revealed a log position. Ignores position 0, which means "no position". */
   #add(source: number, completed: number, position: number): void {
-    if (position === 0) return;
+    if (position === 0) {
+      return;
+    }
     this.#sources[this.length] = source;
     this.#completions[this.length] = completed;
     this.#positions[this.length] = position;
@@ -65,7 +67,9 @@ export class PositionClaims {
     const source = this.#sources[index]!;
     const position = this.position(index);
     const ack = acks[source];
-    if (ack !== undefined) return { ...ack, deliveredBy: null };
+    if (ack !== undefined) {
+      return { ...ack, deliveredBy: null };
+    }
     const { completed, ids, from, node } = reads[source - acks.length]!;
     return { completed, position, message: messages[ids[position - from]!]!, deliveredBy: node };
   }
@@ -73,7 +77,11 @@ export class PositionClaims {
 
 /** Returns the highest position in a read on which all nodes agree, or 0 if there is none. */
 function lastAgreedPosition({ from, end }: Read, log: Log): number {
-  for (let position = end; position >= from; position--) if (!log.hasConflict(position)) return position;
+  for (let position = end; position >= from; position--) {
+    if (!log.hasConflict(position)) {
+      return position;
+    }
+  }
   return 0;
 }
 
@@ -98,7 +106,9 @@ export function checkRealtimeOrder(
   }
   log.positions.forEach((position, entry) => {
     const id = log.ids[entry]!;
-    if (position >= lowest[id]! || log.hasConflict(position)) return;
+    if (position >= lowest[id]! || log.hasConflict(position)) {
+      return;
+    }
     lowest[id] = position;
     proofs[id] = reads[log.reads[entry]!]!.completed;
   });
@@ -106,12 +116,18 @@ export function checkRealtimeOrder(
   let scannedCount = 0;
   for (const { id, message, invoked } of observations.broadcasts) {
     for (; claims.completed(scannedCount) < invoked; scannedCount++) {
-      if (highest < 0 || claims.position(scannedCount) > claims.position(highest)) highest = scannedCount;
+      if (highest < 0 || claims.position(scannedCount) > claims.position(highest)) {
+        highest = scannedCount;
+      }
     }
     const position = lowest[id]!;
-    if (highest < 0 || position > claims.position(highest)) continue;
+    if (highest < 0 || position > claims.position(highest)) {
+      continue;
+    }
     // Skip a message that was delivered before it was broadcast, because it has already been reported as a phantom.
-    if (isPremature(observations, log, id)) continue;
+    if (isPremature(observations, log, id)) {
+      continue;
+    }
     const before = claims.claim(highest);
     const earlier =
       before.deliveredBy === null
@@ -136,12 +152,18 @@ export function checkPositionGaps(
   claims: PositionClaims,
   findings: AnomalyCollector,
 ): void {
-  if (findings.total > 0) return;
+  if (findings.total > 0) {
+    return;
+  }
   const { broadcasts } = observations;
   let invokedCount = 0;
   for (let index = 0; index < claims.length; index++) {
-    while ((broadcasts[invokedCount]?.invoked ?? Number.POSITIVE_INFINITY) < claims.completed(index)) invokedCount++;
-    if (claims.position(index) <= invokedCount) continue;
+    while ((broadcasts[invokedCount]?.invoked ?? Number.POSITIVE_INFINITY) < claims.completed(index)) {
+      invokedCount++;
+    }
+    if (claims.position(index) <= invokedCount) {
+      continue;
+    }
     const claim = claims.claim(index);
     const count = invokedCount;
     findings.add('gap', claim.completed, () => ({

@@ -15,11 +15,15 @@ interface View {
  * (`duplicated`), or orders two messages differently from another sequence (`reordered`).
  */
 export function checkViews(observations: Observations, log: Log, findings: AnomalyCollector): void {
-  for (const read of observations.reads) checkResponseGap(read, findings);
+  for (const read of observations.reads) {
+    checkResponseGap(read, findings);
+  }
   const views = groupViews(observations);
   checkDuplicates(observations, log, new Set(views.values()), findings);
   // If the reads agree on the message at every position, all nodes delivered in the same order, so there is nothing to compare.
-  if (log.conflictCount === 0) return;
+  if (log.conflictCount === 0) {
+    return;
+  }
   const inThisView = new FirstDeliveries(observations);
   const inOtherView = new FirstDeliveries(observations);
   for (const [conflictingView, others] of pairConflictingViews(observations, log, views)) {
@@ -33,7 +37,9 @@ export function checkViews(observations: Observations, log: Log, findings: Anoma
 
 function checkResponseGap(read: Read, findings: AnomalyCollector): void {
   const { requestedFrom, from, node } = read;
-  if (requestedFrom === null || from <= requestedFrom || read.ids.length === 0 || from - 1 <= read.restored) return;
+  if (requestedFrom === null || from <= requestedFrom || read.ids.length === 0 || from - 1 <= read.restored) {
+    return;
+  }
   findings.add('gap', read.completed, () => ({
     sentence: `${node} was queried for deliveries from position ${requestedFrom}, but its response starts at position ${from} (operation #${read.completed}).`,
     operations: sortedIndices(read.invoked, read.completed),
@@ -69,7 +75,9 @@ function checkDuplicates(
 ): void {
   const found = new Set<number>();
   const report = (id: number, first: Delivery, second: Delivery): void => {
-    if (found.has(id)) return;
+    if (found.has(id)) {
+      return;
+    }
     found.add(id);
     findings.add('duplicated', observations.broadcasts[id]?.invoked ?? second.read.completed, () =>
       duplicate(observations.messages[id]!, first, second),
@@ -110,11 +118,16 @@ function duplicatesInViews({ messages }: Observations, views: ReadonlySet<View>,
 function duplicatesInLog({ messages, reads }: Observations, log: Log, report: Report): void {
   const entryOf = new Int32Array(messages.length).fill(-1);
   log.positions.forEach((position, entry) => {
-    if (log.hasConflict(position)) return;
+    if (log.hasConflict(position)) {
+      return;
+    }
     const id = log.ids[entry]!;
     const other = entryOf[id]!;
-    if (other < 0) entryOf[id] = entry;
-    else report(id, deliveryOf(reads, log, other), deliveryOf(reads, log, entry));
+    if (other < 0) {
+      entryOf[id] = entry;
+    } else {
+      report(id, deliveryOf(reads, log, other), deliveryOf(reads, log, entry));
+    }
   });
 }
 
@@ -150,9 +163,13 @@ function pairConflictingViews({ reads }: Observations, log: Log, viewOf: Readonl
   const viewsByConflict = new Map<View, View[]>();
   for (const view of new Set(viewOf.values())) {
     const entry = firstDifference(view, log);
-    if (entry === null) continue;
+    if (entry === null) {
+      continue;
+    }
     const conflictingView = viewOf.get(reads[log.reads[entry]!]!)!;
-    if (conflictingView === view) continue;
+    if (conflictingView === view) {
+      continue;
+    }
     addToList(viewsByConflict, conflictingView, view);
   }
   return viewsByConflict;
@@ -166,7 +183,9 @@ function firstDifference(view: View, log: Log): number | null {
   for (const read of view.reads) {
     for (let offset = 0; offset < read.ids.length; offset++) {
       const entry = log.entryAt(read.from + offset);
-      if (log.ids[entry] !== read.ids[offset]) return entry;
+      if (log.ids[entry] !== read.ids[offset]) {
+        return entry;
+      }
     }
   }
   return null;
@@ -188,11 +207,15 @@ class FirstDeliveries {
   }
 
   load({ reads }: View): void {
-    for (const id of this.ids) this.#positions[id] = 0;
+    for (const id of this.ids) {
+      this.#positions[id] = 0;
+    }
     this.ids = [];
     for (const read of reads) {
       read.ids.forEach((id, offset) => {
-        if (this.#positions[id] !== 0) return;
+        if (this.#positions[id] !== 0) {
+          return;
+        }
         this.#positions[id] = read.from + offset;
         this.#reads[id] = read;
         this.ids.push(id);

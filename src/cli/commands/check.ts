@@ -24,12 +24,19 @@ export function configure(command: Command, exit: Exit): void {
       const terminal = new Terminal();
       // A check cannot stop gracefully, so Ctrl-C keeps its default action.
       const emit = (event: ProgressEvent): void => {
-        if ('message' in event) terminal.logText(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}`);
+        if ('message' in event) {
+          terminal.logText(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}`);
+        }
       };
       const result = await checkRunOrFile(path, options, { interrupt: new Interrupt(), emit });
-      if (result.error !== undefined) terminal.printError(result.error);
-      if (json) terminal.printJson(result);
-      else printCheck(terminal, result, options.report);
+      if (result.error !== undefined) {
+        terminal.printError(result.error);
+      }
+      if (json) {
+        terminal.printJson(result);
+      } else {
+        printCheck(terminal, result, options.report);
+      }
       exit(result.status);
     });
 }
@@ -37,8 +44,13 @@ export function configure(command: Command, exit: Exit): void {
 function printCheck(terminal: Terminal, result: CheckResult, report: string | undefined): void {
   const { status, valid, summary, error } = result;
   const verdict = valid === 'unknown' ? `of unknown validity: ${summary}` : 'valid';
-  if (status !== exitStatus.failure) terminal.printVerdict(valid, headlineOf(result));
-  else terminal.printVerdict(null, `The report was not written. The history is ${verdict}`);
+  if (status !== exitStatus.failure) {
+    terminal.printVerdict(valid, headlineOf(result));
+  } else {
+    terminal.printVerdict(null, `The report was not written. The history is ${verdict}`);
+  }
   printResults(terminal, result);
-  if (report !== undefined && error === undefined) printReportPath(terminal, report);
+  if (report !== undefined && error === undefined) {
+    printReportPath(terminal, report);
+  }
 }

@@ -19,11 +19,14 @@ export function configure(command: Command, exit: Exit): void {
   command.action(async (args: WithJsonFlag<DoctorFlags>) => {
     const terminal = new Terminal();
     const checks = await runChecks(args, (line) => terminal.log(line));
-    if (args.json) terminal.printJson({ checks });
-    else {
+    if (args.json) {
+      terminal.printJson({ checks });
+    } else {
       for (const { ok, name, detail, remedy } of checks) {
         terminal.print(`${ok ? 'ok     ' : 'missing'}  ${name}: ${detail}`);
-        if (!ok && remedy !== undefined) terminal.print(`         ${remedy}`);
+        if (!ok && remedy !== undefined) {
+          terminal.print(`         ${remedy}`);
+        }
       }
     }
     exit(checks.every((check) => check.ok) ? exitStatus.valid : exitStatus.failure);
@@ -34,11 +37,18 @@ export function configure(command: Command, exit: Exit): void {
     .action(async ({ all = false, json }: WithJsonFlag<{ all?: boolean }>) => {
       const terminal = new Terminal();
       const { removed, kept } = await cleanDocker({ all });
-      if (json) terminal.printJson({ removed, kept });
-      else {
-        for (const { kind, name } of removed) terminal.print(`removed ${kind} ${name}`);
-        for (const { run, reason } of kept) terminal.print(`kept run ${run}: ${reason}`);
-        if (removed.length === 0) terminal.print('nothing to remove');
+      if (json) {
+        terminal.printJson({ removed, kept });
+      } else {
+        for (const { kind, name } of removed) {
+          terminal.print(`removed ${kind} ${name}`);
+        }
+        for (const { run, reason } of kept) {
+          terminal.print(`kept run ${run}: ${reason}`);
+        }
+        if (removed.length === 0) {
+          terminal.print('nothing to remove');
+        }
       }
       exit(exitStatus.valid);
     });
@@ -50,11 +60,14 @@ interface DoctorFlags {
 }
 
 async function runChecks({ kubernetes, system: module }: DoctorFlags, log: (line: string) => void) {
-  if (kubernetes === undefined && module !== undefined)
+  if (kubernetes === undefined && module !== undefined) {
     throw new UsageError('bad-option', '--system requires --kubernetes', { remedy: 'Omit it.' });
+  }
   const loaded = await loadSystem(module);
   const system = loaded.definition;
-  if (kubernetes === undefined) return [await checkSimulator(), ...(await dockerDoctor({ system, log }))];
+  if (kubernetes === undefined) {
+    return [await checkSimulator(), ...(await dockerDoctor({ system, log }))];
+  }
   const spec = resolveSpec({ backend: 'docker', kubernetes, system: loaded, nemeses: [] }, 1);
   return kubernetesDoctor({ target: kubernetes, system, systemOptions: spec.system.options, log });
 }
@@ -68,7 +81,9 @@ async function checkSimulator(): Promise<DoctorCheck> {
   try {
     const { results, virtualNs } = await simulateRun(options);
     const durationMs = Math.round(performance.now() - startMs);
-    if (results.valid === false) return { name, ok: false, detail: results.summary };
+    if (results.valid === false) {
+      return { name, ok: false, detail: results.summary };
+    }
     return {
       name,
       ok: true,

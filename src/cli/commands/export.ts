@@ -31,28 +31,37 @@ export function configure(command: Command): void {
 async function exportHistory(path: string, { format, from, output }: ExportArguments): Promise<void> {
   const terminal = new Terminal();
   const { operations, warnings } = isFolder(path) ? readRunHistory(path) : readHistory(path, from);
-  for (const warning of warnings) terminal.log(`warning: ${warning}`);
+  for (const warning of warnings) {
+    terminal.log(`warning: ${warning}`);
+  }
   const lines = format === 'edn' ? ednLines(operations, isIndependent(operations)) : jsonLines(operations);
   await write(lines, output);
 }
 
 function* jsonLines(operations: readonly Operation[]): Generator<string> {
-  for (const operation of operations) yield formatOperation(operation);
+  for (const operation of operations) {
+    yield formatOperation(operation);
+  }
 }
 
 async function write(lines: Iterable<string>, output: string | undefined): Promise<void> {
   try {
-    if (output !== undefined) writeOutput(output, toChunks(lines));
-    else {
+    if (output !== undefined) {
+      writeOutput(output, toChunks(lines));
+    } else {
       const chunks = Readable.from(toChunks(lines));
       // A terminal would interpret control characters. Both export formats allow them to be escaped.
       await pipeline(process.stdout.isTTY ? chunks.map(escapeControlLines) : chunks, process.stdout, { end: false });
     }
   } catch (thrown) {
-    if (thrown instanceof UsageError) throw thrown;
+    if (thrown instanceof UsageError) {
+      throw thrown;
+    }
     const { code, message } = asChaosError(thrown, `cannot write ${output ?? 'to standard output'}`);
     // It is not an error for the reader to close the pipe early, as `head` does.
-    if (output === undefined && code === 'EPIPE') return;
+    if (output === undefined && code === 'EPIPE') {
+      return;
+    }
     throw new ChaosError(code, message, {
       remedy: 'Pass a writable file to --output.',
       cause: thrown,
@@ -67,9 +76,13 @@ function* toChunks(lines: Iterable<string>): Generator<string> {
   let chunk = '';
   for (const line of lines) {
     chunk += line;
-    if (chunk.length < chunkLength) continue;
+    if (chunk.length < chunkLength) {
+      continue;
+    }
     yield chunk;
     chunk = '';
   }
-  if (chunk !== '') yield chunk;
+  if (chunk !== '') {
+    yield chunk;
+  }
 }

@@ -60,18 +60,27 @@ export function configure(command: Command): void {
       const selected = Object.entries(lists)
         .filter(([title]) => topic === undefined || title === topic)
         .map(([title, list]) => [title, select(list(args.runsDir), title, name)] as const);
-      if (args.json) return terminal.printJson(Object.fromEntries(selected));
+      if (args.json) {
+        return terminal.printJson(Object.fromEntries(selected));
+      }
       const print = topic === undefined ? printNames : name === undefined ? printList : printDetails;
-      for (const [title, items] of selected) print(terminal, title, items);
-      if (topic === undefined) terminal.print('More: raft-chaos list TOPIC [NAME]');
+      for (const [title, items] of selected) {
+        print(terminal, title, items);
+      }
+      if (topic === undefined) {
+        terminal.print('More: raft-chaos list TOPIC [NAME]');
+      }
     });
 }
 
 function select(items: readonly ListItem[], topic: string, name: string | undefined): readonly ListItem[] {
   const names = items.map((item) => item.name);
-  if (name === undefined) return items;
-  if (!names.includes(name))
+  if (name === undefined) {
+    return items;
+  }
+  if (!names.includes(name)) {
     throw unknownNameError('bad-option', `name among the ${topic}`, name, names.slice(-maxRuns));
+  }
   return items.filter((item) => item.name === name);
 }
 
@@ -83,13 +92,21 @@ function printNames(terminal: Terminal, topic: string, items: readonly ListItem[
 function printList(terminal: Terminal, topic: string, items: readonly ListItem[]): void {
   terminal.print(`${topic}:${items.length === 0 ? ' none' : ''}`);
   if (topic === 'runs') {
-    for (const { valid = null, name, summary } of items.slice(-maxRuns)) terminal.printRow(valid, name, summary);
-    if (items.length > maxRuns) terminal.print(`These are the newest ${maxRuns}. --json lists all ${items.length}.`);
+    for (const { valid = null, name, summary } of items.slice(-maxRuns)) {
+      terminal.printRow(valid, name, summary);
+    }
+    if (items.length > maxRuns) {
+      terminal.print(`These are the newest ${maxRuns}. --json lists all ${items.length}.`);
+    }
     return;
   }
   const width = Math.max(...items.map(({ name }) => name.length));
-  for (const { name, summary } of items) terminal.printText(`  ${name.padEnd(width)}  `, summary);
-  if (items.some(({ options }) => options !== undefined)) terminal.print(`Options: raft-chaos list ${topic} NAME`);
+  for (const { name, summary } of items) {
+    terminal.printText(`  ${name.padEnd(width)}  `, summary);
+  }
+  if (items.some(({ options }) => options !== undefined)) {
+    terminal.print(`Options: raft-chaos list ${topic} NAME`);
+  }
 }
 
 function printDetails(terminal: Terminal, _topic: string, items: readonly ListItem[]): void {
@@ -97,8 +114,9 @@ function printDetails(terminal: Terminal, _topic: string, items: readonly ListIt
     terminal.print(name);
     terminal.printText('  ', summary);
     const width = Math.max(...Object.keys(options).map((option) => option.length)) + 1;
-    for (const [option, description] of Object.entries(options))
+    for (const [option, description] of Object.entries(options)) {
       terminal.printText(`    ${`${option}=`.padEnd(width)}  `, description);
+    }
   }
 }
 

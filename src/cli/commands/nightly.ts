@@ -1,11 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { executeBatch } from '../../api/batch.ts';
-import { collectJob } from '../../nightly/kubernetes/job.ts';
-import { runNightly } from '../../nightly/nightly.ts';
-import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
-import { mergeShards, type NightlyResult } from '../../nightly/result.ts';
-import { runShard } from '../../nightly/kubernetes/shard.ts';
 import {
   collectOptions,
   dryRunOption,
@@ -19,11 +14,16 @@ import { exitStatus } from '../../api/status.ts';
 import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
-import { type BisectResult, bisect } from '../../nightly/bisect.ts';
-import { readNightly, readNightlyRecord } from '../../nightly/folder.ts';
 import { optionsOfSpec } from '../../controller/spec/command.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
+import { type BisectResult, bisect } from '../../nightly/bisect.ts';
+import { readNightly, readNightlyRecord } from '../../nightly/folder.ts';
+import { collectJob } from '../../nightly/kubernetes/job.ts';
+import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
+import { runShard } from '../../nightly/kubernetes/shard.ts';
+import { runNightly } from '../../nightly/nightly.ts';
 import { reportFailures } from '../../nightly/report/issues.ts';
+import { mergeShards, type NightlyResult } from '../../nightly/result.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { executeJob } from '../job.ts';
@@ -116,14 +116,22 @@ async function openIssues(folder: string, { json }: WithJsonFlag<object>): Promi
   const { GITHUB_API_URL: api = 'https://api.github.com', GITHUB_SERVER_URL: server, GITHUB_RUN_ID: run } = process.env;
   const runUrl = server === undefined || run === undefined ? null : `${server}/${name}/actions/runs/${run}`;
   const issues = await reportFailures(findings, { api, name, token: requireEnv('GITHUB_TOKEN') }, runUrl);
-  if (json) return terminal.printJson({ issues });
-  for (const { done, issue, fingerprint } of issues) terminal.print(`${done} ${issue}: ${fingerprint}`);
-  if (issues.length === 0) terminal.print('no failures to report');
+  if (json) {
+    return terminal.printJson({ issues });
+  }
+  for (const { done, issue, fingerprint } of issues) {
+    terminal.print(`${done} ${issue}: ${fingerprint}`);
+  }
+  if (issues.length === 0) {
+    terminal.print('no failures to report');
+  }
 }
 
 function requireEnv(name: string): string {
   const value = process.env[name];
-  if (value) return value;
+  if (value) {
+    return value;
+  }
   throw new UsageError('no-repository', `${name} is not set`, {
     remedy: 'Set GITHUB_REPOSITORY to owner/name, and GITHUB_TOKEN to a token that may write its issues.',
   });
@@ -171,6 +179,9 @@ async function bisectRun(folder: string, { good, bad, build, times }: BisectOpti
 }
 
 function printCommits(terminal: Terminal, { commits, subject }: BisectResult): void {
-  if (commits.length <= 1) terminal.print(`first bad commit: ${commits[0]} ${subject}`);
-  else terminal.print(`the first bad commit is one of these, some of which could not be tested: ${commits.join(' ')}`);
+  if (commits.length <= 1) {
+    terminal.print(`first bad commit: ${commits[0]} ${subject}`);
+  } else {
+    terminal.print(`the first bad commit is one of these, some of which could not be tested: ${commits.join(' ')}`);
+  }
 }

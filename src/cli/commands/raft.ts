@@ -17,8 +17,11 @@ export function configure(command: Command): void {
     .action(async (from: string, path: string, { json }: WithJsonFlag<object>) => {
       const content = await backUp({ from, path });
       const terminal = new Terminal();
-      if (json) terminal.printJson(content);
-      else terminal.print(`${path} has ${describeRecovery(content)}`);
+      if (json) {
+        terminal.printJson(content);
+      } else {
+        terminal.print(`${path} has ${describeRecovery(content)}`);
+      }
     });
   addOptions(command.command('recover'), {})
     .description('start a new cluster from a backup, or from a node of a lost cluster')
@@ -30,7 +33,9 @@ export function configure(command: Command): void {
     .action(async (from: string, path: string, { json, ...firstNode }: WithJsonFlag<RecoverOptions>) => {
       const content = await recoverCluster({ from, path, ...firstNode });
       const terminal = new Terminal();
-      if (json) return terminal.printJson(content);
+      if (json) {
+        return terminal.printJson(content);
+      }
       terminal.print(`${path} has ${describeRecovery(content)}`);
       terminal.print(
         `Start ${firstNode.self} on it with only itself in \`peers\`. Then add the others with \`changeMembership\`.`,

@@ -26,15 +26,22 @@ export function configure(command: Command): void {
           ? undefined
           : systemOf(test.options, { system: (await loadSystem(args.system)).definition });
       const { operations, warnings } = readRunHistory(folder);
-      for (const warning of warnings) terminal.log(`warning: ${warning}`);
+      for (const warning of warnings) {
+        terminal.log(`warning: ${warning}`);
+      }
       const stored = readResults(folder);
       const results = stored ?? checkRun(test.options, operations);
-      if (stored === null) writeRunJson(folder, runFiles.results, results);
+      if (stored === null) {
+        writeRunJson(folder, runFiles.results, results);
+      }
       await writeReport(folder, { test, results, operations, observer: system?.observer });
       const [report, junit, summary] = [runFiles.report, runFiles.junit, runFiles.summary].map((name) =>
         join(folder, name),
       );
-      if (args.json) terminal.printJson({ report, junit, summary });
-      else terminal.print(join(folder, runFiles.report));
+      if (args.json) {
+        terminal.printJson({ report, junit, summary });
+      } else {
+        terminal.print(join(folder, runFiles.report));
+      }
     });
 }

@@ -24,13 +24,16 @@ export function readAbsoluteWait(thread: string, syscallNumbers: ReadonlyMap<str
     clock: isWallClock ? 'wall' : 'monotonic',
     description: `${call} of ${readOrEmpty(`${thread}/comm`).trim()}`,
   });
-  if (syscall === syscallNumbers.get('clock_nanosleep') && secondArg & 1)
+  if (syscall === syscallNumbers.get('clock_nanosleep') && secondArg & 1) {
     return toWait('clock_nanosleep', wallClockIds.includes(firstArg ?? 0));
+  }
   // A futex call that was interrupted by a pause resumes as `restart_syscall`, with the same arguments.
   const isFutex =
     syscall === syscallNumbers.get('futex') ||
     (syscall === syscallNumbers.get('restart_syscall') && readOrEmpty(`${thread}/wchan`).includes('futex'));
   const command = secondArg & futexCommandBits;
-  if (!isFutex || !absoluteFutexCommands.includes(command) || fourthArg === 0) return null;
+  if (!isFutex || !absoluteFutexCommands.includes(command) || fourthArg === 0) {
+    return null;
+  }
   return toWait('futex', command === futexLockPi || (secondArg & futexClockRealtime) !== 0);
 }

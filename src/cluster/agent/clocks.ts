@@ -62,15 +62,21 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
   const installShifts = (selectPids: () => readonly number[], computeShifts: () => ClockShifts): Promise<void> => {
     const pids = selectPids();
     return processes.whileStopped(pids, async () => {
-      if (selectPids().some((pid) => !pids.includes(pid)))
+      if (selectPids().some((pid) => !pids.includes(pid))) {
         throw new ChaosError('clock-in-use', 'the node spawned a process during a clock change');
-      if (pids.flatMap((pid) => findVdsoMapping(pid) ?? []).some((mapping) => isExecutingPatchArea(vdso(), mapping)))
+      }
+      if (pids.flatMap((pid) => findVdsoMapping(pid) ?? []).some((mapping) => isExecutingPatchArea(vdso(), mapping))) {
         throw new ChaosError('clock-in-use', 'a thread was stopped in the middle of a clock function');
+      }
       shifts = computeShifts();
       const patch = buildPatch(vdso(), shifts);
       // Send the new vDSO patch to the Perl helper first, because it also patches processes and could otherwise overwrite the new patch with the old one.
-      if (launcher.isStarted) await launcher.request(`clocks ${patch.map(formatPatchPart).join(' ')}`);
-      for (const pid of selectPids()) writePatch(pid, patch);
+      if (launcher.isStarted) {
+        await launcher.request(`clocks ${patch.map(formatPatchPart).join(' ')}`);
+      }
+      for (const pid of selectPids()) {
+        writePatch(pid, patch);
+      }
     });
   };
 
@@ -89,8 +95,12 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
 
   const scanProcesses = async (scan: number): Promise<void> => {
     const current = present(shifts, 'clock offsets must be set before processes are scanned');
-    if (scan % scansPerWaitScan === 0) skewedWait ??= absoluteWaits().find(({ clock }) => isSkewed(current[clock]));
-    if (unpatchedPids().length > 0) await installShifts(unpatchedPids, () => current);
+    if (scan % scansPerWaitScan === 0) {
+      skewedWait ??= absoluteWaits().find(({ clock }) => isSkewed(current[clock]));
+    }
+    if (unpatchedPids().length > 0) {
+      await installShifts(unpatchedPids, () => current);
+    }
   };
 
   const scanForever = async (): Promise<void> => {
@@ -112,7 +122,9 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
       enqueue(async () => {
         const isFirst = shifts === null;
         await installShifts(processes.pids, () => applyChange(since, change));
-        if (isFirst && !launcher.isStarted) void scanForever();
+        if (isFirst && !launcher.isStarted) {
+          void scanForever();
+        }
         return present(shifts, 'clock offsets must be set after a clock change');
       }),
     // Copies the clock functions of the node's main process into a helper process, and calls them there.
@@ -120,15 +132,21 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
       enqueue(async () => {
         const pid = (await processes.inspect())?.pid;
         const mapping = pid === undefined ? null : findVdsoMapping(pid);
-        if (mapping === null) return null;
+        if (mapping === null) {
+          return null;
+        }
         const functions = readMemory(mapping, 0, mapping.length);
         // If the process has exited in the meantime, the copy may be incomplete and would crash the clock reader.
-        if (findVdsoMapping(mapping.pid)?.start !== mapping.start) return null;
+        if (findVdsoMapping(mapping.pid)?.start !== mapping.start) {
+          return null;
+        }
         readTime ??= startClockReader();
         return readTime(functions);
       }),
     uncorrectedWait: async ({ watchMs }) => {
-      if (launcher.isStarted) return (await launcher.request('clocks')) || null;
+      if (launcher.isStarted) {
+        return (await launcher.request('clocks')) || null;
+      }
       let wait = skewedWait;
       for (let watchedMs = 0; wait === undefined && watchedMs < watchMs; watchedMs += pollIntervalMs) {
         [wait] = absoluteWaits();
@@ -137,14 +155,20 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
       return wait?.description ?? null;
     },
     restoreClocks: () => {
-      if (shifts === null) return;
+      if (shifts === null) {
+        return;
+      }
       const monotonic = withRate(shifts.monotonic, realTimeNs().monotonic, 1);
       // A fast clock keeps gaining time between the reading above and the write below. Add the most it can gain to the offset, so that no process
       // sees time go backwards.
       const padded = { ...monotonic, offsetNs: monotonic.offsetNs + Math.max(0, shifts.monotonic.drift) * maxDelayNs };
       const patch = buildPatch(vdso(), { wall: unshiftedClocks.wall, monotonic: padded });
       const unpatched = unpatchedPids();
-      for (const pid of processes.pids()) if (!unpatched.includes(pid)) writePatch(pid, patch);
+      for (const pid of processes.pids()) {
+        if (!unpatched.includes(pid)) {
+          writePatch(pid, patch);
+        }
+      }
     },
   };
 }
@@ -152,8 +176,12 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
 /** Writes a patch into a process, unless it has exited. */
 function writePatch(pid: number, patch: readonly PatchPart[]): void {
   const mapping = findVdsoMapping(pid);
-  if (mapping === null) return;
-  for (const { offset, bytes } of patch) writeMemory(mapping, offset, bytes);
+  if (mapping === null) {
+    return;
+  }
+  for (const { offset, bytes } of patch) {
+    writeMemory(mapping, offset, bytes);
+  }
 }
 
 function formatPatchPart({ offset, bytes }: PatchPart): string {

@@ -5,8 +5,11 @@ import { ChaosError } from '../../base/errors.ts';
 export function exec(command: string, args: readonly string[], input = ''): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = execFile(command, args, { encoding: 'utf8' }, (error, stdout, stderr) => {
-      if (error === null) resolve(stdout);
-      else reject(new ChaosError('command-failed', `${command} ${args.join(' ')}: ${stderr.trim() || error.message}`));
+      if (error === null) {
+        resolve(stdout);
+      } else {
+        reject(new ChaosError('command-failed', `${command} ${args.join(' ')}: ${stderr.trim() || error.message}`));
+      }
     });
     // The pipe breaks if the command exits without reading its input. Ignore that error, since the exit is already handled above.
     child.stdin?.on('error', () => undefined);

@@ -22,7 +22,9 @@ export function diskHandlers(
     },
     flipBack: ({ path, byte, bit }) => request(`flip-back ${byte} ${bit} ${path}`),
     power: async ({ state, files = 'data' }) => {
-      if (state === 'silent') await request('halt');
+      if (state === 'silent') {
+        await request('halt');
+      }
       await filter.dropAll(state !== 'on');
       return state === 'off' ? (await request(`lose ${files}`)).split('\t').filter(Boolean) : [];
     },

@@ -40,7 +40,9 @@ export async function startHelper(
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const readLine = async (): Promise<string> => {
     const { value, done } = await lines.next();
-    if (done !== true) return value;
+    if (done !== true) {
+      return value;
+    }
     await closed;
     throw new ChaosError(code, `${message}: ${stderrTail.trim() || 'the helper process exited'}`, { remedy });
   };
@@ -86,13 +88,17 @@ const sidecarStartTimeoutMs = 5000;
  * still be starting. Without a sidecar, requests have no effect and get empty responses.
  */
 export async function connectToSidecar(): Promise<HelperProcess> {
-  if (process.env['RAFT_CHAOS_SIDECAR'] !== 'yes') return { request: async () => '' };
+  if (process.env['RAFT_CHAOS_SIDECAR'] !== 'yes') {
+    return { request: async () => '' };
+  }
   for (const deadline = loadScaledDeadline(sidecarStartTimeoutMs); ; await sleep(50)) {
     const socket = connect(`/proc/1/root${sidecarSocket}`);
     try {
       await once(socket, 'connect');
     } catch (thrown) {
-      if (deadline.isExpired()) throw thrown;
+      if (deadline.isExpired()) {
+        throw thrown;
+      }
       continue;
     }
     const lines = createInterface({ input: socket })[Symbol.asyncIterator]();

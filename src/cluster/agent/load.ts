@@ -70,7 +70,9 @@ class ThreadWaits {
     this.sample();
     const threads = names.flatMap((name): [string, Thread][] => {
       const times = readThreadTimes(name);
-      if (times === null) return [];
+      if (times === null) {
+        return [];
+      }
       const previous = this.#threads.get(name);
       const recentCpuMs = times.cpuMs - (previous?.times.cpuMs ?? 0) + (previous?.recentCpuMs ?? 0) / 2;
       return [[name, { times, recentCpuMs }]];
@@ -90,7 +92,9 @@ class ThreadWaits {
 /** Returns a thread's run and wait times, or null if the thread has exited or the kernel lacks scheduler statistics. */
 function readThreadTimes(thread: string): ThreadTimes | null {
   const [cpuNs, waitedNs] = readOrEmpty(`${thread}/schedstat`).split(' ').map(Number);
-  if (cpuNs === undefined || waitedNs === undefined || !Number.isFinite(cpuNs + waitedNs)) return null;
+  if (cpuNs === undefined || waitedNs === undefined || !Number.isFinite(cpuNs + waitedNs)) {
+    return null;
+  }
   return { cpuMs: cpuNs / 1e6, waitedMs: waitedNs / 1e6 };
 }
 
@@ -117,7 +121,9 @@ function diskProbe(): { takeWorstMs(): number } {
     takeWorstMs: () => {
       const resultMs = Math.max(worstMs, elapsedMs());
       worstMs = 0;
-      if (writeStartMs === null) void write();
+      if (writeStartMs === null) {
+        void write();
+      }
       return resultMs;
     },
   };

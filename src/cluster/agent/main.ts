@@ -70,7 +70,9 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
 
 // This also runs after an uncaught exception.
 process.on('exit', () => {
-  if (!isAttached) return;
+  if (!isAttached) {
+    return;
+  }
   removePacketFilter();
   removeLinkShaper();
   restoreClocks();
@@ -79,7 +81,9 @@ serveRequests(handlers, () => void exit());
 
 async function exit(): Promise<void> {
   // A command that is still running would add its rules after their removal. Both of these requests queue behind such commands.
-  if (isAttached) await Promise.race([succeeds(filter.dropped().then(linkShaper.traffic)), sleep(5000)]);
+  if (isAttached) {
+    await Promise.race([succeeds(filter.dropped().then(linkShaper.traffic)), sleep(5000)]);
+  }
   process.exit(0);
 }
 

@@ -40,7 +40,9 @@ export function outsideHostHandlers() {
     serveNames: async () => {
       const server = createSocket('udp4', (query, { port, address }) => {
         const { host, endOffset } = parseQuestion(query);
-        if (!host.endsWith('.arpa')) unknownHosts.add(host);
+        if (!host.endsWith('.arpa')) {
+          unknownHosts.add(host);
+        }
         server.send([query.subarray(0, 2), noSuchHost, query.subarray(dnsHeaderBytes, endOffset)], port, address);
       });
       await once(server.bind(53, nameServerAddress), 'listening');

@@ -34,7 +34,9 @@ export function packetFilter(): PacketFilter {
           ...setUpdateCommands('outbound', applied.outbound, desired.outbound),
           ...duplicationCommands(applied.duplicated, desired.duplicated),
         ];
-        if (changes.length > 0) await exec('nft', ['-f', '-'], changes.join('\n'));
+        if (changes.length > 0) {
+          await exec('nft', ['-f', '-'], changes.join('\n'));
+        }
         applied = desired;
       }),
     dropAll: (enabled) =>
@@ -91,7 +93,9 @@ function setUpdateCommands(set: keyof DroppedCounts, current: readonly string[],
  * comment, so that its counter can be looked up later.
  */
 function duplicationCommands(current: NodeLinkFaults['duplicated'], desired: NodeLinkFaults['duplicated']): string[] {
-  if (JSON.stringify(current) === JSON.stringify(desired)) return [];
+  if (JSON.stringify(current) === JSON.stringify(desired)) {
+    return [];
+  }
   const rules = Object.entries(desired).map(([address, ratio]) => {
     const randomMatch = `numgen random mod 1000 < ${Math.ceil(1000 * ratio)}`;
     return `add rule ip ${table} duplicates ip daddr ${address} ${randomMatch} counter dup to ${address} comment "${address}"`;

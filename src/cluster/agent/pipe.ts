@@ -7,11 +7,17 @@ export function pipeBothWays(socket: Socket, stream: ClientHttp2Stream | ServerH
   socket.pipe(stream);
   stream.pipe(socket);
   // Errors can be ignored, because both the socket and the stream emit `close` after an error.
-  for (const end of [socket, stream]) end.on('error', () => undefined);
+  for (const end of [socket, stream]) {
+    end.on('error', () => undefined);
+  }
   socket.on('close', (failed) => {
-    if (failed) stream.close(constants.NGHTTP2_CONNECT_ERROR);
+    if (failed) {
+      stream.close(constants.NGHTTP2_CONNECT_ERROR);
+    }
   });
   stream.on('close', () => {
-    if (stream.rstCode !== constants.NGHTTP2_NO_ERROR) socket.resetAndDestroy();
+    if (stream.rstCode !== constants.NGHTTP2_NO_ERROR) {
+      socket.resetAndDestroy();
+    }
   });
 }

@@ -26,7 +26,11 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
     if (round === undefined) {
       round = { senders: new Set(), onProbe: () => undefined };
       rounds.set(roundId, round);
-      for (const oldest of rounds.keys()) if (rounds.size > maxRounds) rounds.delete(oldest);
+      for (const oldest of rounds.keys()) {
+        if (rounds.size > maxRounds) {
+          rounds.delete(oldest);
+        }
+      }
     }
     return round;
   };
@@ -37,7 +41,9 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
       socket.send(text.replace(echoPrefix, echoedPrefix), sender.port, sender.address, () => undefined);
       return;
     }
-    if (!text.startsWith(probePrefix)) return;
+    if (!text.startsWith(probePrefix)) {
+      return;
+    }
     // A peer's probe may arrive before the controller has asked this agent to start the same probe round. Record it anyway, creating the round if
     // necessary.
     const round = getRound(Number(text.slice(probePrefix.length)));
@@ -52,10 +58,14 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
         const round = getRound(roundId);
         const send = () => {
           // `send` fails with EPERM if the packet filter drops the packet. This is expected.
-          for (const peer of peers) socket.send(probePayload(roundId), probePort, peer, () => undefined);
+          for (const peer of peers) {
+            socket.send(probePayload(roundId), probePort, peer, () => undefined);
+          }
         };
         round.onProbe = () => {
-          if (peers.every((peer) => round.senders.has(peer))) resolve();
+          if (peers.every((peer) => round.senders.has(peer))) {
+            resolve();
+          }
         };
         send();
         // Keep sending for the full duration even after hearing from every peer, because they may not have heard from this node yet.
@@ -77,7 +87,9 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
         let isClosed = false;
         return {
           send: (sequenceNumber) => {
-            if (isClosed) return;
+            if (isClosed) {
+              return;
+            }
             const text = `${echoPrefix}${sequenceNumber} `.padEnd(messageBytes, '.');
             echoSocket.send(text, probePort, address, () => undefined);
           },

@@ -13,10 +13,16 @@ import { serveRequests } from './serve.ts';
 let tracer: HelperProcess | null = null;
 
 async function send(pid: number, signal: NodeSignal): Promise<void> {
-  if (signal === 'SIGCONT') return releaseTracees();
+  if (signal === 'SIGCONT') {
+    return releaseTracees();
+  }
   // Like the kubelet, this ends only the main process. The kernel then kills the others.
-  if (signal !== 'SIGSTOP' && pid !== 1) return;
-  if (signal === 'SIGTERM') return void process.kill(pid, signal);
+  if (signal !== 'SIGSTOP' && pid !== 1) {
+    return;
+  }
+  if (signal === 'SIGTERM') {
+    return void process.kill(pid, signal);
+  }
   tracer ??= await startHelper('trace-signals.pl', [], {
     problem: ['no-ptrace', "cannot trace the node's process"],
     remedy:
@@ -26,7 +32,9 @@ async function send(pid: number, signal: NodeSignal): Promise<void> {
     },
   });
   await tracer.request(`${signal} ${pid}`);
-  if (signal === 'SIGKILL') await releaseTracees();
+  if (signal === 'SIGKILL') {
+    await releaseTracees();
+  }
 }
 
 /** Ends the helper. The kernel then resumes its tracees, or kills those that were marked for it. */

@@ -13,6 +13,8 @@ export function parseStat(text: string): ProcessStat | null {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   const [state, parent] = fields;
   const startedTicks = fields[19];
-  if (state === undefined || parent === undefined || startedTicks === undefined) return null;
+  if (state === undefined || parent === undefined || startedTicks === undefined) {
+    return null;
+  }
   return { state, parent: Number(parent), startedTicks };
 }

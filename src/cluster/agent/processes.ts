@@ -62,21 +62,29 @@ export function nodeProcesses(
             !hasTakenEffect(process, signal, stoppedState) &&
             !isFrozen(process.state, readWaitChannel(proc, process.pid)),
         );
-        if (unsignalled.length === 0 && unaffected.length === 0) return signalled.size;
-        if (deadline.isExpired()) throw signalTimeoutError(signal, unaffected);
+        if (unsignalled.length === 0 && unaffected.length === 0) {
+          return signalled.size;
+        }
+        if (deadline.isExpired()) {
+          throw signalTimeoutError(signal, unaffected);
+        }
       }
     },
 
     inspect: async () => {
       const first = readMainProcess(proc, stoppedState);
-      if (first === null || first.isCertain) return first?.status ?? null;
+      if (first === null || first.isCertain) {
+        return first?.status ?? null;
+      }
       // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it while a process is still on a run queue, which
       // a process that was just frozen may be on a busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
       const { pid, detail } = first.status;
       const switchesBefore = contextSwitches(proc, pid);
       await sleep(activitySampleMs);
       const second = readMainProcess(proc, stoppedState);
-      if (second === null || second.isCertain) return second?.status ?? null;
+      if (second === null || second.isCertain) {
+        return second?.status ?? null;
+      }
       return contextSwitches(proc, pid) === switchesBefore
         ? { pid, paused: true, detail: `frozen: ${detail}, not scheduled for ${activitySampleMs} ms` }
         : second.status;
@@ -99,14 +107,22 @@ export function nodeProcesses(
     whileStopped: async (pids, work) => {
       const running = pids.filter((pid) => parseStat(readOrEmpty(`${proc}/${pid}/stat`))?.state !== 'T');
       try {
-        for (const pid of running) send(pid, 'SIGSTOP');
+        for (const pid of running) {
+          send(pid, 'SIGSTOP');
+        }
         for (const deadline = loadScaledDeadline(signalTimeoutMs); ; await sleep(pollMs)) {
           const unaffected = pids.flatMap((pid) => runnableThreads(`${proc}/${pid}/task`));
-          if (unaffected.length === 0) return await work();
-          if (deadline.isExpired()) throw signalTimeoutError('SIGSTOP', unaffected);
+          if (unaffected.length === 0) {
+            return await work();
+          }
+          if (deadline.isExpired()) {
+            throw signalTimeoutError('SIGSTOP', unaffected);
+          }
         }
       } finally {
-        for (const pid of running) send(pid, 'SIGCONT');
+        for (const pid of running) {
+          send(pid, 'SIGCONT');
+        }
       }
     },
   };
@@ -118,7 +134,9 @@ function readMainProcess(
   stoppedState: StoppedState,
 ): { status: ProcessStatus; isCertain: boolean } | null {
   const main = mainProcess(liveProcesses(proc));
-  if (main === null) return null;
+  if (main === null) {
+    return null;
+  }
   const { pid, state } = main;
   const detail = stateName(state);
   // Read the process's wait channel only once, because it may change between two reads.
@@ -137,7 +155,9 @@ function readMainProcess(
 function runnableThreads(threads: string): NodeProcess[] {
   return listOrEmpty(threads).flatMap((name) => {
     const stat = parseStat(readOrEmpty(`${threads}/${name}/stat`));
-    if (stat === null || 'DTtXZ'.includes(stat.state)) return [];
+    if (stat === null || 'DTtXZ'.includes(stat.state)) {
+      return [];
+    }
     return isFrozen(stat.state, readWaitChannel(threads, Number(name))) ? [] : [{ pid: Number(name), ...stat }];
   });
 }
@@ -151,12 +171,18 @@ function liveProcesses(proc: string): NodeProcess[] {
   const excludedMounts = new Set([namespace('self', 'mnt')]);
   const network = namespace('self', 'net');
   const processes = readdirSync(proc).flatMap((name) => {
-    if (!/^\d+$/.test(name)) return [];
+    if (!/^\d+$/.test(name)) {
+      return [];
+    }
     try {
       const stat = parseStat(readFileSync(`${proc}/${name}/stat`, 'utf8'));
-      if (stat === null || stat.state === 'Z' || stat.state === 'X') return [];
+      if (stat === null || stat.state === 'Z' || stat.state === 'X') {
+        return [];
+      }
       const mounts = namespace(name, 'mnt');
-      if (stat.parent === 0 && namespace(name, 'net') !== network) excludedMounts.add(mounts);
+      if (stat.parent === 0 && namespace(name, 'net') !== network) {
+        excludedMounts.add(mounts);
+      }
       return [{ process: { pid: Number(name), ...stat }, mounts }];
     } catch {
       return []; // The process exited while it was being read.
@@ -177,7 +203,9 @@ function mainProcess(processes: readonly NodeProcess[]): NodeProcess | null {
 
 function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal, stoppedState: StoppedState): boolean {
   // The engine reports when killed processes have exited.
-  if (signal === 'SIGKILL' || signal === 'SIGTERM') return true;
+  if (signal === 'SIGKILL' || signal === 'SIGTERM') {
+    return true;
+  }
   return (signal === 'SIGSTOP') === (state === stoppedState);
 }
 
@@ -188,7 +216,9 @@ function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal, stoppedState
  * stopped. Since Linux 6.1, v1 can also freeze a process mid-sleep, which appears as state D in a function that normally has state S.
  */
 function isFrozen(state: string, waitChannel: string | null): boolean {
-  if ((state !== 'D' && state !== 'S') || waitChannel === null) return false;
+  if ((state !== 'D' && state !== 'S') || waitChannel === null) {
+    return false;
+  }
   return freezerFunctions.test(waitChannel) || (state === 'D' && interruptibleSleepFunctions.test(waitChannel));
 }
 
@@ -235,7 +265,9 @@ function kill(pid: number, signal: NodeSignal): void {
   try {
     process.kill(pid, signal);
   } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code !== 'ESRCH') throw thrown;
+    if ((thrown as NodeJS.ErrnoException).code !== 'ESRCH') {
+      throw thrown;
+    }
   }
 }
 

@@ -17,7 +17,9 @@ createServer()
     const socket = connect({ host: hostname, port: Number(port), allowHalfOpen: true });
     pipeBothWays(socket, stream);
     socket.once('connect', () => {
-      if (!stream.destroyed) stream.respond();
+      if (!stream.destroyed) {
+        stream.respond();
+      }
     });
   })
   .on('sessionError', () => undefined)

@@ -13,7 +13,9 @@ export function serveRequests(ownHandlers: Partial<AgentHandlers>, exit: () => v
   };
   const handlers = { ...ownHandlers, detach } as AgentHandlers;
   const exitUnlessDetached = (): void => {
-    if (!isDetached) exit();
+    if (!isDetached) {
+      exit();
+    }
   };
   const idleTimeoutMs = Number(process.env['RAFT_CHAOS_IDLE_TIMEOUT_MS']);
   const idleTimer = idleTimeoutMs > 0 ? setTimeout(exit, idleTimeoutMs) : null;
@@ -25,7 +27,9 @@ export function serveRequests(ownHandlers: Partial<AgentHandlers>, exit: () => v
   createInterface({ input: process.stdin })
     .on('line', (line) => {
       idleTimer?.refresh();
-      if (line !== '') void serve(handlers, JSON.parse(line) as AgentRequest);
+      if (line !== '') {
+        void serve(handlers, JSON.parse(line) as AgentRequest);
+      }
     })
     .on('close', exitUnlessDetached);
 }

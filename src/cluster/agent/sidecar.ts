@@ -17,9 +17,13 @@ let agentCount = 0;
 // Remove the stale socket that a restarted container still has.
 rmSync(sidecarSocket, { force: true });
 createServer((agent) => {
-  if (++agentCount === 1) void helper.request('rules');
+  if (++agentCount === 1) {
+    void helper.request('rules');
+  }
   agent.on('close', () => {
-    if (--agentCount === 0) void helper.request('rest');
+    if (--agentCount === 0) {
+      void helper.request('rest');
+    }
   });
   createInterface({ input: agent })
     .on('line', async (request) => void agent.write(`${await helper.request(request)}\n`))

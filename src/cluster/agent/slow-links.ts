@@ -36,7 +36,9 @@ export function createLinkShaper(): LinkShaper {
     apply: (degraded) =>
       enqueue(async () => {
         const addresses = Object.keys(degraded);
-        if (helper === null && addresses.length === 0) return;
+        if (helper === null && addresses.length === 0) {
+          return;
+        }
         helper ??= await startHelper('slow-links.pl', [String(queueNumber)], {
           problem: ['no-slow-links', 'cannot delay packets or reset connections'],
           remedy:
@@ -69,7 +71,9 @@ async function queueToHelper(addresses: readonly string[]): Promise<void> {
   );
   await exec('iptables-restore', ['--noflush'], ['*filter', `:${chain} - [0:0]`, ...rules, 'COMMIT', ''].join('\n'));
   const hasJumpRule = await succeeds(exec('iptables', ['-C', 'INPUT', '-j', chain]));
-  if (!hasJumpRule) await exec('iptables', ['-I', 'INPUT', '-j', chain]);
+  if (!hasJumpRule) {
+    await exec('iptables', ['-I', 'INPUT', '-j', chain]);
+  }
 }
 
 function formatRule(address: string, condition: CombinedCondition): string {

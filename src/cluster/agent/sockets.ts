@@ -44,7 +44,9 @@ function parseSockets(table: string) {
 function parseEndpoint(text = ''): Address | null {
   const [address = '', port = ''] = text.split(':');
   const isWildcard = /^0+$/.test(address);
-  if (address.length > 8 && !isWildcard && !address.startsWith('0000000000000000FFFF0000')) return null;
+  if (address.length > 8 && !isWildcard && !address.startsWith('0000000000000000FFFF0000')) {
+    return null;
+  }
   const bytes = Buffer.from(address.slice(-8), 'hex');
   return bytes.length === 4 ? { host: bytes.reverse().join('.'), port: Number.parseInt(port, 16) } : null;
 }

@@ -74,11 +74,14 @@ export function readVdso(): Vdso {
   }
   const jumps = architecture.functions.flatMap((name, index) => {
     const offset = symbols.get(name);
-    if (offset === undefined) return [];
+    if (offset === undefined) {
+      return [];
+    }
     return [{ offset, bytes: architecture.jump(freeOffset + code.readUInt32LE(shiftsLength + 4 * index) - offset) }];
   });
-  if (jumps.length === 0)
+  if (jumps.length === 0) {
     throw new ChaosError('no-clock-faults', 'the vDSO of this kernel has no known clock function');
+  }
   return { processor, code, freeOffset, jumps };
 }
 
@@ -89,13 +92,17 @@ function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number
   let dynamicOffset = 0;
   for (let index = 0; index < image.readUInt16LE(56); index++) {
     const header = readUint64(32) + index * image.readUInt16LE(54);
-    if (image.readUInt32LE(header) === 1)
+    if (image.readUInt32LE(header) === 1) {
       loadedEnd = Math.max(loadedEnd, readUint64(header + 16) + readUint64(header + 40));
-    if (image.readUInt32LE(header) === 2) dynamicOffset = readUint64(header + 16);
+    }
+    if (image.readUInt32LE(header) === 2) {
+      dynamicOffset = readUint64(header + 16);
+    }
   }
   const tags = new Map<number, number>();
-  for (let offset = dynamicOffset; readUint64(offset) !== 0; offset += 16)
+  for (let offset = dynamicOffset; readUint64(offset) !== 0; offset += 16) {
     tags.set(readUint64(offset), readUint64(offset + 8));
+  }
   const [stringTable = 0, symbolTable = 0] = [tags.get(5), tags.get(6)];
   const symbols = new Map<string, number>();
   // The symbol table's length is not recorded. The string table follows it directly, so read symbols until the string table begins.
@@ -117,7 +124,9 @@ interface VdsoMapping {
 export function findVdsoMapping(pid: number): VdsoMapping | null {
   try {
     const match = /^([0-9a-f]{9,})-([0-9a-f]+) .*\[vdso\]$/m.exec(readFileSync(`/proc/${pid}/maps`, 'latin1'));
-    if (match === null) return null;
+    if (match === null) {
+      return null;
+    }
     const start = Number.parseInt(match[1] ?? '', 16);
     return { pid, start, length: Number.parseInt(match[2] ?? '', 16) - start };
   } catch {
@@ -183,7 +192,9 @@ function withMemory(pid: number, flags: 'r' | 'r+', use: (fd: number) => number)
     fd = openSync(`/proc/${pid}/mem`, flags);
     use(fd);
   } catch (cause) {
-    if (findVdsoMapping(pid) === null) return;
+    if (findVdsoMapping(pid) === null) {
+      return;
+    }
     throw new ChaosError(
       'no-clock-faults',
       `cannot patch the clock functions of a process: ${(cause as Error).message}`,
@@ -194,6 +205,8 @@ function withMemory(pid: number, flags: 'r' | 'r+', use: (fd: number) => number)
       },
     );
   } finally {
-    if (fd !== null) closeSync(fd);
+    if (fd !== null) {
+      closeSync(fd);
+    }
   }
 }

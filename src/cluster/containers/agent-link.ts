@@ -68,14 +68,18 @@ export function connectAgent(node: string, { stream, replies, stderr }: AgentStr
   createInterface({ input: replies }).on('line', (line) => {
     // The last line is incomplete if the agent is killed while it replies.
     const reply = tryParseJson(line) as AgentReply | null;
-    if (reply) pendingRequests.get(reply.id)?.resolve(reply);
+    if (reply) {
+      pendingRequests.get(reply.id)?.resolve(reply);
+    }
   });
   const markLost = (reason: string) => {
     lostError ??= new ChaosError(
       'agent-lost',
       `disconnected from the agent of ${node}: ${stderrTail.trim() || reason}`,
     );
-    for (const { reject } of pendingRequests.values()) reject(lostError);
+    for (const { reject } of pendingRequests.values()) {
+      reject(lostError);
+    }
   };
   stream.on('error', (error: Error) => markLost(error.message));
   stream.on('end', () => markLost('stdout closed'));
@@ -83,7 +87,9 @@ export function connectAgent(node: string, { stream, replies, stderr }: AgentStr
 
   return {
     request: async (op, params) => {
-      if (lostError !== null) throw lostError;
+      if (lostError !== null) {
+        throw lostError;
+      }
       const id = ++lastId;
       const pending = new Promise<AgentReply>((resolve, reject) => pendingRequests.set(id, { resolve, reject }));
       stream.write(`${JSON.stringify({ id, op, ...params })}\n`);
@@ -91,7 +97,9 @@ export function connectAgent(node: string, { stream, replies, stderr }: AgentStr
       const reply = await withLoadScaledTimeout(replyTimeoutMs, pending, timeoutError).finally(() =>
         pendingRequests.delete(id),
       );
-      if (!reply.ok) throw new ChaosError(reply.code, `the agent of ${node}: ${reply.message}`, reply);
+      if (!reply.ok) {
+        throw new ChaosError(reply.code, `the agent of ${node}: ${reply.message}`, reply);
+      }
       // The cast is safe because the controller and the agent share the `AgentCalls` type.
       return reply.result as AgentCalls[typeof op]['result'];
     },

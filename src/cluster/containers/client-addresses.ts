@@ -64,7 +64,9 @@ export async function clientAddresses(
     isReachable: (node) =>
       succeeds(withLoadScaledTimeout(pingTimeoutMs, forwarder(node).ping(), () => new Error('timed out'))),
     close: () => {
-      for (const portForwarder of forwarders.values()) portForwarder.close();
+      for (const portForwarder of forwarders.values()) {
+        portForwarder.close();
+      }
     },
   };
 }
@@ -116,13 +118,17 @@ class PortForwarder {
   async ping(): Promise<void> {
     this.#session ??= this.#startRelay();
     const session = await this.#session;
-    if (session.connecting) await once(session, 'connect');
+    if (session.connecting) {
+      await once(session, 'connect');
+    }
     await new Promise((resolve, reject) => session.ping((error) => (error ? reject(error) : resolve(null))));
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const listening of this.#servers.values()) listening.then((server) => server.close()).catch(() => undefined);
+    for (const listening of this.#servers.values()) {
+      listening.then((server) => server.close()).catch(() => undefined);
+    }
     this.#session?.then((session) => session.destroy()).catch(() => undefined);
   }
 
@@ -157,7 +163,9 @@ class PortForwarder {
    */
   async #startRelay(): Promise<ClientHttp2Session> {
     try {
-      if (this.#isClosed) throw new ChaosError('stopped', 'the cluster has been stopped');
+      if (this.#isClosed) {
+        throw new ChaosError('stopped', 'the cluster has been stopped');
+      }
       const transport = await this.#node.link.relay();
       const session = connect('http://pod', { createConnection: () => transport });
       session.on('error', () => undefined);
@@ -165,7 +173,9 @@ class PortForwarder {
         this.#session = null;
         transport.destroy();
       });
-      if (this.#isClosed) session.destroy();
+      if (this.#isClosed) {
+        session.destroy();
+      }
       return session;
     } catch (thrown) {
       this.#session = null;
@@ -178,6 +188,8 @@ class PortForwarder {
 export function clientAddressKindOf(environment: NodeJS.ProcessEnv): ClientAddressKind {
   const value = environment['RAFT_CHAOS_CLIENT_ADDRESSES'] || 'auto';
   const kind = clientAddressKinds.find((name) => name === value);
-  if (kind !== undefined) return kind;
+  if (kind !== undefined) {
+    return kind;
+  }
   throw unknownNameError('bad-option', 'RAFT_CHAOS_CLIENT_ADDRESSES', value, clientAddressKinds);
 }

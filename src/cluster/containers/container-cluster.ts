@@ -175,9 +175,11 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const pod = this.podSet.pod(node);
     // A powered-off node is the exception. It stays silent instead of refusing connections, so send the request and let it time out.
     const isReachable = pod?.lifecycle.alive === true || pod?.process.isPowerOff === true;
-    if (isReachable && this.#clientAddresses !== null)
+    if (isReachable && this.#clientAddresses !== null) {
       runOutsideDrivers(() => this.#client.call(this.clientAddress(node), request, timeoutMs, done));
-    else setImmediate(done, failure(new ChaosError('connection-refused', `${node} is not running`)));
+    } else {
+      setImmediate(done, failure(new ChaosError('connection-refused', `${node} is not running`)));
+    }
   }
 
   async healAll(): Promise<void> {
@@ -254,7 +256,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
 
   async stop(): Promise<void> {
     await this.release();
-    if (this.podSet.mayHaveResources) await this.removePods();
+    if (this.podSet.mayHaveResources) {
+      await this.removePods();
+    }
     // The watchdog is a separate process that removes the cluster once this process exits. Dismiss it only after everything has been removed, so that
     // it tries again if the removal above fails.
     await this.dismissWatchdog();
@@ -303,7 +307,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     await this.#waitForEach(pods.filter(({ node }) => workersOf(system).includes(node)));
     const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
     const { pod, tested } = present((await this.#waitForPods(system, serving))[0], 'no node serves clients');
-    if (system.version === undefined) return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
+    if (system.version === undefined) {
+      return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
+    }
     const response = Promise.resolve(plan).then((clusterPlan) => system.version?.(tested, clusterPlan) ?? null);
     const version = await withTimeout(clock, startupRequestTimeoutMs, response).catch(
       (thrown: Error) => `unknown: ${thrown.message}`,
@@ -335,7 +341,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const addresses = await clientAddresses(this.#addressKind, this.podSet.pods, portOf);
     this.#clientAddresses?.close();
     this.#clientAddresses = addresses;
-    if (this.podSet.isStopped) addresses.close();
+    if (this.podSet.isStopped) {
+      addresses.close();
+    }
     this.podSet.throwIfStopped();
     return addresses;
   }
@@ -345,9 +353,13 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   }
 
   protected requireStarted(): AgentLinkFaults {
-    if (this.podSet.isStopped) throw new ChaosError('stopped', 'the cluster has been stopped');
+    if (this.podSet.isStopped) {
+      throw new ChaosError('stopped', 'the cluster has been stopped');
+    }
     const linkFaults = this.#linkFaults;
-    if (linkFaults === null) throw new ChaosError('not-started', 'the cluster has not been started');
+    if (linkFaults === null) {
+      throw new ChaosError('not-started', 'the cluster has not been started');
+    }
     return linkFaults;
   }
 

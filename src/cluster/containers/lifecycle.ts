@@ -46,9 +46,13 @@ export class Lifecycle {
   waitUntil(predicate: (lifecycle: Lifecycle) => boolean, description: string): Promise<void> {
     const reached = new Promise<void>((resolve, reject) => {
       const check = (): void => {
-        if (predicate(this)) resolve();
-        else if (this.#closeError !== null) reject(this.#closeError);
-        else return;
+        if (predicate(this)) {
+          resolve();
+        } else if (this.#closeError !== null) {
+          reject(this.#closeError);
+        } else {
+          return;
+        }
         this.#waiters.delete(check);
       };
       this.#waiters.add(check);
@@ -61,7 +65,9 @@ export class Lifecycle {
   /** Rechecks the pending waits. Must be called after each event. Pass `closeError` if the event stream has ended. */
   notifyWaiters(closeError: ChaosError | null = null): void {
     this.#closeError ??= closeError;
-    for (const check of this.#waiters) check();
+    for (const check of this.#waiters) {
+      check();
+    }
   }
 }
 

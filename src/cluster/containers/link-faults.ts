@@ -53,7 +53,9 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   }
 
   async healAll(): Promise<void> {
-    for (const fault of this.#table.faults()) this.#table.remove(fault);
+    for (const fault of this.#table.faults()) {
+      this.#table.remove(fault);
+    }
     this.#degraded.clear();
     await this.apply();
   }
@@ -82,7 +84,9 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         const conditions = [...this.#degraded.values()].flatMap(({ links, condition }) =>
           links.some((link) => peerOf(link) === peer.node) ? [condition] : [],
         );
-        if (conditions.length === 0) return [];
+        if (conditions.length === 0) {
+          return [];
+        }
         return sharedAddresses(node, peer).map((address) => [address, combineConditions(conditions)] as const);
       });
     const duplicated = conditionsBy(({ from, to }) => (from === name ? to : null));
@@ -118,7 +122,9 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   async echo({ from, to }: Link, count: number, messageBytes: number): Promise<EchoStats> {
     const sender = this.#nodeByName(from);
     const [address] = sharedAddresses(sender, this.#nodeByName(to));
-    if (address === undefined) return emptyEchoStats;
+    if (address === undefined) {
+      return emptyEchoStats;
+    }
     return sender.link.request('echo', { address, count, messageBytes });
   }
 

@@ -72,7 +72,9 @@ function readPressure(): PressureTotals | null {
 }
 
 function pressureBetween(before: PressureTotals | null, now: PressureTotals | null): Pressure | null {
-  if (before === null || now === null) return null;
+  if (before === null || now === null) {
+    return null;
+  }
   const percent = (resource: keyof Pressure): number => {
     const fraction = (now.waitedMs[resource] - before.waitedMs[resource]) / (now.atMs - before.atMs);
     return Math.round(Math.min(1, fraction) * 100);

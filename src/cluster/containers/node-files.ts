@@ -35,12 +35,18 @@ export async function copyData(
   await extract(`${dataDirectory}/${traceName}`, (path) => (path === traceName ? join(directory, traceName) : null));
   // A `keep` pattern of `^$` matches no path, so there is nothing more to copy. Return early to avoid reading a database that may be gigabytes in
   // size.
-  if (keep.source === '^$') return;
+  if (keep.source === '^$') {
+    return;
+  }
   await extract(dataDirectory, (path) => {
     const relativePath = normalize(path).replace(/^data\//, '');
-    if (relativePath === traceName || relativePath.startsWith('..') || relativePath.startsWith('/')) return null;
+    if (relativePath === traceName || relativePath.startsWith('..') || relativePath.startsWith('/')) {
+      return null;
+    }
     // Use `search` rather than `test`, which resumes from the previous match if the regex has the `g` flag.
-    if (relativePath.search(keep) < 0) return null;
+    if (relativePath.search(keep) < 0) {
+      return null;
+    }
     return join(directory, 'data', relativePath);
   });
 }
@@ -57,7 +63,9 @@ function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Bu
     const text = frame.subarray(prefix.length);
     chunks.push(text);
     for (let start = 0; start < text.length; ) {
-      if (isLineStart) origins += `${JSON.stringify({ time: Math.round(timeMs * 1e6) })}\n`;
+      if (isLineStart) {
+        origins += `${JSON.stringify({ time: Math.round(timeMs * 1e6) })}\n`;
+      }
       const end = text.indexOf('\n', start);
       isLineStart = end >= 0;
       start = isLineStart ? end + 1 : text.length;

@@ -85,12 +85,16 @@ export class PodSet<P extends Pod> {
   }
 
   throwIfStopped(): void {
-    if (this.#isStopped) throw new ChaosError('stopped', 'the cluster was stopped while it was starting');
+    if (this.#isStopped) {
+      throw new ChaosError('stopped', 'the cluster was stopped while it was starting');
+    }
   }
 
   /** Must be called for every node exit, in order. Resolves once the exit has been classified, which is before any restart. */
   async handleExit(exit: NodeExit): Promise<void> {
-    if (!this.#isReportingCrashes) return;
+    if (!this.#isReportingCrashes) {
+      return;
+    }
     this.#lastExits.set(exit.node, exit);
     const classified = this.#report(exit);
     const handled = classified
@@ -102,34 +106,48 @@ export class PodSet<P extends Pod> {
 
   /** Reports a node's exit if it is a crash. If the node is to be restarted, resolves to its count of consecutive restarts, and otherwise to null. */
   async #report({ node, exitCode, exitRequested, kill, signalled, lifecycle }: NodeExit): Promise<number | null> {
-    if (exitRequested) return null;
+    if (exitRequested) {
+      return null;
+    }
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the process exited on its own before the signal arrived,
     // so it may have crashed.
-    if (exitCode === killedExitCode && (await kill?.catch(() => true))) return null;
+    if (exitCode === killedExitCode && (await kill?.catch(() => true))) {
+      return null;
+    }
     const { system, exitHandling } = this.#options;
     const handling = await exitHandling(node);
-    if (handling !== 'crash') return handling === 'restart' ? 1 : null;
+    if (handling !== 'crash') {
+      return handling === 'restart' ? 1 : null;
+    }
     const output = await this.lastOutput(node).catch(() => '');
     const cause = await this.#exitCause(node, exitCode, signalled);
     const mayRestart = isSupervised(system, node) && exitCode !== 0 && externalCauses[cause] === null;
     const restart =
       mayRestart || cause === 'liveness-probe' ? this.supervisor.nextRestart(node, performance.now()) : null;
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };
-    for (const listener of this.crashListeners) listener(crash);
-    if (restart === null) lifecycle.isPermanentlyDown = true;
+    for (const listener of this.crashListeners) {
+      listener(crash);
+    }
+    if (restart === null) {
+      lifecycle.isPermanentlyDown = true;
+    }
     return restart;
   }
 
   async #restartAfterDelay(exit: NodeExit, restart: number): Promise<void> {
     await sleep(restartDelayMs(restart));
-    if (!this.#isReportingCrashes || this.#lastExits.get(exit.node) !== exit) return;
+    if (!this.#isReportingCrashes || this.#lastExits.get(exit.node) !== exit) {
+      return;
+    }
     // Ignore a failed restart. The recovery phase at the end of the run will notice that the node is missing.
     const process = this.#pods.get(exit.node)?.process;
     await process?.restartCrashed?.().catch(() => undefined);
   }
 
   async #exitCause(node: string, exitCode: number | null, signalled: boolean): Promise<ExitCause> {
-    if (signalled) return 'operator';
+    if (signalled) {
+      return 'operator';
+    }
     const process = this.#pods.get(node)?.process;
     const cause = await process?.killCause().catch(() => null);
     return cause ?? (exitCode === killedExitCode ? 'unknown-signal' : 'itself');

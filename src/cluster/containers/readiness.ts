@@ -42,7 +42,9 @@ export async function waitUntilReady({ system, plan, nodes, throwIfStopped, log 
     ),
   );
   const { cluster: clusterReady } = ready;
-  if (clusterReady === undefined) return;
+  if (clusterReady === undefined) {
+    return;
+  }
   const pods = nodes.map(({ pod }) => pod);
   await retryUntilReady({
     attempt: () =>
@@ -105,17 +107,22 @@ async function retryUntilReady({
         );
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
-    if ((settled as string) === 'ready') return;
+    if ((settled as string) === 'ready') {
+      return;
+    }
     const exit = describeExit();
-    if (exit !== null) throw await createError(exit);
+    if (exit !== null) {
+      throw await createError(exit);
+    }
     const waitedMs = performance.now() - startMs;
     if (waitedMs > nextLogMs) {
       onWaiting(`${problem} (at most ${timeoutMs / 1000} s, or longer on a busy machine)`);
       nextLogMs += logIntervalMs;
     }
     const isWrongPortTimeout = isWrongPort && waitedMs > timeoutMs;
-    if (deadline.isExpired() || isWrongPortTimeout)
+    if (deadline.isExpired() || isWrongPortTimeout) {
       throw await createError(`after ${describeWait(timeoutMs, waitedMs)}: ${problem}`);
+    }
   }
 }
 
@@ -162,16 +169,22 @@ class WrongPortError extends Error {}
  */
 async function checkListening({ process, link }: Pod, port: number): Promise<void> {
   const { connection } = await process.observe();
-  if (connection === 'accepted') return;
+  if (connection === 'accepted') {
+    return;
+  }
   const listening = await link.request('listening', {});
   const ports = [...new Set(listening.map((address) => address.port))];
   const hosts = listening.filter((address) => address.port === port).map(({ host }) => host);
   // The program may have begun to listen since the connection was tried, or be too busy to accept it.
-  if (hosts.some((host) => !host.startsWith('127.'))) throw new Error(`port ${port} is not accepting connections yet`);
+  if (hosts.some((host) => !host.startsWith('127.'))) {
+    throw new Error(`port ${port} is not accepting connections yet`);
+  }
   if (hosts.length > 0) {
     throw new WrongPortError(`port ${port} is bound to the loopback interface only: listen on 0.0.0.0 instead`);
   }
-  if (ports.length === 0) throw new Error(`nothing is listening on port ${port} yet`);
+  if (ports.length === 0) {
+    throw new Error(`nothing is listening on port ${port} yet`);
+  }
   const problem = `nothing is listening on port ${port}, only on ${formatList(ports.map(String))}`;
   throw new WrongPortError(
     `${problem}: unless the program is still starting, correct \`port\`, or list the node in \`dependencies\` if no client uses it`,

@@ -23,18 +23,24 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
   let longPath: string | null = null;
   for (;;) {
     const header = await reader.readExactly(blockSize);
-    if (header === null || header.every((byte) => byte === 0)) return;
+    if (header === null || header.every((byte) => byte === 0)) {
+      return;
+    }
     const size = parseSize(header);
     const padding = (blockSize - (size % blockSize)) % blockSize;
     const kind = String.fromCharCode(header[156]!);
     if (kind === 'x' || kind === 'L') {
       const content = await reader.readExactly(size);
-      if (content === null) return;
+      if (content === null) {
+        return;
+      }
       longPath = kind === 'x' ? (paxPath(content) ?? longPath) : cString(content);
     } else {
       const target = kind === '0' || kind === '\0' ? mapPath(longPath ?? parsePath(header)) : null;
       longPath = null;
-      if (!(await copy(reader, size, target))) return;
+      if (!(await copy(reader, size, target))) {
+        return;
+      }
     }
     await reader.readExactly(padding);
   }
@@ -53,7 +59,9 @@ function byteReader(chunks: AsyncIterator<Buffer>): ByteReader {
   let buffered: Buffer = Buffer.alloc(0);
   const refill = async (): Promise<boolean> => {
     const next = await chunks.next();
-    if (next.done) return false;
+    if (next.done) {
+      return false;
+    }
     buffered = buffered.length === 0 ? next.value : Buffer.concat([buffered, next.value]);
     return true;
   };
@@ -64,11 +72,19 @@ function byteReader(chunks: AsyncIterator<Buffer>): ByteReader {
   };
   return {
     readExactly: async (size) => {
-      while (buffered.length < size) if (!(await refill())) return null;
+      while (buffered.length < size) {
+        if (!(await refill())) {
+          return null;
+        }
+      }
       return split(size);
     },
     readUpTo: async (maxBytes) => {
-      while (buffered.length === 0) if (!(await refill())) return null;
+      while (buffered.length === 0) {
+        if (!(await refill())) {
+          return null;
+        }
+      }
       return split(maxBytes);
     },
   };
@@ -90,7 +106,9 @@ async function copy(reader: ByteReader, size: number, target: string | null): Pr
   try {
     while (remainingBytes > 0) {
       const bytes = await reader.readUpTo(remainingBytes);
-      if (bytes === null) break;
+      if (bytes === null) {
+        break;
+      }
       remainingBytes -= bytes.length;
       await file?.append(bytes);
     }
@@ -119,7 +137,9 @@ async function create(path: string): Promise<OutputFile> {
 
 /** Reads the file size from a tar header. The size is stored in octal or, for files of 8 GiB or more, in binary with the high bit set. */
 function parseSize(header: Buffer): number {
-  if ((header[124]! & 0x80) !== 0) return Number(header.readBigUInt64BE(128));
+  if ((header[124]! & 0x80) !== 0) {
+    return Number(header.readBigUInt64BE(128));
+  }
   return Number.parseInt(cString(header.subarray(124, 136)).trim() || '0', 8);
 }
 
@@ -137,10 +157,14 @@ function parsePath(header: Buffer): string {
 function paxPath(content: Buffer): string | null {
   for (let offset = 0; offset < content.length; ) {
     const length = Number.parseInt(content.toString('latin1', offset, offset + 20), 10);
-    if (!(length > 0)) return null;
+    if (!(length > 0)) {
+      return null;
+    }
     const record = content.toString('utf8', offset, offset + length - 1);
     const [key, value] = record.slice(record.indexOf(' ') + 1).split(/=(.*)/s);
-    if (key === 'path' && value !== undefined) return value;
+    if (key === 'path' && value !== undefined) {
+      return value;
+    }
     offset += length;
   }
   return null;

@@ -59,7 +59,9 @@ export async function armWatchdog(cluster: GuardedCluster): Promise<Watchdog> {
   });
   // Do not let the watchdog keep this process alive.
   child.unref();
-  for (const stream of [child.stdin, child.stdout, child.stderr]) (stream as Socket).unref();
+  for (const stream of [child.stdin, child.stdout, child.stderr]) {
+    (stream as Socket).unref();
+  }
 
   return {
     dismiss: async () => {

@@ -19,12 +19,16 @@ export async function collectNode(
     );
     const output = { stdout: logs.flatMap(({ stdout }) => stdout), stderr: logs.flatMap(({ stderr }) => stderr) };
     await writeLogs(directory, output, originMs);
-    if (keep === null) return;
+    if (keep === null) {
+      return;
+    }
     // After an upgrade, the last container has the current data.
     const container = present(containers.at(-1), 'every node must have a container');
     await copyData(directory, keep, async (path, destinationOf) => {
       const archive = await nullIfNotFound(container.getArchive({ path }));
-      if (archive !== null) await untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
+      if (archive !== null) {
+        await untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
+      }
     });
   } catch (thrown) {
     throw asChaosError(
@@ -59,7 +63,9 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
   // Subtract a second, because the engine records the start time only after the program is already running.
   const startS = Date.parse(State.StartedAt) / 1000 - 1;
   const match = pattern && lastMatch(await readText({ tail: 5000, since: startS }), pattern);
-  if (match) return match;
+  if (match) {
+    return match;
+  }
   const previousExitS = Date.parse(State.FinishedAt) / 1000;
   const since = State.Running && previousExitS > 0 ? { since: previousExitS } : {};
   const text = await readText({ tail: 100, ...since });
@@ -74,7 +80,9 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
  */
 export async function oomCause(container: Docker.Container): Promise<'memory-limit' | 'machine-memory' | null> {
   const { State, HostConfig } = await container.inspect();
-  if (!State.OOMKilled) return null;
+  if (!State.OOMKilled) {
+    return null;
+  }
   return (HostConfig.Memory ?? 0) > 0 ? 'memory-limit' : 'machine-memory';
 }
 

@@ -88,7 +88,9 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
     image: ImageSource | undefined,
     builtImage: BaseImage | null,
   ): Promise<ContainerSettings> => {
-    if (typeof image === 'object' && 'container' in image) return settingsOf(image.container(node, plan));
+    if (typeof image === 'object' && 'container' in image) {
+      return settingsOf(image.container(node, plan));
+    }
     const { reference } = present(builtImage, 'every node must have an image');
     return { create: { Image: reference }, host: {}, archives: [] };
   };
@@ -113,14 +115,19 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
       servesNames,
     });
     request.onAgentStarted(node, link);
-    if (servesNames) await link.request('serveNames', {});
-    if (stubs.includes(node))
+    if (servesNames) {
+      await link.request('serveNames', {});
+    }
+    if (stubs.includes(node)) {
       await link.request('serveStub', {
         certificate: stubCertificate(node),
         stubPort: program.port,
         callers: network.addresses,
       });
-    if (needsLauncher(request.intercepted)) await link.request('disk', { impairments: [] });
+    }
+    if (needsLauncher(request.intercepted)) {
+      await link.request('disk', { impairments: [] });
+    }
     const nodeOptions = {
       intercepted: request.intercepted,
       node,
@@ -285,10 +292,14 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
         LogConfig: { Type: 'json-file', Config: {} },
       },
     });
-    for (const { tar, target } of archives) await container.putArchive(tar, { path: target });
+    for (const { tar, target } of archives) {
+      await container.putArchive(tar, { path: target });
+    }
     const hasData = await hasDataDirectory(container);
     await container.putArchive(createArchive({ ...files, ...launcher }, hasData ? [] : [dataDirectory]), { path: '/' });
-    if (options.data != null) await container.putArchive(options.data, { path: '/' });
+    if (options.data != null) {
+      await container.putArchive(options.data, { path: '/' });
+    }
     await container.start();
     return container;
   } catch (thrown) {
@@ -297,7 +308,9 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
 }
 
 function startError(subject: string, cause: unknown, remedy?: string): ChaosError {
-  if (cause instanceof ChaosError) return cause;
+  if (cause instanceof ChaosError) {
+    return cause;
+  }
   return new ChaosError('not-started', `${subject} failed to start: ${engineMessage(cause)}`, { remedy, cause });
 }
 
@@ -312,7 +325,9 @@ function createArchive(
 ): NodeJS.ReadableStream {
   const archive = tar.pack();
   // The directories are world-writable, because the image's program may run as any user.
-  for (const path of directories) archive.entry({ name: toArchivePath(path), type: 'directory', mode: 0o777 });
+  for (const path of directories) {
+    archive.entry({ name: toArchivePath(path), type: 'directory', mode: 0o777 });
+  }
   for (const [path, content] of Object.entries(files)) {
     const isProgram = typeof content !== 'string' || content.startsWith('#!');
     archive.entry({ name: toArchivePath(path), mode: isProgram ? 0o755 : 0o644 }, content);

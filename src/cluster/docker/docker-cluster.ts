@@ -97,7 +97,9 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
 
   override async collect(directory: string, originNs?: number): Promise<void> {
     // A request to an unreachable engine would hang, and the cluster would never be stopped.
-    if (this.podSet.pods.length > 0) await connectEngine();
+    if (this.podSet.pods.length > 0) {
+      await connectEngine();
+    }
     await super.collect(directory, originNs);
   }
 
@@ -111,7 +113,9 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     // An `image` function may block this thread for minutes, which would use up the watchdog's time to start.
     await this.armWatchdog({ kind: 'docker', services: services?.map(({ id }) => id) ?? [] });
     const images = await podImages(docker, this.options);
-    if (services !== null && this.disks !== null) await requireLauncher(docker, services, images.agent);
+    if (services !== null && this.disks !== null) {
+      await requireLauncher(docker, services, images.agent);
+    }
     const subnet = await this.podSet.create<string | null>(() =>
       services === null ? this.#create(images) : this.#attachTo(images, services),
     );
@@ -120,7 +124,9 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
 
   protected async removePods(): Promise<void> {
     const ids = this.#services?.map(({ id }) => id);
-    if (ids !== undefined) await restoreServices(this.#engine.docker, this.plan.id, ids);
+    if (ids !== undefined) {
+      await restoreServices(this.#engine.docker, this.plan.id, ids);
+    }
     await removeCluster(this.#engine, this.plan.id, this.options.log);
   }
 
@@ -133,9 +139,13 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     // An agent's exit kills its node, which is then no crash. In containers that the harness did not create, the agent always exits with the node, so
     // a missing agent does not rule out a crash there.
     const pingAgent = async () => this.#getLink(node).request('state', {});
-    if (this.#services === null && !(await succeeds(pingAgent()))) return 'ignore';
+    if (this.#services === null && !(await succeeds(pingAgent()))) {
+      return 'ignore';
+    }
     const diskFaultState = (await this.disks?.faultStateAtExit(node).catch(() => null)) ?? null;
-    if (diskFaultState === null) return 'crash';
+    if (diskFaultState === null) {
+      return 'crash';
+    }
     return diskFaultState === 'healed' ? 'restart' : 'ignore';
   }
 

@@ -35,7 +35,9 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
     connectEngine,
     ({ version, apiVersion, kernel, address }) => `${version}, API ${apiVersion}, kernel ${kernel}, at ${address}`,
   );
-  if (engine === null) return checks;
+  if (engine === null) {
+    return checks;
+  }
   const { docker } = engine;
 
   const images = await check(
@@ -61,7 +63,9 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
       },
       ({ nodeVersion, nft }) => `Node.js ${nodeVersion}, ${nft}`,
     );
-    if (agent === null) return;
+    if (agent === null) {
+      return;
+    }
     const { id: agentId, link } = agent;
     const startNode = async (kind: keyof InterceptedSyscalls, command: readonly string[]) => {
       await link.request('disk', { impairments: [] });
@@ -96,7 +100,9 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
     await check('client access to containers', () => checkClientAccess({ node, address, link }));
     await link.close();
   };
-  if (images !== null && network !== null) await checkPod(images.agent.reference, network);
+  if (images !== null && network !== null) {
+    await checkPod(images.agent.reference, network);
+  }
   await check('cleaning up', async () => `${(await removeCluster(engine, clusterId)).length} objects removed`);
   return checks;
 }
@@ -159,7 +165,9 @@ async function checkClockJump(link: AgentLink, container: Docker.Container): Pro
     );
   }
   for (const deadline = loadScaledDeadline(wakeupMs); (await lastOutput(container)) !== 'waited'; await sleep(50)) {
-    if (!deadline.isExpired()) continue;
+    if (!deadline.isExpired()) {
+      continue;
+    }
     throw new ChaosError('no-clock-faults', 'a wait with an absolute timeout hung after a clock jump', {
       remedy: 'The Docker engine must allow the agent to use ptrace. Otherwise run without the clock nemesis.',
     });
@@ -181,8 +189,9 @@ const expectedDiskCalls = 3;
 /** Cuts power to a program that has written twice and synced once, and checks that one write is lost. */
 async function checkPowerCut(link: AgentLink): Promise<string> {
   const deadline = loadScaledDeadline(writeTimeoutMs);
-  while ((await link.request('diskReport', {})).counters.operations < expectedDiskCalls && !deadline.isExpired())
+  while ((await link.request('diskReport', {})).counters.operations < expectedDiskCalls && !deadline.isExpired()) {
     await sleep(20);
+  }
   await link.request('signal', { signal: 'SIGKILL' });
   await link.request('power', { state: 'off' });
   await link.request('power', { state: 'on' });
@@ -206,14 +215,19 @@ const resetTimeoutMs = 10_000;
 async function checkClientAccess(node: ClientTarget): Promise<string> {
   const addresses = await clientAddresses('auto', [node], () => 1);
   try {
-    if (addresses.kind === 'container') return `at the containers' own addresses, such as ${node.address}`;
+    if (addresses.kind === 'container') {
+      return `at the containers' own addresses, such as ${node.address}`;
+    }
     const socket = connect({ ...addresses.addressOf(node.node), timeout: resetTimeoutMs });
     const event = await new Promise((resolve) => {
-      for (const eventName of ['error', 'timeout']) socket.once(eventName, () => resolve(eventName));
+      for (const eventName of ['error', 'timeout']) {
+        socket.once(eventName, () => resolve(eventName));
+      }
     });
     socket.destroy();
-    if (event === 'error')
+    if (event === 'error') {
       return `via ports on ${addresses.addressOf(node.node).host} (${node.address} is unreachable)`;
+    }
     throw new ChaosError('container-unreachable', 'containers are unreachable, directly and through a forwarded port', {
       remedy: 'Check that `docker exec` works with this engine.',
     });

@@ -54,7 +54,9 @@ export async function connectEngine(): Promise<Engine> {
     const cgroup = chooseCgroup(info as EngineInfo);
     return { docker, version: Version, apiVersion: ApiVersion, kernel: KernelVersion ?? 'unknown', address, cgroup };
   } catch (thrown) {
-    if (thrown instanceof ChaosError) throw thrown;
+    if (thrown instanceof ChaosError) {
+      throw thrown;
+    }
     throw connectionError(address, thrown);
   }
 }
@@ -84,7 +86,9 @@ export function followProgress(docker: Docker, progress: NodeJS.ReadableStream):
   return new Promise((resolve, reject) => {
     docker.modem.followProgress(progress, (failure, lines: readonly { error?: string; stream?: string }[]) => {
       const error = failure?.message ?? lines.find((line) => line.error !== undefined)?.error;
-      if (error === undefined) return resolve();
+      if (error === undefined) {
+        return resolve();
+      }
       const output = stripVTControlCharacters(lines.map((line) => line.stream ?? '').join(''));
       // A build stops at the step that fails, so keep only the last step's output. Keep several lines of it, because in a shell pipeline the real
       // error may be followed by output from later programs.
@@ -105,7 +109,9 @@ const engineTimeoutMs = 5_000;
 /** Finds the engine's address. Also stores it in DOCKER_HOST, so that dockerode and testcontainers use the same engine. */
 function engineAddress(): string {
   const configured = process.env['DOCKER_HOST'];
-  if (configured !== undefined && configured !== '') return configured;
+  if (configured !== undefined && configured !== '') {
+    return configured;
+  }
   const runtimeDirectory = process.env['XDG_RUNTIME_DIR'];
   const sockets = [
     '/var/run/docker.sock',
@@ -114,7 +120,9 @@ function engineAddress(): string {
   ];
   const socketPath = sockets.find((socket) => existsSync(socket));
   const address = `unix://${socketPath ?? sockets[0]}`;
-  if (socketPath !== undefined) process.env['DOCKER_HOST'] = address;
+  if (socketPath !== undefined) {
+    process.env['DOCKER_HOST'] = address;
+  }
   return address;
 }
 
@@ -180,8 +188,12 @@ interface Owner {
 export function ownerState(label: string | undefined): 'alive' | 'dead' | 'unknown' {
   const owner = parseOwner(label);
   const current = thisProcess();
-  if (owner === null || owner.boot === '') return 'unknown';
-  if (owner.boot !== current.boot || owner.pidNamespace !== current.pidNamespace) return 'unknown';
+  if (owner === null || owner.boot === '') {
+    return 'unknown';
+  }
+  if (owner.boot !== current.boot || owner.pidNamespace !== current.pidNamespace) {
+    return 'unknown';
+  }
   return readStartTicks(owner.pid) === owner.startedTicks ? 'alive' : 'dead';
 }
 

@@ -45,13 +45,16 @@ export async function withLauncher(
   ]);
   const processor = processors.find((candidate) => architectureIds[candidate].docker === Architecture);
   // An image for another architecture runs in an emulator, whose system calls are not those of the program.
-  if (processor === undefined || Architecture !== Arch)
+  if (processor === undefined || Architecture !== Arch) {
     throw cannotLaunchError(`${create.Image} is built for ${Architecture}, and the Docker engine runs on ${Arch}`);
+  }
   const entrypoint = toArgv(create.Entrypoint ?? Config.Entrypoint);
   // As in Docker, overriding the entrypoint also discards the image's default command.
   const args = command ?? create.Cmd ?? (create.Entrypoint === undefined ? Config.Cmd : []);
   const argv = [...entrypoint, ...toArgv(args)];
-  if (argv.length === 0) throw cannotLaunchError(`${create.Image} has no entrypoint or command`);
+  if (argv.length === 0) {
+    throw cannotLaunchError(`${create.Image} has no entrypoint or command`);
+  }
   return {
     create: { ...create, Entrypoint: [launcherPath], Cmd: argv },
     files: { [launcherPath]: await launcherFile(processor, intercepted) },
@@ -85,8 +88,12 @@ export async function withSchedule(
 /** Describes an exit code of the wrapper that intercepts system calls, which prints no errors itself. Returns null for other exits. */
 export async function launcherFailure(container: Docker.Container): Promise<string | null> {
   const { Path, Args, State } = await container.inspect();
-  if (Path !== launcherPath || State.Running) return null;
-  if (State.ExitCode === 127) return `cannot execute the entrypoint ${Args[0]}: not found or not executable`;
+  if (Path !== launcherPath || State.Running) {
+    return null;
+  }
+  if (State.ExitCode === 127) {
+    return `cannot execute the entrypoint ${Args[0]}: not found or not executable`;
+  }
   return State.ExitCode === 125 ? "the container's seccomp profile forbids intercepting system calls" : null;
 }
 

@@ -27,12 +27,16 @@ export async function createNetwork(docker: Docker, options: NetworkOptions): Pr
   if (options.subnet !== null) {
     const subnet = readSubnet(options.subnet, options);
     const network = await tryCreate(docker, options, subnet);
-    if (network === null) throw await subnetInUseError(docker, subnet);
+    if (network === null) {
+      throw await subnetInUseError(docker, subnet);
+    }
     return network;
   }
   for (const subnet of candidates(subnetSizeFor(options.nodeCount))) {
     const network = await tryCreate(docker, options, subnet);
-    if (network !== null) return network;
+    if (network !== null) {
+      return network;
+    }
   }
   throw new ChaosError('subnet-in-use', `every subnet of ${formatSubnet(searchRange)} is in use`, {
     remedy: 'remove leftover networks with `raft-chaos doctor clean`, or set RAFT_CHAOS_SUBNET to a free range',
@@ -45,7 +49,9 @@ const searchRange: Subnet = { first: 10 * 2 ** 24 + 222 * 2 ** 16, size: 2 ** 16
 function* candidates(size: number): Generator<Subnet> {
   const count = searchRange.size / size;
   const start = randomInt(count);
-  for (let i = 0; i < count; i++) yield { first: searchRange.first + ((start + i) % count) * size, size };
+  for (let i = 0; i < count; i++) {
+    yield { first: searchRange.first + ((start + i) % count) * size, size };
+  }
 }
 
 /**
@@ -53,7 +59,9 @@ function* candidates(size: number): Generator<Subnet> {
  * interfaces are checked here, because the engine does not check them.
  */
 async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet): Promise<ClusterNetwork | null> {
-  if (hostInterfaceIn(subnet) !== null) return null;
+  if (hostInterfaceIn(subnet) !== null) {
+    return null;
+  }
   try {
     const { id } = await docker.createNetwork({
       Name: options.name,
@@ -65,7 +73,9 @@ async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet
     const addresses = Array.from({ length: options.nodeCount }, (_, index) => addressAt(subnet, 2 + index));
     return { id, subnet: formatSubnet(subnet), addresses };
   } catch (thrown) {
-    if (/overlap/i.test(engineMessage(thrown))) return null;
+    if (/overlap/i.test(engineMessage(thrown))) {
+      return null;
+    }
     throw new ChaosError('no-network', `failed to create network ${formatSubnet(subnet)}: ${engineMessage(thrown)}`, {
       remedy: 'check this engine with `raft-chaos doctor`',
       cause: thrown,
@@ -108,7 +118,9 @@ function hostInterfaceIn(subnet: Subnet): string | null {
   for (const [name, addresses] of Object.entries(networkInterfaces())) {
     for (const address of addresses ?? []) {
       const usedRange = address.cidr === null || address.family !== 'IPv4' ? null : subnetOfAddress(address.cidr);
-      if (usedRange !== null && overlaps(usedRange, subnet)) return name;
+      if (usedRange !== null && overlaps(usedRange, subnet)) {
+        return name;
+      }
     }
   }
   return null;
@@ -135,9 +147,13 @@ function usableAddresses(subnet: Subnet): number {
 /** Parses a range in CIDR notation. Returns null if it is malformed or has host bits set. */
 export function parseSubnet(text: string): Subnet | null {
   const match = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})\/(\d{1,2})$/.exec(text);
-  if (match === null) return null;
+  if (match === null) {
+    return null;
+  }
   const [a, b, c, d, prefix] = match.slice(1).map(Number) as [number, number, number, number, number];
-  if ([a, b, c, d].some((byte) => byte > 255) || prefix > 32) return null;
+  if ([a, b, c, d].some((byte) => byte > 255) || prefix > 32) {
+    return null;
+  }
   const size = 2 ** (32 - prefix);
   const first = ((a * 256 + b) * 256 + c) * 256 + d;
   return first % size === 0 ? { first, size } : null;

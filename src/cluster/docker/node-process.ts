@@ -40,11 +40,16 @@ export class NodeProcess implements PodProcess {
 
   pause(method: PauseMethod): Promise<void> {
     return this.#enqueue(async () => {
-      if (!this.#lifecycle.alive) return;
+      if (!this.#lifecycle.alive) {
+        return;
+      }
       // Record the pause first, so that `resume` also undoes a pause that failed halfway.
       this.#paused.add(method);
-      if (method === 'freezer') await this.#changeState('pause');
-      else await this.#control.signal('SIGSTOP');
+      if (method === 'freezer') {
+        await this.#changeState('pause');
+      } else {
+        await this.#control.signal('SIGSTOP');
+      }
     });
   }
 
@@ -59,7 +64,9 @@ export class NodeProcess implements PodProcess {
   /** Simulates a power cut: kills the node and undoes its unsynced writes. All of its traffic is dropped until it restarts. Resolves to the spared files. */
   async cutPower(files: PowerCutFiles = 'data'): Promise<readonly string[]> {
     await this.#enqueue(async () => {
-      if (this.#isPowerOff) return;
+      if (this.#isPowerOff) {
+        return;
+      }
       this.#isPowerOff = true;
       await this.#control.power({ state: 'silent' });
       await this.#kill();
@@ -76,9 +83,13 @@ export class NodeProcess implements PodProcess {
   terminate(): Promise<void> {
     return this.#enqueue(async () => {
       // A paused process cannot handle the stop signal, so kill it instead.
-      if (this.#paused.size > 0) return this.#kill();
+      if (this.#paused.size > 0) {
+        return this.#kill();
+      }
       this.#shouldStayDown = true;
-      if (!this.#lifecycle.alive) return;
+      if (!this.#lifecycle.alive) {
+        return;
+      }
       this.#lifecycle.exitRequested = true;
       await this.#changeState('stop');
       await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
@@ -91,7 +102,9 @@ export class NodeProcess implements PodProcess {
 
   restartCrashed(): Promise<void> {
     return this.#enqueue(async () => {
-      if (!this.#shouldStayDown) await this.#restart();
+      if (!this.#shouldStayDown) {
+        await this.#restart();
+      }
     });
   }
 
@@ -117,7 +130,9 @@ export class NodeProcess implements PodProcess {
    */
   whileStopped<T>(work: () => Promise<T>): Promise<T> {
     return this.#enqueue(async () => {
-      if (!this.#control.needsFreezer || !this.#lifecycle.alive || this.#paused.size > 0) return work();
+      if (!this.#control.needsFreezer || !this.#lifecycle.alive || this.#paused.size > 0) {
+        return work();
+      }
       try {
         await this.#changeState('pause');
         return await work();
@@ -156,27 +171,39 @@ export class NodeProcess implements PodProcess {
 
   async #kill(): Promise<void> {
     this.#shouldStayDown = true;
-    if (!this.#lifecycle.alive) return;
+    if (!this.#lifecycle.alive) {
+      return;
+    }
     this.#lifecycle.kill = this.#control.signal('SIGKILL').then((signalledCount) => signalledCount > 0);
     await this.#lifecycle.kill;
     // Under cgroup v1, a frozen process does not die until it is thawed, so thaw it now. With SIGKILL pending, it dies without running any more of
     // its code.
-    if (this.#paused.has('freezer')) await this.#changeState('unpause');
+    if (this.#paused.has('freezer')) {
+      await this.#changeState('unpause');
+    }
     await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
   }
 
   async #resume(): Promise<void> {
-    if (!this.#lifecycle.alive) return;
+    if (!this.#lifecycle.alive) {
+      return;
+    }
     // Thaw before sending SIGCONT. The agent waits until it sees the signal take effect, and it cannot see that in a frozen process.
-    if (this.#paused.has('freezer')) await this.#changeState('unpause');
-    if (this.#paused.has('signal')) await this.#control.signal('SIGCONT');
+    if (this.#paused.has('freezer')) {
+      await this.#changeState('unpause');
+    }
+    if (this.#paused.has('signal')) {
+      await this.#control.signal('SIGCONT');
+    }
     this.#paused.clear();
   }
 
   async #restart(): Promise<void> {
     this.#shouldStayDown = false;
     if (this.#lifecycle.alive) {
-      if ((await this.#control.inspect()).process !== null) return;
+      if ((await this.#control.inspect()).process !== null) {
+        return;
+      }
       // The process is gone, but the engine has not reported its exit yet. Wait for that report before starting the container again.
       await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
     }
@@ -194,7 +221,9 @@ export class NodeProcess implements PodProcess {
   }
 
   async #powerOn(): Promise<void> {
-    if (this.#isPowerOff) await this.#control.power({ state: 'on' });
+    if (this.#isPowerOff) {
+      await this.#control.power({ state: 'on' });
+    }
     this.#isPowerOff = false;
   }
 

@@ -29,7 +29,9 @@ export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise
   };
   const stream = (await docker.getEvents(options)) as Readable;
   const endWaits = (error: ChaosError): void => {
-    for (const lifecycle of lifecycles.values()) lifecycle.notifyWaiters(error);
+    for (const lifecycle of lifecycles.values()) {
+      lifecycle.notifyWaiters(error);
+    }
   };
   const markLost = (reason: string) =>
     endWaits(new ChaosError('engine-lost', `the engine stopped reporting events: ${reason}`));
@@ -37,13 +39,16 @@ export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise
     const { Action, Actor, time } = JSON.parse(line) as EngineEvent;
     const node = watched.nodeOf(Actor) ?? '';
     const lifecycle = lifecycles.get(node);
-    if (lifecycle === undefined) return;
+    if (lifecycle === undefined) {
+      return;
+    }
     if (Action === 'start') {
       lifecycle.markStarted();
       watched.onStart(node);
     } else if (Action === 'kill') {
-      if (lifecycle.kill === null && !lifecycle.exitRequested)
+      if (lifecycle.kill === null && !lifecycle.exitRequested) {
         lifecycle.signals.set(Number(Actor.Attributes['signal']), time);
+      }
     } else if (Action === 'destroy') {
       lifecycle.removed = true;
     } else if (Action === 'die') {

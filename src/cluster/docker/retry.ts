@@ -33,15 +33,21 @@ export async function retryUntil(request: () => Promise<unknown>, isDone: () => 
       await request();
       return;
     } catch (error) {
-      if (await pollIsDone(isDone)) return;
-      if (attempt === maxAttempts) throw error;
+      if (await pollIsDone(isDone)) {
+        return;
+      }
+      if (attempt === maxAttempts) {
+        throw error;
+      }
     }
   }
 }
 
 async function pollIsDone(isDone: () => Promise<boolean>): Promise<boolean> {
   for (let poll = 1; poll <= pollsPerAttempt; poll++) {
-    if (await isDone()) return true;
+    if (await isDone()) {
+      return true;
+    }
     await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
   }
   return await isDone();

@@ -11,13 +11,17 @@ const trustVariables = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'REQUESTS_CA_BUN
 /** Makes a container trust the system's stubs. If the definition names one of its own `files` for that, their certificates are appended to it. */
 export function trustingStubs(container: PlannedContainer, system: SystemDefinition): PlannedContainer {
   const certificates = stubsOf(system).map((host) => stubCertificate(host).cert);
-  if (certificates.length === 0) return container;
+  if (certificates.length === 0) {
+    return container;
+  }
   const environment = { ...container.environment };
   const files: Record<string, string> = { ...container.files, [certificateFile]: certificates.join('') };
   for (const name of trustVariables) {
     const path = environment[name] ?? certificateFile;
     environment[name] = path;
-    if (path in container.files) files[path] = [container.files[path], ...certificates].join('\n');
+    if (path in container.files) {
+      files[path] = [container.files[path], ...certificates].join('\n');
+    }
   }
   return { ...container, environment, files };
 }

@@ -33,7 +33,9 @@ export async function settingsOf(container: GenericContainer): Promise<Container
     throw complete;
   };
   await container.start().catch((thrown: unknown) => {
-    if (thrown !== complete) throw asChaosError(thrown, 'cannot configure the Testcontainers container');
+    if (thrown !== complete) {
+      throw asChaosError(thrown, 'cannot configure the Testcontainers container');
+    }
   });
   const files: NodeJS.ReadableStream & { finalize(): unknown } = await container['createArchiveToCopyToContainer']();
   files.finalize();

@@ -56,13 +56,19 @@ export class ContainerProcess implements PodProcess {
   terminate(): Promise<void> {
     return this.#enqueue(async () => {
       const { state } = await this.#observe();
-      if (state === 'dead') return;
+      if (state === 'dead') {
+        return;
+      }
       // A paused process cannot handle SIGTERM.
-      if (state === 'paused') return this.#kill();
+      if (state === 'paused') {
+        return this.#kill();
+      }
       const hasExited = this.#exitPredicate();
       this.#pod.lifecycle.exitRequested = true;
       await this.#signal('SIGTERM');
-      if (!(await this.#pod.options.watch.until(hasExited, terminationGraceMs))) await this.#kill();
+      if (!(await this.#pod.options.watch.until(hasExited, terminationGraceMs))) {
+        await this.#kill();
+      }
     });
   }
 
@@ -80,13 +86,17 @@ export class ContainerProcess implements PodProcess {
     const isBackingOff = () => !lifecycle.alive && pod.status?.lastState.terminated !== undefined;
     await lifecycle.exitClassified;
     // A new pod has no back-off. Only the harness's own pods are known to keep their data.
-    if (options.isOwned) await this.#enqueue(async () => isBackingOff() && this.#delete());
-    else if (isBackingOff())
+    if (options.isOwned) {
+      await this.#enqueue(async () => isBackingOff() && this.#delete());
+    } else if (isBackingOff()) {
       this.#log(`waiting for the kubelet to restart ${options.name}: its back-off doubles with each kill`);
+    }
     await this.#require(hasStarted, restartTimeoutMs, 'start');
     await this.#awaitAgents();
     // Until its name follows it, the other nodes cannot reach a new pod. That time belongs to the fault.
-    if (this.#publishedAddress !== null && this.#publishedAddress !== pod.address) await this.#awaitDns(dnsTimeoutMs);
+    if (this.#publishedAddress !== null && this.#publishedAddress !== pod.address) {
+      await this.#awaitDns(dnsTimeoutMs);
+    }
   }
 
   observe(): Promise<NodeObservation> {
@@ -107,7 +117,9 @@ export class ContainerProcess implements PodProcess {
   async killCause(): Promise<ExitCause | null> {
     const { reason, containerID, exitCode = -1 } = this.#pod.lastTermination ?? {};
     const { resources, livenessProbe, startupProbe } = this.#pod.options.container;
-    if (reason === 'OOMKilled') return resources.limits?.memory === undefined ? 'machine-memory' : 'memory-limit';
+    if (reason === 'OOMKilled') {
+      return resources.limits?.memory === undefined ? 'machine-memory' : 'memory-limit';
+    }
     const probe = this.#pod.startedIds.has(containerID) ? livenessProbe : (startupProbe ?? livenessProbe);
     return probe !== undefined && stoppedExitCodes.includes(exitCode) ? 'liveness-probe' : null;
   }
@@ -119,7 +131,9 @@ export class ContainerProcess implements PodProcess {
     // Without the watch, crashes may have gone unseen.
     options.watch.throwIfClosed();
     const agent = agents.get('network');
-    if (keep === null || agent === undefined) return;
+    if (keep === null || agent === undefined) {
+      return;
+    }
     await agent.started;
     await copyData(directory, keep, (path, destinationOf) => {
       // tar exits with 1 if a file changes while it is read.
@@ -141,7 +155,9 @@ export class ContainerProcess implements PodProcess {
 
   async #kill(): Promise<void> {
     const { lifecycle } = this.#pod;
-    if (!lifecycle.alive) return;
+    if (!lifecycle.alive) {
+      return;
+    }
     const hasExited = this.#exitPredicate();
     // The agent dies with the process, so its response may never come.
     lifecycle.kill = Promise.resolve(true);
@@ -153,7 +169,9 @@ export class ContainerProcess implements PodProcess {
     const pod = this.#pod;
     await pod.logs.fetch().catch(() => undefined);
     const { object } = pod;
-    if (object === undefined) return;
+    if (object === undefined) {
+      return;
+    }
     const { name, uid } = object.metadata;
     const timeoutMs = 1000 * object.spec.terminationGracePeriodSeconds + 2 * statusTimeoutMs;
     void pod.logs.follow(statusTimeoutMs);
@@ -180,15 +198,21 @@ export class ContainerProcess implements PodProcess {
   async #awaitDns(timeoutMs: number): Promise<void> {
     const pod = this.#pod;
     const { hostname, subdomain } = pod.object?.spec ?? {};
-    if (subdomain === undefined) return;
+    if (subdomain === undefined) {
+      return;
+    }
     const isPublished = async () =>
       (await pod.requestOf('network', 'lookup', { host: `${hostname}.${subdomain}` })) === pod.address;
-    if (await pod.options.watch.until(isPublished, timeoutMs)) this.#publishedAddress = pod.address;
+    if (await pod.options.watch.until(isPublished, timeoutMs)) {
+      this.#publishedAddress = pod.address;
+    }
   }
 
   async #require(isReached: () => boolean, timeoutMs: number, event: string): Promise<void> {
     const { watch, name } = this.#pod.options;
-    if (await watch.until(isReached, timeoutMs)) return;
+    if (await watch.until(isReached, timeoutMs)) {
+      return;
+    }
     throw new ChaosError(
       'engine-timeout',
       `timed out waiting for ${name} to ${event}: ${describePending(this.#pod.object)}`,

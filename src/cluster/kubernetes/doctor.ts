@@ -18,7 +18,9 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
     () => kubectl.json<Record<'clientVersion' | 'serverVersion', { gitVersion: string }>>(['version']),
     ({ clientVersion, serverVersion }) => `Kubernetes ${serverVersion.gitVersion}, kubectl ${clientVersion.gitVersion}`,
   );
-  if (server === null) return checks;
+  if (server === null) {
+    return checks;
+  }
   const existing = existingNodesOf(system)?.names;
   const roles: RoleName[] = existing ? ['raft-chaos-faults'] : ['raft-chaos-faults', 'raft-chaos-nodes'];
   const rights = await check(
@@ -40,7 +42,9 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
     () => clusterImages({ ...options, environment: process.env }),
     ({ agent, node }) => [agent, node ?? []].flat().join(' and '),
   );
-  if (rights === null || images === null) return checks;
+  if (rights === null || images === null) {
+    return checks;
+  }
   const nodes = existing?.filter((name) => !dependenciesOf(system).has(name)) ?? ['n1'];
   const cluster = new KubernetesCluster({ runId: 'doctor', nodes, seed: 1 }, options);
   await check(

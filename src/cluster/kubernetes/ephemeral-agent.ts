@@ -78,11 +78,15 @@ export class EphemeralAgent {
       try {
         await this.#addContainer(role);
         this.link = await this.#attach();
-        if (this.#isClosed) await this.close();
+        if (this.#isClosed) {
+          await this.close();
+        }
         return;
       } catch (error) {
         const isPermanent = ['pod-security', 'no-image', 'stopped'].includes(errorCode(error) ?? '');
-        if (!this.#isClosed && (isPermanent || attempt === maxAttempts)) throw error;
+        if (!this.#isClosed && (isPermanent || attempt === maxAttempts)) {
+          throw error;
+        }
         // If the target has exited, the kubelet reports that within a second or two.
         await this.#context.watch.until(() => this.#isClosed, 2000);
       }
@@ -99,14 +103,20 @@ export class EphemeralAgent {
       .run(['patch', `pod/${pod}`, '--subresource=ephemeralcontainers', `--patch=${JSON.stringify(patch)}`])
       .catch((error: Error) => Promise.reject(podSecurityError(error, kubectl) ?? error));
     const isRunning = (): boolean => {
-      if (watch.pods.get(pod)?.metadata.uid !== uid) throw this.#startError('the pod was deleted');
+      if (watch.pods.get(pod)?.metadata.uid !== uid) {
+        throw this.#startError('the pod was deleted');
+      }
       throwIfUnpullable(this.#state, agentImage);
       const { running, waiting, terminated } = this.#state;
       const failure = terminated ?? (waiting?.reason?.endsWith('Error') ? waiting : undefined);
-      if (failure !== undefined) throw this.#startError(failure.message ?? failure.reason);
+      if (failure !== undefined) {
+        throw this.#startError(failure.message ?? failure.reason);
+      }
       return running !== undefined;
     };
-    if (!(await watch.until(isRunning, startTimeoutMs))) throw this.#startError('timed out');
+    if (!(await watch.until(isRunning, startTimeoutMs))) {
+      throw this.#startError('timed out');
+    }
   }
 
   /** Attaching may fail for a moment after the container is reported as running. */
@@ -118,7 +128,9 @@ export class EphemeralAgent {
         return link;
       } catch (error) {
         await link.close();
-        if (attempt === maxAttempts || this.#state.running === undefined) throw error;
+        if (attempt === maxAttempts || this.#state.running === undefined) {
+          throw error;
+        }
         await sleep(500 * attempt);
       }
     }
@@ -185,7 +197,9 @@ function agentContainer(name: string, image: string, role: AgentRole): object {
 
 function podSecurityError({ message }: Error, { context, namespace }: Kubectl): ChaosError | null {
   const level = /violates PodSecurity "(\w+)/.exec(message)?.[1];
-  if (level === undefined) return null;
+  if (level === undefined) {
+    return null;
+  }
   const label = 'pod-security.kubernetes.io/enforce=privileged';
   return new ChaosError(
     'pod-security',

@@ -17,7 +17,9 @@ const pushTimeoutMs = 900_000;
 /** Builds the images with the local Docker engine, and pushes them to RAFT_CHAOS_REGISTRY if that is set. RAFT_CHAOS_AGENT_IMAGE replaces the agent's. */
 export async function clusterImages(options: ImageOptions): Promise<ClusterImages> {
   const { RAFT_CHAOS_AGENT_IMAGE: agentImage, RAFT_CHAOS_REGISTRY: registry } = options.environment;
-  if (agentImage && isKubernetesPods(options.system.image)) return { agent: agentImage, node: null };
+  if (agentImage && isKubernetesPods(options.system.image)) {
+    return { agent: agentImage, node: null };
+  }
   const { docker } = await connectEngine().catch(({ code, message }: ChaosError) => {
     const remedy =
       'Start Docker, which builds the images. For existing pods, RAFT_CHAOS_AGENT_IMAGE can name a published agent image instead.';
@@ -49,7 +51,9 @@ export function imageSettings(image: string): object {
 }
 
 export function throwIfUnpullable({ waiting }: ContainerStatus['state'], image: string): void {
-  if (!waiting?.reason?.includes('Image')) return;
+  if (!waiting?.reason?.includes('Image')) {
+    return;
+  }
   throw new ChaosError('no-image', `the cluster cannot get the image ${image}: ${waiting.message ?? waiting.reason}`, {
     remedy: `Set RAFT_CHAOS_REGISTRY to a registry that the cluster can pull from, or load the image by hand, as with \`kind load docker-image ${image}\`.`,
   });

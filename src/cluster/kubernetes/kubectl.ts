@@ -53,8 +53,11 @@ export class Kubectl {
     const exited = new Promise<void>((resolve, reject) => {
       child.on('error', (error) => reject(errorCode(error) === 'ENOENT' ? notInstalledError() : error));
       child.on('close', (status) => {
-        if (status === 0) resolve();
-        else reject(new ChaosError('kubectl-failed', `${call}: ${withoutLogLines(stderr)}`, { remedy }));
+        if (status === 0) {
+          resolve();
+        } else {
+          reject(new ChaosError('kubectl-failed', `${call}: ${withoutLogLines(stderr)}`, { remedy }));
+        }
       });
     });
     child.stdin.end(input);
@@ -85,7 +88,9 @@ export class Kubectl {
 /** Kills kubectl and closes its pipes, which a credential plugin may have inherited. */
 export function endCall(child: ChildProcessWithoutNullStreams): void {
   child.kill('SIGKILL');
-  for (const stream of child.stdio) stream?.destroy();
+  for (const stream of child.stdio) {
+    stream?.destroy();
+  }
 }
 
 /** Removes the lines that kubectl logs for each retry, such as `E1227 08:00:00.000000 ...`, unless there are no others. */

@@ -66,7 +66,9 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
 
   get hosts(): Cluster['hosts'] {
     const groups = new Map<string | undefined, string[]>();
-    for (const node of this.nodes) addToList(groups, this.#machines.get(node), node);
+    for (const node of this.nodes) {
+      addToList(groups, this.#machines.get(node), node);
+    }
     return [...groups.values()];
   }
 
@@ -81,21 +83,32 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
 
   #requireRights(): Promise<void> {
     const roles: RoleName[] = ['raft-chaos-faults'];
-    if (this.#existing === null) roles.push('raft-chaos-nodes');
-    else if (this.pods !== null) roles.push('raft-chaos-delete-pod');
+    if (this.#existing === null) {
+      roles.push('raft-chaos-nodes');
+    } else if (this.pods !== null) {
+      roles.push('raft-chaos-delete-pod');
+    }
     return requireRights(this.#kubectl, roles, this.#existing?.pods);
   }
 
   protected async startPods(): Promise<ClusterMetadata> {
     await this.#requireRights();
     await this.#watch.start();
-    if (this.#existing !== null) for (const node of this.nodes) this.#checkExisting(node);
+    if (this.#existing !== null) {
+      for (const node of this.nodes) {
+        this.#checkExisting(node);
+      }
+    }
     const images = await clusterImages(this.options);
-    if (images.node !== null) await this.#deploy(images.node);
+    if (images.node !== null) {
+      await this.#deploy(images.node);
+    }
     // No pod is touched unless all of them can be tested.
     await Promise.all(this.nodes.map((node) => this.#awaitPod(node)));
     const pods = await settleAll(this.nodes.map((node) => this.#attach(node, images)));
-    if (this.#existing !== null) this.updatePlan(pods.map(descriptorOf));
+    if (this.#existing !== null) {
+      this.updatePlan(pods.map(descriptorOf));
+    }
     return { kubernetes: this.#target, machines: Object.fromEntries(this.#machines), images };
   }
 
@@ -115,7 +128,9 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   protected async addressNames(): Promise<NameOfAddress> {
     const pods = [...this.#watch.pods.values()];
     return (address) => {
-      if (this.#usedAddresses.has(address)) return null;
+      if (this.#usedAddresses.has(address)) {
+        return null;
+      }
       return pods.find(({ status }) => status.podIP === address)?.metadata.name ?? address;
     };
   }
@@ -128,7 +143,9 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
       });
     }
     targetContainer(pod, this.#existing?.containerName);
-    if (this.pods === null || keepsName(pod) || !targetNodes(this, 'delete-pod').includes(name)) return;
+    if (this.pods === null || keepsName(pod) || !targetNodes(this, 'delete-pod').includes(name)) {
+      return;
+    }
     throw new UsageError('bad-nemesis', `nemesis delete-pod: nothing would create a pod named ${name} again`, {
       remedy: 'Run it in a StatefulSet, or omit the nemesis.',
     });
@@ -145,19 +162,27 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     const name = this.#podName(node);
     const hasStarted = (): boolean => {
       const pod = this.#objectOf(node);
-      if (pod === undefined || isTerminating(pod)) return false;
+      if (pod === undefined || isTerminating(pod)) {
+        return false;
+      }
       const container = targetContainer(pod, this.#existing?.containerName);
       const status = pod.status.containerStatuses?.find((candidate) => candidate.name === container.name);
-      if (this.#existing !== null) return status?.state.running !== undefined;
+      if (this.#existing !== null) {
+        return status?.state.running !== undefined;
+      }
       throwIfUnpullable(status?.state ?? {}, container.image);
       return status?.containerID !== undefined;
     };
     const describe = () => `the pod ${name} is not running: ${describePending(this.#objectOf(node))}`;
-    if (!(await this.#watch.until(hasStarted, 10_000)))
+    if (!(await this.#watch.until(hasStarted, 10_000))) {
       this.options.log(`${describe()} (waiting ${podTimeoutMs / 1000} s)`);
-    if (!(await this.#watch.until(hasStarted, podTimeoutMs)))
+    }
+    if (!(await this.#watch.until(hasStarted, podTimeoutMs))) {
       throw new ChaosError('not-started', describe(), { remedy: 'See `kubectl get events` in its namespace.' });
-    if (await this.#watch.until(() => !hasAgent(this.#objectOf(node)), idleTimeoutMs + 10_000)) return;
+    }
+    if (await this.#watch.until(() => !hasAgent(this.#objectOf(node)), idleTimeoutMs + 10_000)) {
+      return;
+    }
     throw new ChaosError('not-started', `another run is testing the pod ${name}`, {
       remedy: 'Wait until it has ended.',
     });
@@ -183,8 +208,9 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     });
     this.podSet.links.set(node, tracker);
     const { port, keepFiles } = programOf(this.system, node);
-    if (keepFiles !== undefined && keepFiles.source !== '^$' && tracker.dataMounts.length === 0)
+    if (keepFiles !== undefined && keepFiles.source !== '^$' && tracker.dataMounts.length === 0) {
       this.options.log(`keepFiles matches nothing in ${name}: it has no whole volume in /data`);
+    }
     const process = new ContainerProcess(tracker, port, this.options.log);
     await process.prepare();
     const pod: KubernetesPod = {
@@ -207,7 +233,9 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
 
   #handleNetworkChange(node: string): void {
     const { spec, status } = this.#objectOf(node) ?? {};
-    if (spec?.nodeName !== undefined) this.#machines.set(node, spec.nodeName);
+    if (spec?.nodeName !== undefined) {
+      this.#machines.set(node, spec.nodeName);
+    }
     this.#usedAddresses.add(status?.podIP);
     // If an agent is lost, the next fault or healing reports that.
     this.reapplyLinkFaults().catch(() => undefined);
@@ -232,7 +260,9 @@ function descriptorOf(pod: Pod): NodeDescriptor {
 }
 
 function describePod(pod: PodObject | undefined): string {
-  if (pod === undefined) return 'no pod';
+  if (pod === undefined) {
+    return 'no pod';
+  }
   const { metadata, spec, status } = pod;
   return `pod ${metadata.uid.slice(0, 8)} ${status.podIP === undefined ? 'pending' : `at ${status.podIP} on ${spec.nodeName}`}`;
 }

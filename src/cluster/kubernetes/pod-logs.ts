@@ -47,7 +47,9 @@ export class PodLogs {
     const output = await this.#kubectl.run([...this.#args, ...flags], { timeoutMs });
     // The kubelet's own errors have no timestamp.
     const lines = output.split('\n').filter((line) => /^\d{4}-\S+ /.test(line));
-    for (const line of lines) this.#lines.add(`${line}\n`);
+    for (const line of lines) {
+      this.#lines.add(`${line}\n`);
+    }
     return lines;
   }
 }

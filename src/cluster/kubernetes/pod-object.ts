@@ -72,17 +72,21 @@ export function targetContainer({ metadata, spec, status }: PodObject, requested
   const refuse = (problem: string, remedy: string) =>
     new UsageError('bad-system', `the pod ${metadata.name} ${problem}`, { remedy });
   const shared = sharedNamespaces.find((setting) => spec[setting] === true);
-  if (shared !== undefined)
+  if (shared !== undefined) {
     throw refuse(`has ${shared}, so faults would also hit other processes`, 'Deploy it without that setting.');
-  if (status.podIPs?.some(({ ip }) => ip.includes(':')))
+  }
+  if (status.podIPs?.some(({ ip }) => ip.includes(':'))) {
     throw refuse('has an IPv6 address, which partitions would not cut', 'Use a cluster with IPv4 only.');
-  if (spec.restartPolicy !== 'Always')
+  }
+  if (spec.restartPolicy !== 'Always') {
     throw refuse(`has restartPolicy ${spec.restartPolicy}, so it might not return after a kill`, 'Set it to Always.');
+  }
   const names = spec.containers.map(({ name }) => name);
   const name = requested ?? metadata.annotations?.['kubectl.kubernetes.io/default-container'] ?? names[0];
   const container = spec.containers.find((candidate) => candidate.name === name);
-  if (container === undefined)
+  if (container === undefined) {
     throw refuse(`has no container ${name}`, `Set \`containerName\` of the image to one of ${names.join(', ')}.`);
+  }
   return container;
 }
 
@@ -94,13 +98,17 @@ export function keepsName({ metadata }: PodObject): boolean {
 
 /** Whether the pod is gone, or is being deleted or evicted. */
 export function isTerminating(pod: PodObject | undefined): boolean {
-  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return true;
+  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) {
+    return true;
+  }
   return pod.status.conditions?.some(({ type, status }) => type === 'DisruptionTarget' && status === 'True') === true;
 }
 
 /** Says why a pod's containers do not run. */
 export function describePending(pod: PodObject | undefined): string {
-  if (pod === undefined) return 'it does not exist';
+  if (pod === undefined) {
+    return 'it does not exist';
+  }
   const { phase, conditions = [], containerStatuses = [] } = pod.status;
   const waiting = containerStatuses.find(({ state }) => state.waiting !== undefined)?.state.waiting;
   return waiting?.message ?? waiting?.reason ?? conditions.find(({ message }) => message)?.message ?? phase;

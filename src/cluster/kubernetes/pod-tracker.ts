@@ -55,7 +55,9 @@ export class PodTracker implements AgentLink {
     this.options = options;
     this.logs = new PodLogs(kubectl, name, container.name, isOwned ? new Date(1000) : new Date());
     this.#logTimer = setInterval(() => this.logs.fetch().catch(() => undefined), logIntervalMs);
-    if (!isOwned) this.#exitedIds.add(this.status?.lastState.terminated?.containerID);
+    if (!isOwned) {
+      this.#exitedIds.add(this.status?.lastState.terminated?.containerID);
+    }
     watch.listeners.push(() => this.#update());
     this.#update();
   }
@@ -83,8 +85,12 @@ export class PodTracker implements AgentLink {
   ): Promise<AgentCalls[Op]['result']> {
     const kind = op === 'load' && this.agents.get('process')?.link ? 'process' : 'network';
     const result = await this.#send(this.agents.get(kind), op, params);
-    if (result !== undefined) return result;
-    if (op in fallbackResults) return fallbackResults[op] as AgentCalls[Op]['result'];
+    if (result !== undefined) {
+      return result;
+    }
+    if (op in fallbackResults) {
+      return fallbackResults[op] as AgentCalls[Op]['result'];
+    }
     throw this.#noAgentError();
   }
 
@@ -113,33 +119,47 @@ export class PodTracker implements AgentLink {
       const mayHaveDied =
         op !== 'load' &&
         ['agent-lost', 'agent-timeout', 'no-ptrace', 'command-failed'].includes(errorCode(error) ?? '');
-      if (mayHaveDied && (await this.options.watch.until(() => agent?.isClosed === true, statusTimeoutMs)))
+      if (mayHaveDied && (await this.options.watch.until(() => agent?.isClosed === true, statusTimeoutMs))) {
         return undefined;
+      }
       throw error;
     }
   }
 
   #update(): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed) {
+      return;
+    }
     const { object, status } = this;
     const uid = object?.metadata.uid ?? '';
     // A process may have started and exited between two states.
     for (const termination of [status?.lastState.terminated, status?.state.terminated]) {
-      if (this.#exitedIds.has(termination?.containerID)) continue;
+      if (this.#exitedIds.has(termination?.containerID)) {
+        continue;
+      }
       this.#setRunning(termination?.containerID, uid);
       this.#handleExit(termination);
     }
     this.#setRunning(status?.state.running && status.containerID, uid);
-    if (status?.started) this.startedIds.add(status.containerID);
+    if (status?.started) {
+      this.startedIds.add(status.containerID);
+    }
 
     // A finished pod still shows its address, which another pod may have by now.
     const address = (['Pending', 'Running'].includes(object?.status.phase ?? '') && object?.status.podIP) || noAddress;
     const hasMoved = address !== this.address || uid !== this.#uid;
     [this.address, this.#uid] = [address, uid];
-    if (hasMoved || isTerminating(object)) void this.#closeAgent('network');
-    if (hasMoved) this.options.onNetworkChange();
-    if (object === undefined || isTerminating(object)) void this.#closeAgent('process');
-    else this.#startAgents(object);
+    if (hasMoved || isTerminating(object)) {
+      void this.#closeAgent('network');
+    }
+    if (hasMoved) {
+      this.options.onNetworkChange();
+    }
+    if (object === undefined || isTerminating(object)) {
+      void this.#closeAgent('process');
+    } else {
+      this.#startAgents(object);
+    }
   }
 
   #startAgents(pod: PodObject): void {
@@ -148,11 +168,12 @@ export class PodTracker implements AgentLink {
       this.agents.set('network', agent);
       agent.started.then(this.options.onNetworkChange, () => undefined);
     }
-    if (this.lifecycle.alive && !this.agents.has('process'))
+    if (this.lifecycle.alive && !this.agents.has('process')) {
       this.agents.set(
         'process',
         new EphemeralAgent(this.options, pod, { kind: 'process', target: this.options.container.name }),
       );
+    }
   }
 
   async #closeAgent(kind: AgentRole['kind']): Promise<void> {
@@ -162,9 +183,13 @@ export class PodTracker implements AgentLink {
   }
 
   #setRunning(containerId: string | undefined, uid: string): void {
-    if (this.#running?.containerId === containerId) return;
+    if (this.#running?.containerId === containerId) {
+      return;
+    }
     this.#handleExit(undefined);
-    if (containerId === undefined || this.#exitedIds.has(containerId)) return;
+    if (containerId === undefined || this.#exitedIds.has(containerId)) {
+      return;
+    }
     this.#running = { containerId, uid };
     this.lifecycle.markStarted();
     this.options.onStart();
@@ -172,7 +197,9 @@ export class PodTracker implements AgentLink {
 
   /** `termination` is undefined if the process has vanished without a report. */
   #handleExit(termination: Termination | undefined): void {
-    if (this.#running === null) return;
+    if (this.#running === null) {
+      return;
+    }
     const { lifecycle } = this;
     // The kernel's kill has the same exit code as the harness's, and may come first.
     const kill = termination?.reason === 'OOMKilled' ? null : lifecycle.kill;

@@ -38,13 +38,19 @@ export class PodWatch {
   async until(isReached: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
     for (const deadline = loadScaledDeadline(timeoutMs); ; await sleep(50)) {
       this.throwIfClosed();
-      if (await isReached()) return true;
-      if (deadline.isExpired()) return false;
+      if (await isReached()) {
+        return true;
+      }
+      if (deadline.isExpired()) {
+        return false;
+      }
     }
   }
 
   throwIfClosed(): void {
-    if (this.#closeError !== null) throw this.#closeError;
+    if (this.#closeError !== null) {
+      throw this.#closeError;
+    }
   }
 
   close(): void {
@@ -59,7 +65,9 @@ export class PodWatch {
         await this.#watch(await this.#list());
         failures = 0;
       } catch (error) {
-        if (++failures === maxFailures) this.#closeError ??= asChaosError(error, 'watching pods');
+        if (++failures === maxFailures) {
+          this.#closeError ??= asChaosError(error, 'watching pods');
+        }
       }
     }
   }
@@ -74,16 +82,23 @@ export class PodWatch {
   }
 
   async #watch(version: string): Promise<void> {
-    if (this.#closeError !== null) return;
+    if (this.#closeError !== null) {
+      return;
+    }
     const query = `watch=true&resourceVersion=${version}&timeoutSeconds=${watchTimeoutS}`;
     const child = this.#kubectl.spawn(['get', `--raw=${this.#path}?${query}`]);
     this.#endWatch = () => endCall(child);
     const timer = setTimeout(this.#endWatch, 1000 * (watchTimeoutS + 5));
     createInterface({ input: child.stdout }).on('line', (line) => {
       const event = tryParseJson(line) as { type: string; object: PodObject } | null;
-      if (!event || event.type === 'ERROR') return;
-      if (event.type === 'DELETED') this.#pods.delete(event.object.metadata.name);
-      else this.#pods.set(event.object.metadata.name, event.object);
+      if (!event || event.type === 'ERROR') {
+        return;
+      }
+      if (event.type === 'DELETED') {
+        this.#pods.delete(event.object.metadata.name);
+      } else {
+        this.#pods.set(event.object.metadata.name, event.object);
+      }
       this.#notify();
     });
     await new Promise((resolve) => child.on('close', resolve));
@@ -91,6 +106,10 @@ export class PodWatch {
   }
 
   #notify(): void {
-    if (this.#closeError === null) for (const listener of this.listeners) listener();
+    if (this.#closeError === null) {
+      for (const listener of this.listeners) {
+        listener();
+      }
+    }
   }
 }

@@ -39,7 +39,9 @@ export async function requireRights(
     await kubectl.run(args, { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) })
   ).split(',');
   const missing = rights.filter((_, index) => responses[index] !== 'true').map(({ verb, path }) => `${verb} ${path}`);
-  if (missing.length === 0) return;
+  if (missing.length === 0) {
+    return;
+  }
   throw new ChaosError('no-rights', `in the namespace ${namespace}, you may not ${[...new Set(missing)].join(', ')}`, {
     remedy: `Apply ${roleFile} there, and bind ${names.join(', ')} to your account.`,
   });

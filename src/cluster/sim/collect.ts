@@ -23,13 +23,21 @@ export function collectSimNode(
   write('stdout.log', log);
   const origins = logOrigins.map(({ time, source }) => `${JSON.stringify({ time: time - originNs, source })}\n`);
   write('stdout.origins.jsonl', origins.join(''));
-  if (crashOrigins.length > 0) write('crashes.json', JSON.stringify(crashOrigins));
+  if (crashOrigins.length > 0) {
+    write('crashes.json', JSON.stringify(crashOrigins));
+  }
   write('trace.jsonl', node.wholeTrace());
-  if (keepPattern === undefined || keepPattern.source === '^$') return;
+  if (keepPattern === undefined || keepPattern.source === '^$') {
+    return;
+  }
   const copy = (path: string): void => {
     const content = host.disk.content(posix.join('/data', path));
-    if (content !== null && path.search(keepPattern) >= 0) write(`data/${path}`, content);
-    for (const entry of host.disk.names(posix.join('/data', path))) copy(posix.join(path, entry));
+    if (content !== null && path.search(keepPattern) >= 0) {
+      write(`data/${path}`, content);
+    }
+    for (const entry of host.disk.names(posix.join('/data', path))) {
+      copy(posix.join(path, entry));
+    }
   };
   copy('');
 }

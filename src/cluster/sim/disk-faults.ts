@@ -26,7 +26,9 @@ export function createDiskFaults(getNode: (name: string) => SimNode): DiskFaults
       const node = getNode(name);
       const { flippedBits, host } = node;
       const location = node.damage?.chooseByte(host.disk, fraction) ?? null;
-      if (location === null || !host.disk.flipBit(location.path, location.byte, bit)) return null;
+      if (location === null || !host.disk.flipBit(location.path, location.byte, bit)) {
+        return null;
+      }
       const flipped = { ...location, bit };
       flippedBits.add(flipped);
       node.onFaultsChanged();
@@ -40,7 +42,9 @@ export function createDiskFaults(getNode: (name: string) => SimNode): DiskFaults
     heal: async (fault) => heal(fault),
     counters: async (name) => getNode(name).host.disk.counters(),
     healAll: () => {
-      for (const fault of [...undoByFault.keys()]) heal(fault);
+      for (const fault of [...undoByFault.keys()]) {
+        heal(fault);
+      }
     },
   };
 }

@@ -42,13 +42,21 @@ export class LateWrites implements DatabaseFaults {
   /** See `SimulatedMachine.nextWriteDelay`. */
   nextDelay(node: string, points: readonly WriteDelay['before'][]): WriteDelay | null {
     const faults = [...this.#faults.values()].filter(({ nodes }) => nodes.includes(node));
-    if (faults.length === 0) return null;
+    if (faults.length === 0) {
+      return null;
+    }
     const nowMs = this.#clock.nowNs() / 1e6;
-    if (nowMs >= this.#periodStartMs + this.#opTimeoutMs) this.#periodStartMs = nowMs;
+    if (nowMs >= this.#periodStartMs + this.#opTimeoutMs) {
+      this.#periodStartMs = nowMs;
+    }
     const remainingMs = this.#periodStartMs + delayingRatio * this.#opTimeoutMs - nowMs;
-    if (remainingMs <= 0) return null;
+    if (remainingMs <= 0) {
+      return null;
+    }
     const before = this.#random.pick(points);
-    for (const fault of faults) fault.counts = { ...fault.counts, [before]: fault.counts[before] + 1 };
+    for (const fault of faults) {
+      fault.counts = { ...fault.counts, [before]: fault.counts[before] + 1 };
+    }
     return { before, delayMs: this.#random.fraction() * Math.min(maxDelayMs, remainingMs) };
   }
 }

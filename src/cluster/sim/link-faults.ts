@@ -26,7 +26,9 @@ export class LinkFaults {
   cut(fault: string, links: readonly Link[]): void {
     for (const link of this.#cuts.add(fault, links)) {
       const name = linkKey(link);
-      if (!this.#droppedAtCut.has(name)) this.#droppedAtCut.set(name, this.#droppedCount(link));
+      if (!this.#droppedAtCut.has(name)) {
+        this.#droppedAtCut.set(name, this.#droppedCount(link));
+      }
       this.#network.cut(link.from, link.to);
     }
     this.#onChange();
@@ -34,27 +36,41 @@ export class LinkFaults {
 
   heal(fault: string): void {
     const links = this.#cuts.remove(fault);
-    for (const { from, to } of links) this.#network.heal(from, to);
+    for (const { from, to } of links) {
+      this.#network.heal(from, to);
+    }
     const stillCut = new Set(this.#cuts.links().map(linkKey));
-    for (const link of links) if (!stillCut.has(linkKey(link))) this.#droppedAtCut.delete(linkKey(link));
+    for (const link of links) {
+      if (!stillCut.has(linkKey(link))) {
+        this.#droppedAtCut.delete(linkKey(link));
+      }
+    }
     this.#onChange();
   }
 
   degrade(fault: string, links: readonly Link[], condition: LinkCondition): void {
     this.#degraded.set(fault, links);
-    for (const { from, to } of links) this.#network.degrade(fault, from, to, condition);
+    for (const { from, to } of links) {
+      this.#network.degrade(fault, from, to, condition);
+    }
     this.#onChange();
   }
 
   restore(fault: string): void {
-    for (const { from, to } of this.#degraded.get(fault) ?? []) this.#network.restore(fault, from, to);
+    for (const { from, to } of this.#degraded.get(fault) ?? []) {
+      this.#network.restore(fault, from, to);
+    }
     this.#degraded.delete(fault);
     this.#onChange();
   }
 
   healAll(): void {
-    for (const fault of this.#cuts.faults()) this.heal(fault);
-    for (const fault of [...this.#degraded.keys()]) this.restore(fault);
+    for (const fault of this.#cuts.faults()) {
+      this.heal(fault);
+    }
+    for (const fault of [...this.#degraded.keys()]) {
+      this.restore(fault);
+    }
   }
 
   /** The number of messages dropped on each cut link since it was cut. */

@@ -81,7 +81,9 @@ function echoMessages(connection: Connection): void {
   connection.observe({
     opened: () => {},
     received: (bytes) => {
-      for (const message of messages.push(bytes)) connection.write(message);
+      for (const message of messages.push(bytes)) {
+        connection.write(message);
+      }
     },
     closed: () => {},
   });

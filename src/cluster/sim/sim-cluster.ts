@@ -134,7 +134,9 @@ export class SimCluster implements Cluster {
   readonly #reachedStates = new Set<string>();
   readonly #warnings = new Set<string>();
   readonly #obstacles: Obstacles = new Obstacles(() => {
-    if (this.#isStarted) this.#fail(this.#obstacles.toError(this.system.name));
+    if (this.#isStarted) {
+      this.#fail(this.#obstacles.toError(this.system.name));
+    }
   });
   #clientLog = '';
   #isStarted = false;
@@ -150,7 +152,9 @@ export class SimCluster implements Cluster {
     const random = baseRandom.timeSeeded(() => this.clock.nowNs());
     this.#random = random;
     const decide = (link: VirtualLink, kind: TransmissionKind): number => {
-      if (kind === 'acknowledge') return 0;
+      if (kind === 'acknowledge') {
+        return 0;
+      }
       const isObserver = link.from === observerHost || link.to === observerHost;
       const slotRandom = (): Random =>
         baseRandom.fork(`${link.from} ${link.to} ${Math.floor(this.clock.nowNs() / 5e6)}`);
@@ -180,7 +184,9 @@ export class SimCluster implements Cluster {
       },
       cutBeforeCall: async (name, call, timeoutMs, others = []) => {
         const stoppedAt = await this.#cutPowerBeforeCall(this.#node(name), call, timeoutMs);
-        for (const other of others) this.#node(other).cutPower();
+        for (const other of others) {
+          this.#node(other).cutPower();
+        }
         return stoppedAt;
       },
     };
@@ -198,7 +204,9 @@ export class SimCluster implements Cluster {
     const watchCluster = options.watched ? system.observer?.createMonitor : undefined;
     const stepListeners = new Set<(step: TriggerStep) => void>();
     const onStep = (step: TriggerStep): void => {
-      for (const listener of stepListeners) listener(step);
+      for (const listener of stepListeners) {
+        listener(step);
+      }
     };
     const maxLatencyMs = {
       link: maxDelayMs(linkLatency),
@@ -241,7 +249,9 @@ export class SimCluster implements Cluster {
     this.#client = clients.requestClient;
     this.#statusClient = this.#world.host(observerHost).start().requestClient;
     await this.#startClients(clients);
-    for (const name of this.nodes) this.#nodes.set(name, this.#createNode(name));
+    for (const name of this.nodes) {
+      this.#nodes.set(name, this.#createNode(name));
+    }
     const serverNodes = this.#options.nodes;
     await this.#startPrograms();
     this.#isStarted = true;
@@ -252,7 +262,9 @@ export class SimCluster implements Cluster {
       await this.#poll('the cluster', clusterTimeoutMs, () => isReady(testedNodes, this.plan));
     }
     const { version } = this.system;
-    if (version === undefined) return { simulated: true };
+    if (version === undefined) {
+      return { simulated: true };
+    }
     const first = new TestedNode(present(serverNodes[0], 'the cluster has no nodes'), this, clusterTimeoutMs);
     const systemVersion = await withTimeout(this.clock, clusterTimeoutMs, version(first, this.plan)).catch(
       (error: Error) => `unknown: ${error.message}`,
@@ -272,15 +284,20 @@ export class SimCluster implements Cluster {
 
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
     const client = request.path === '/status' ? this.#statusClient : this.#client;
-    if (client !== null) client.call(this.clientAddress(node), request, timeoutMs, done);
-    else this.clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', `${node} is not started`))));
+    if (client !== null) {
+      client.call(this.clientAddress(node), request, timeoutMs, done);
+    } else {
+      this.clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', `${node} is not started`))));
+    }
   }
 
   async healAll(): Promise<void> {
     this.#runningLinks().healAll();
     this.disks.healAll();
     this.databases.healAll();
-    for (const errors of this.#httpErrors.values()) errors.healAll();
+    for (const errors of this.#httpErrors.values()) {
+      errors.healAll();
+    }
     for (const node of this.#nodes.values()) {
       node.setClock({ rate: 1, jumpMs: -node.host.wallSkewMs() });
       await this.resume(node.name);
@@ -291,7 +308,9 @@ export class SimCluster implements Cluster {
   /** Pauses a node. All pause methods have the same effect in a simulation. */
   async pause(name: string, _method: PauseMethod): Promise<void> {
     const node = this.#node(name);
-    if (node.state !== 'running') return;
+    if (node.state !== 'running') {
+      return;
+    }
     node.host.pause();
     node.state = 'paused';
     node.onFaultsChanged();
@@ -299,7 +318,9 @@ export class SimCluster implements Cluster {
 
   async resume(name: string): Promise<void> {
     const node = this.#node(name);
-    if (node.state !== 'paused') return;
+    if (node.state !== 'paused') {
+      return;
+    }
     node.host.resume();
     node.state = 'running';
     node.onFaultsChanged();
@@ -323,7 +344,9 @@ export class SimCluster implements Cluster {
   /** Restarts a dead node without waiting for it to be ready. A failed start is reported like any other exit. */
   async restart(name: string): Promise<void> {
     const node = this.#node(name);
-    if (node.state === 'dead') node.start().catch(() => undefined);
+    if (node.state === 'dead') {
+      node.start().catch(() => undefined);
+    }
   }
 
   /** Just restarts the node, because a simulated program has only one version. */
@@ -372,8 +395,9 @@ export class SimCluster implements Cluster {
   }
 
   async collect(directory: string, originNs = 0): Promise<void> {
-    for (const node of this.#nodes.values())
+    for (const node of this.#nodes.values()) {
       collectSimNode(node, directory, programOf(this.system, node.name).keepFiles, originNs);
+    }
   }
 
   trace(node: string): string {
@@ -389,11 +413,19 @@ export class SimCluster implements Cluster {
   }
 
   async stop(): Promise<void> {
-    if (this.#stopped) return;
-    for (const node of this.#nodes.values()) node.discard();
+    if (this.#stopped) {
+      return;
+    }
+    for (const node of this.#nodes.values()) {
+      node.discard();
+    }
     this.#stopped = true;
-    for (const client of [this.#client, this.#statusClient]) client?.close();
-    if (this.#client !== null) this.#world.host(clientHost).crash();
+    for (const client of [this.#client, this.#statusClient]) {
+      client?.close();
+    }
+    if (this.#client !== null) {
+      this.#world.host(clientHost).crash();
+    }
     this.#client = null;
     this.#statusClient = null;
   }
@@ -422,7 +454,9 @@ export class SimCluster implements Cluster {
   /** Sets up the functions in a user's system definition to run in virtual time. */
   async #startClients(ports: HostPorts): Promise<void> {
     const { simulateClients } = this.system;
-    if (simulateClients === undefined) return;
+    if (simulateClients === undefined) {
+      return;
+    }
     const getPlan = (): ClusterInfo => this.plan;
     const fail = (error: Error): void => this.#fail(toClientError(error, this.#clientLog));
     const machine: SimulatedMachine = {
@@ -449,7 +483,9 @@ export class SimCluster implements Cluster {
     };
     const { system, http } = await simulateClients(machine, this.clock);
     this.system = system;
-    if (http !== null) [this.#client, this.#statusClient] = [http, http];
+    if (http !== null) {
+      [this.#client, this.#statusClient] = [http, http];
+    }
   }
 
   /** Starts the dependencies, then the nodes and workers. An obstacle does not stop that, so that the error lists those of all programs. */
@@ -457,13 +493,17 @@ export class SimCluster implements Cluster {
     const obstacles = this.#obstacles;
     const start = (names: readonly string[]): Promise<void> =>
       this.#startNodes(names).catch((error: unknown) => {
-        if (obstacles.isEmpty) throw obstacles.withSuspects(error);
+        if (obstacles.isEmpty) {
+          throw obstacles.withSuspects(error);
+        }
       });
     const { nodes } = this.#options;
     const workers = workersOf(this.system);
     await start(this.nodes.slice(nodes.length).filter((name) => !workers.includes(name)));
     await Promise.all([start(nodes), start(workers)]);
-    if (obstacles.isEmpty) return;
+    if (obstacles.isEmpty) {
+      return;
+    }
     await sleep(this.clock, obstacleSearchMs);
     throw obstacles.withSuspects(obstacles.toError(this.system.name));
   }
@@ -481,7 +521,9 @@ export class SimCluster implements Cluster {
       names.map(async (name) => {
         const isReady = programOf(this.system, name).ready?.node;
         // Skip the readiness check for the built-in Raft node (it has no `simulateClients`), because it is ready once its `simulate` function resolves.
-        if (isReady === undefined || this.#options.system.simulateClients === undefined) return;
+        if (isReady === undefined || this.#options.system.simulateClients === undefined) {
+          return;
+        }
         const testedNode = new TestedNode(name, this, timeoutMsOf(name));
         await this.#poll(name, timeoutMsOf(name), () => isReady(testedNode, this.plan));
       }),
@@ -500,7 +542,9 @@ export class SimCluster implements Cluster {
         },
       ),
     );
-    if (isReady !== null) return;
+    if (isReady !== null) {
+      return;
+    }
     const { message } = asChaosError(lastError, 'ready');
     throw new ChaosError('cluster-not-ready', `${subject} runs, but is not ready: ${message}`);
   }
@@ -537,7 +581,9 @@ export class SimCluster implements Cluster {
     const disks = new Map([...this.#nodes].map(([other, { host }]) => [other, host.disk]));
     const isNew = this.#node(name).startCount <= 1 && this.system.observer?.isKnownToPeers?.(name, disks) === false;
     await this.kill(name);
-    if (isNew) return await this.restart(name);
+    if (isNew) {
+      return await this.restart(name);
+    }
     this.#freeAddresses.push(this.#addressOf(name));
     const address = present(this.#freeAddresses.shift(), 'no spare IP address is left');
     this.#addresses.set(name, address);
@@ -558,7 +604,9 @@ export class SimCluster implements Cluster {
       isSupervised: isSupervised(system, name),
     };
     const onUnsupported = (error: Error): boolean => {
-      if (!(error instanceof UsageError || error instanceof AbortedError)) return this.#obstacles.add(name, error);
+      if (!(error instanceof UsageError || error instanceof AbortedError)) {
+        return this.#obstacles.add(name, error);
+      }
       this.#fail(error);
       return false;
     };
@@ -598,13 +646,19 @@ export class SimCluster implements Cluster {
   /** Calls the listeners in a separate simulation event, so that an error in a listener is not attributed to the node. */
   #notify<T>(listeners: readonly ((event: T) => void)[], event: T): void {
     this.#world.clock.schedule(0, () => {
-      for (const listener of listeners) listener(event);
+      for (const listener of listeners) {
+        listener(event);
+      }
     });
   }
 
   #assertRunning(): void {
-    if (this.#stopped) throw new ChaosError('stopped', 'the cluster has been stopped');
-    if (this.#nodes.size === 0) throw new ChaosError('not-started', 'the cluster has not been started');
+    if (this.#stopped) {
+      throw new ChaosError('stopped', 'the cluster has been stopped');
+    }
+    if (this.#nodes.size === 0) {
+      throw new ChaosError('not-started', 'the cluster has not been started');
+    }
   }
 
   /** Returns the node's name if it runs a Node.js program, which resolves names by DNS. Otherwise returns its address on the simulated network. */
@@ -632,8 +686,12 @@ function maxDelayMs(delays: DelayDistribution): number {
 
 async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promise<void> {
   await withTimeout(clock, timeoutMs, node.start()).catch((error: unknown) => {
-    if (error instanceof UsageError) throw error;
-    if (node.state === 'dead') throw new StartupExitError(`${node.name} did not start: ${node.log}`);
+    if (error instanceof UsageError) {
+      throw error;
+    }
+    if (node.state === 'dead') {
+      throw new StartupExitError(`${node.name} did not start: ${node.log}`);
+    }
     throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.log}`);
   });
 }
@@ -642,10 +700,11 @@ async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promis
 function toClientError(cause: Error, log: string): ChaosError {
   const location = parseStack(cause.stack ?? '').find(isUserCode);
   const locationSuffix = location === undefined ? '' : ` at ${location}`;
-  if (cause.message.endsWith('process.exit was called'))
+  if (cause.message.endsWith('process.exit was called')) {
     return new AbortedError('exited', `a client called process.exit${locationSuffix}`, {
       remedy: 'Throw an error instead of calling process.exit.',
     });
+  }
   return new UsageError('client-failed', `a client failed${locationSuffix}: ${lastLines(log) || cause.message}`, {
     remedy: "Await each promise in the system's module, and listen for the `error` events of its drivers.",
     cause,

@@ -131,7 +131,9 @@ export class SimNode {
       this.exitWithError(error instanceof Error ? error : new Error(String(error)));
     });
     const { clock } = ports;
-    if (this.exitReason === 'power off') startProbeServer(this.name, this.prober);
+    if (this.exitReason === 'power off') {
+      startProbeServer(this.name, this.prober);
+    }
     const start = ++this.startCount;
     this.#clock = clock;
     this.#startNs = this.host.readClock().nowNs;
@@ -143,12 +145,16 @@ export class SimNode {
     this.#flippedAtStart = [...this.flippedBits];
     this.onFaultsChanged();
     const onError = (error: Error, origin?: CrashOrigin): void => {
-      if (this.startCount === start) this.exitWithError(error, origin);
+      if (this.startCount === start) {
+        this.exitWithError(error, origin);
+      }
     };
     const { traceTime, monitor, onRareState } = this.#observers;
     const { node, system, plan, random, serverKind, nextWriteDelay } = this.#program;
     const append = (lines: string): void => {
-      if (system.observer?.traceFile === undefined) this.trace += lines;
+      if (system.observer?.traceFile === undefined) {
+        this.trace += lines;
+      }
     };
     const machine: SimulatedMachine = {
       node,
@@ -167,7 +173,9 @@ export class SimNode {
       warn: this.#observers.warn,
       obstacles: this.#observers.obstacles,
       runScoped: <Resource>(create: () => Resource, discard: (resource: Resource) => void) => {
-        if (this.#runResource !== null) return this.#runResource.value as Resource;
+        if (this.#runResource !== null) {
+          return this.#runResource.value as Resource;
+        }
         const value = create();
         this.#runResource = { value, discard: () => discard(value) };
         return value;
@@ -185,26 +193,36 @@ export class SimNode {
     } catch (error) {
       this.#print(`cannot start: ${(error as Error).message}`);
       onError(error as Error);
-      if (this.#pendingRestart === null) throw error;
+      if (this.#pendingRestart === null) {
+        throw error;
+      }
       await this.#pendingRestart;
     }
   }
 
   /** The trace so far. A program's own file is saved before each exit, because power cuts spare the trace, as in Docker. */
   wholeTrace(): string {
-    if (this.state === 'dead' || this.#program.system.observer?.traceFile === undefined) return this.trace;
+    if (this.state === 'dead' || this.#program.system.observer?.traceFile === undefined) {
+      return this.trace;
+    }
     return `${this.trace}${new TextDecoder().decode(this.host.disk.content(traceFile)?.subarray(this.#traceStartBytes))}`;
   }
 
   #print(text: string, source?: string): void {
     this.log += `${text}\n`;
     const time = this.#observers.traceTime?.();
-    if (time !== undefined) for (const _line of text.split('\n')) this.logOrigins.push({ time, source });
+    if (time !== undefined) {
+      for (const _line of text.split('\n')) {
+        this.logOrigins.push({ time, source });
+      }
+    }
   }
 
   /** Stops the program. Does nothing if the node is dead. */
   stop(reason: 'killed' | `exited with ${number}`): void {
-    if (this.state === 'dead') return;
+    if (this.state === 'dead') {
+      return;
+    }
     this.trace = this.wholeTrace();
     this.host.crash();
     this.#markDead(reason);
@@ -222,7 +240,9 @@ export class SimNode {
     this.state = 'dead';
     this.exitReason = reason;
     this.onFaultsChanged();
-    for (const listener of this.#exitListeners.splice(0)) listener();
+    for (const listener of this.#exitListeners.splice(0)) {
+      listener();
+    }
   }
 
   /** Asks the program to terminate. Calls `done` once it has exited, for whatever reason. */
@@ -236,9 +256,14 @@ export class SimNode {
     const clock = present(this.#clock, 'no process is running');
     const { startCount } = this;
     const onExit = (error: Error | null): void => {
-      if (this.startCount !== startCount) return;
-      if (error === null) this.stop('exited with 0');
-      else this.exitWithError(error);
+      if (this.startCount !== startCount) {
+        return;
+      }
+      if (error === null) {
+        this.stop('exited with 0');
+      } else {
+        this.exitWithError(error);
+      }
     };
     clock.setTimer(0, () => {
       clock.promise((resolve) => resolve(this.#shutdownHandler?.())).then(() => onExit(null), onExit);
@@ -247,7 +272,9 @@ export class SimNode {
 
   /** Powers the machine off until the next start. Does nothing if it is already off. */
   cutPower(): void {
-    if (this.exitReason === 'power off' && this.state === 'dead') return;
+    if (this.exitReason === 'power off' && this.state === 'dead') {
+      return;
+    }
     this.trace = this.wholeTrace();
     this.host.powerLoss();
     this.#markDead('power off');
@@ -258,7 +285,9 @@ export class SimNode {
    * already been healed, restarts the node, because nothing else would.
    */
   exitWithError(error: Error, origin: CrashOrigin = {}): void {
-    if (this.state === 'dead') return;
+    if (this.state === 'dead') {
+      return;
+    }
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
     // the simulation with a usage error. The same goes for a simulated database that cannot be used on this machine.
     const isUnsupported =
@@ -307,7 +336,9 @@ export class SimNode {
   /** Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts, or null if the node stays down. */
   #scheduleRestart(exitCode: number): number | null {
     const { clock, isSupervised } = this.#program;
-    if (!isSupervised || exitCode === 0) return null;
+    if (!isSupervised || exitCode === 0) {
+      return null;
+    }
     const restart = this.#supervisor.nextRestart(this.name, clock.nowNs() / 1e6);
     this.#restartAfter(restartDelayMs(restart));
     return restart;

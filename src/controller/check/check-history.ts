@@ -16,10 +16,14 @@ import {
 /** Checks a history, which need not belong to a stored run. Transactions are streamed to their checker to save memory. */
 export function checkHistory(history: Iterable<Operation>, request: CheckerOptions): Results {
   try {
-    if (request.partial !== true) return runChecker(history, request);
+    if (request.partial !== true) {
+      return runChecker(history, request);
+    }
     const { operations, changedCount: preexistingCount } = dropPreexistingValues([...history]);
     const results = runChecker(operations, request);
-    if (preexistingCount === 0) return results;
+    if (preexistingCount === 0) {
+      return results;
+    }
     const note = `${pluralize(preexistingCount, 'operation')} returned values that were not written in this file; these values were not checked.`;
     return { ...results, summary: `${results.summary} ${note}`, stats: { ...results.stats, older: preexistingCount } };
   } catch (thrown) {
@@ -49,7 +53,9 @@ function withOriginHint(
   history: readonly Operation[],
 ): Results {
   const first = results.anomalies.find(({ kind }) => unwrittenValueKinds.includes(kind));
-  if (first === undefined || initial !== undefined || partial === true) return results;
+  if (first === undefined || initial !== undefined || partial === true) {
+    return results;
+  }
   const origin = describeValueOrigin(history, first.operations);
   const sentence = `${first.sentence} ${origin}`.trim();
   return {
@@ -68,7 +74,9 @@ function* leadingTransactions(source: Iterator<Operation>, consumed: Operation[]
   for (let step = source.next(); !step.done; step = source.next()) {
     const { process, f, key } = step.value;
     consumed.push(step.value);
-    if (process !== 'nemesis' && (f !== 'txn' || key !== undefined)) return;
+    if (process !== 'nemesis' && (f !== 'txn' || key !== undefined)) {
+      return;
+    }
     yield step.value;
   }
 }

@@ -19,10 +19,14 @@ export async function recordRuleViolations(
   userObserver: SystemObserver | undefined,
 ): Promise<void> {
   const observer = traceObserverOf(test.options, userObserver);
-  if (observer?.check === undefined) return;
+  if (observer?.check === undefined) {
+    return;
+  }
   const traces = new MergedTraces(source, test, observer);
   const { nodes } = traces;
-  if (nodes.length === 0 && userObserver?.traceFile === undefined) return;
+  if (nodes.length === 0 && userObserver?.traceFile === undefined) {
+    return;
+  }
   record({ type: 'invoke', process: 'nemesis', f: 'node-traces' });
   const found = new Map<string, RuleViolation>();
   const distancesNs = new Map<string, number>();
@@ -33,10 +37,14 @@ export async function recordRuleViolations(
   for (let next = await traces.next(); next !== null; next = await traces.next()) {
     lines++;
     timeNs = next.timeNs;
-    if (next.event === null) monitor.markGap(next.node, next.isGap);
-    else monitor.addEvent(next.event);
-    if (next.event !== null)
+    if (next.event === null) {
+      monitor.markGap(next.node, next.isGap);
+    } else {
+      monitor.addEvent(next.event);
+    }
+    if (next.event !== null) {
       distancesNs.set(next.node, Math.min(Math.abs(timeNs), distancesNs.get(next.node) ?? Number.POSITIVE_INFINITY));
+    }
   }
   const missing = monitor.missingEvents?.();
   const problems = test.options.nodes.flatMap((node) => {
@@ -52,12 +60,18 @@ export async function recordRuleViolations(
   const isCause = ({ rule, term }: RuleViolation): boolean =>
     first?.rule === 'election-safety' && rule === 'one-vote' && term === first.term;
   violations.sort((a, b) => Number(isCause(b)) - Number(isCause(a)));
-  for (const violation of violations) recordNemesisOp(record, 'broken-rule', { rule: violation.rule }, violation);
+  for (const violation of violations) {
+    recordNemesisOp(record, 'broken-rule', { rule: violation.rule }, violation);
+  }
 }
 
 function describeUnusable(distanceNs: number | undefined, hasOffset: boolean): string | null {
-  if (!hasOffset) return 'is on a monotonic clock, but `status` reports no `nowNs`';
-  if (distanceNs === undefined) return 'is missing, or has no line of JSON';
+  if (!hasOffset) {
+    return 'is on a monotonic clock, but `status` reports no `nowNs`';
+  }
+  if (distanceNs === undefined) {
+    return 'is missing, or has no line of JSON';
+  }
   return distanceNs > maxDistanceNs
     ? 'has times outside the run: they must be nanoseconds on the clock that `raftTraces` names'
     : null;

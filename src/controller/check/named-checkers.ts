@@ -80,7 +80,9 @@ function rejectUnsupportedOptions(checker: string, request: CheckerOptions, mode
   const supported = supportedOptions[checker] ?? [];
   const excluded = unsupportedByModel[model ?? ''] ?? [];
   for (const name of Object.keys(optionFlags) as OptionName[]) {
-    if (request[name] === undefined || (supported.includes(name) && !excluded.includes(name))) continue;
+    if (request[name] === undefined || (supported.includes(name) && !excluded.includes(name))) {
+      continue;
+    }
     const supporting = Object.keys(supportedOptions).filter((key) => supportedOptions[key]?.includes(name));
     throw new UsageError('bad-option', `${model ?? checker} does not support ${optionFlags[name]}`, {
       remedy: `Remove it, or use --checker with one of: ${supporting.join(', ')}.`,
@@ -168,7 +170,9 @@ export function selectCheckers(
   const name = requestedCheckerName(request);
   const candidates = name === undefined ? [inferChecker(history)] : candidatesNamed(name, history, request);
   const [first] = candidates;
-  if (first === undefined) throw unknownCheckerError(name ?? '', request.model === undefined ? 'checker' : 'model');
+  if (first === undefined) {
+    throw unknownCheckerError(name ?? '', request.model === undefined ? 'checker' : 'model');
+  }
   const functions = [...functionsOf(history)];
   // If no candidate supports every operation, fall back to the first, whose error will name an unsupported operation.
   const selected =
@@ -179,12 +183,18 @@ export function selectCheckers(
 
 function candidatesNamed(name: string, history: readonly Operation[], request: CheckerOptions): readonly Candidate[] {
   const { checker, model } = request;
-  if (name === linearizability) return [modelCandidate(inferModel(history))];
-  if (name === logs) return [{ name, functions: null, checker: logChecker }];
+  if (name === linearizability) {
+    return [modelCandidate(inferModel(history))];
+  }
+  if (name === logs) {
+    return [{ name, functions: null, checker: logChecker }];
+  }
   const modelCandidates = models
     .filter((entry) => entry.name === name || entry.aliases?.includes(name))
     .map(modelCandidate);
-  if (checker === linearizability) return modelCandidates;
+  if (checker === linearizability) {
+    return modelCandidates;
+  }
   const dedicatedCheckers = [...transactionCandidates, totalOrder, ...invariants].filter(
     (entry) => entry.name === name,
   );
@@ -241,7 +251,9 @@ export function checkersSupporting(f: string): readonly string[] {
 }
 
 function logChecker({ logs: nodeLogs, logPatterns }: CheckerOptions): Checker {
-  if (nodeLogs !== undefined) return () => checkLogs(nodeLogs, logPatterns);
+  if (nodeLogs !== undefined) {
+    return () => checkLogs(nodeLogs, logPatterns);
+  }
   throw new UsageError('no-logs', 'the logs checker requires node logs, which a history file does not have', {
     remedy: 'Pass a run folder, such as runs/latest.',
   });
@@ -254,7 +266,9 @@ function loadElle(): typeof import('../../checker/elle/check.ts') {
 
 /** Returns the named transaction checker, or undefined if there is none. Throws a UsageError for unsupported options. */
 export function transactionChecker(name: string, request: CheckerOptions): StreamChecker | undefined {
-  if (!transactionCheckers.some((checker) => checker.name === name)) return undefined;
+  if (!transactionCheckers.some((checker) => checker.name === name)) {
+    return undefined;
+  }
   rejectUnsupportedOptions(name, request);
   const { consistencyModels, anomalies, initial } = request;
   const options = {
@@ -262,7 +276,9 @@ export function transactionChecker(name: string, request: CheckerOptions): Strea
     ...(anomalies === undefined ? {} : { anomalies }),
     budget: createBudget(request),
   };
-  if (name === 'list-append') return (history) => loadElle().checkListAppend(history, options);
+  if (name === 'list-append') {
+    return (history) => loadElle().checkListAppend(history, options);
+  }
   return (history) => loadElle().checkRwRegister(history, { ...options, initial });
 }
 
@@ -294,7 +310,9 @@ function demoteUsageErrors<Result>(check: () => Result): Result {
   try {
     return check();
   } catch (thrown) {
-    if (thrown instanceof UsageError) throw new ChaosError(thrown.code, thrown.message);
+    if (thrown instanceof UsageError) {
+      throw new ChaosError(thrown.code, thrown.message);
+    }
     throw thrown;
   }
 }
@@ -302,9 +320,13 @@ function demoteUsageErrors<Result>(check: () => Result): Result {
 /** Infers a checker from the operations in the history. */
 function inferChecker(history: readonly Operation[]): Candidate {
   const functions = functionsOf(history);
-  if (functions.has('txn')) return inferTransactionChecker(history);
+  if (functions.has('txn')) {
+    return inferTransactionChecker(history);
+  }
   const isTotalOrder = functions.has('deliveries') || (functions.has('broadcast') && !functions.has('read'));
-  if (isTotalOrder) return totalOrder;
+  if (isTotalOrder) {
+    return totalOrder;
+  }
   const invariant = invariants.find((candidate) => candidate.recognizes?.(history, functions));
   return invariant ?? modelCandidate(inferModel(history));
 }
@@ -318,17 +340,25 @@ function inferTransactionChecker(history: readonly Operation[]): Candidate {
   const usesLongNames = history.some(({ value }) =>
     microOperations(value).some(({ 0: f }) => f === 'read' || f === 'write'),
   );
-  if (name === undefined && usesLongNames) return modelCandidate(inferModel(history));
+  if (name === undefined && usesLongNames) {
+    return modelCandidate(inferModel(history));
+  }
   return transactionCandidates.find((checker) => checker.name === (name ?? 'list-append'))!;
 }
 
 /** Picks the checker for these transactions based on their first write. Undefined if there are no writes. */
 export function inferFromWrites(transactions: Iterable<Operation>): 'list-append' | 'rw-register' | undefined {
   for (const { process, value } of transactions) {
-    if (process === 'nemesis') continue;
+    if (process === 'nemesis') {
+      continue;
+    }
     for (const { 0: f } of microOperations(value)) {
-      if (f === 'append') return 'list-append';
-      if (f === 'w') return 'rw-register';
+      if (f === 'append') {
+        return 'list-append';
+      }
+      if (f === 'w') {
+        return 'rw-register';
+      }
     }
   }
   return undefined;
@@ -340,7 +370,9 @@ function microOperations(value: unknown): readonly (readonly unknown[])[] {
 
 function inferModel(history: readonly Operation[]): SequentialModel {
   const model = models.find((candidate) => acceptsHistory(candidate, history));
-  if (model !== undefined) return model;
+  if (model !== undefined) {
+    return model;
+  }
   throw unsupportedHistoryError(history);
 }
 

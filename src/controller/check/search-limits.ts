@@ -14,7 +14,9 @@ export function createBudget({ memoryBytes, timeMs }: ResourceLimits): Budget {
   return {
     timeMs,
     deadlineReached: () => {
-      if (timeMs === undefined) return false;
+      if (timeMs === undefined) {
+        return false;
+      }
       deadlineMs ??= performance.now() + timeMs;
       return performance.now() > deadlineMs;
     },

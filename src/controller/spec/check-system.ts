@@ -27,35 +27,48 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
     try {
       check();
     } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
+      if (!(error instanceof UsageError)) {
+        throw error;
+      }
       const { message, remedy } = error;
       throw new UsageError('bad-system', `${name} of ${run.module}: ${message}`, { ...(remedy && { remedy }) });
     }
   };
   const known = [...workloads, run.workload];
   checkField('survives', () => {
-    for (const spec of system.survives ?? []) checkSurvives(parseNemesis(spec), system, run.nodes);
+    for (const spec of system.survives ?? []) {
+      checkSurvives(parseNemesis(spec), system, run.nodes);
+    }
   });
   for (const [name, { survives = [] }] of dependenciesOf(system)) {
     checkField(`dependencies.${name}.survives`, () => survives.map((nemesis) => getNemesisKind(nemesis)));
   }
   checkField('clients', () => {
     const names = known.map(({ name, client = name }) => client);
-    for (const name of Object.keys(system.clients)) rejectTypo(name, names);
+    for (const name of Object.keys(system.clients)) {
+      rejectTypo(name, names);
+    }
   });
   checkField('guarantees', () => checkGuarantees(system.guarantees?.(run.options) ?? {}, known, system.clients));
   checkField('nodes', () => {
-    if (run.backend !== 'docker' || existingNodesOf(system) === null || system.nodes === undefined) return;
+    if (run.backend !== 'docker' || existingNodesOf(system) === null || system.nodes === undefined) {
+      return;
+    }
     const count = run.nodes.length - dependenciesOf(system).size;
-    if (system.nodes !== count)
+    if (system.nodes !== count) {
       throw badSystem(`it is ${system.nodes}, but ${count} services have clients`, 'Remove it.');
+    }
   });
 }
 
 function checkSurvives(spec: NemesisSpec, system: SystemDefinition, nodes: readonly string[]): void {
-  if (fitsClusterSize(spec, nodes.length)) createNemesis(spec, { random: seededRandom(0), nodes, hosts: [nodes, []] });
+  if (fitsClusterSize(spec, nodes.length)) {
+    createNemesis(spec, { random: seededRandom(0), nodes, hosts: [nodes, []] });
+  }
   const { name, requiredAdminAction } = getNemesisKind(spec.name);
-  if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) return;
+  if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) {
+    return;
+  }
   throw badSystem(`the nemesis ${name} needs administration.${requiredAdminAction}`, `Add it, or remove ${name}.`);
 }
 
@@ -72,7 +85,9 @@ function checkGuarantees(guarantees: unknown, known: readonly Workload[], client
         `${didYouMean(name, names)}If it is user-defined, pass its module with --workload FILE.`,
       );
     }
-    if (workload !== undefined && claims !== undefined) checkClaims(workload, [claims].flat());
+    if (workload !== undefined && claims !== undefined) {
+      checkClaims(workload, [claims].flat());
+    }
   }
 }
 
@@ -83,9 +98,12 @@ function checkClaims(
   const [model, other] = claims.filter((claim) => !optionalGuarantees.some((optional) => optional === claim));
   const optional = optionalGuarantees.length === 0 ? '' : ` Optional guarantees: ${optionalGuarantees.join(', ')}.`;
   const available = `Available models: ${models.join(', ')}.${optional}`;
-  if (other !== undefined)
+  if (other !== undefined) {
     throw badSystem(`the workload ${name} takes one model, not ${model} and ${other}`, available);
-  if (model === undefined || models.some((known) => known === model)) return;
+  }
+  if (model === undefined || models.some((known) => known === model)) {
+    return;
+  }
   throw models.length === 0
     ? badSystem(`the workload ${name} is not checked against a consistency model`, `Remove this guarantee.${optional}`)
     : badSystem(`the workload ${name} has no model ${model}`, available);
@@ -94,7 +112,9 @@ function checkClaims(
 /** Rejects a likely misspelling of a known workload. Any other name may belong to a user-defined workload that this run does not load. */
 function rejectTypo(name: string, known: readonly string[]): void {
   const nearest = known.includes(name) ? null : closestMatch(name, known);
-  if (nearest === null) return;
+  if (nearest === null) {
+    return;
+  }
   throw badSystem(
     `there is no workload ${name}`,
     `Did you mean ${nearest}? If it is user-defined, pass its module with --workload FILE.`,

@@ -31,8 +31,9 @@ const noConfig = ' --config none';
 
 /** The command that repeats a run, by default with all its options. If a test has defined some of the run's code inline, this is a call for that test. */
 export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), ignoresConfig = false): string {
-  if (hasInlineCode(spec))
+  if (hasInlineCode(spec)) {
     return `runChaos(${inspect(optionsOfSpec(spec, values), { breakLength: Infinity, compact: true })})`;
+  }
   return `raft-chaos run ${argsOf(runOptions, values).map(shellQuote).join(' ')}${ignoresConfig ? noConfig : ''}`;
 }
 
@@ -65,9 +66,13 @@ export function optionsOfCommand(command: string): RunOptions {
   const names = optionNames(runOptions);
   const options: Record<string, string | string[]> = {};
   for (const [index, flag] of args.entries()) {
-    if (index % 2 === 1) continue;
+    if (index % 2 === 1) {
+      continue;
+    }
     const name = names.find((candidate) => flagOf(candidate) === flag);
-    if (name === undefined) throw unknownNameError('bad-option', 'option', flag, names.map(flagOf));
+    if (name === undefined) {
+      throw unknownNameError('bad-option', 'option', flag, names.map(flagOf));
+    }
     const value = args[index + 1] ?? '';
     options[name] = name === 'option' ? [options[name] ?? [], value].flat() : value;
   }

@@ -82,8 +82,9 @@ export function swarmFaults({ system, options }: SystemConfig): readonly Nemesis
     )
     .map(({ name }) => name)
     .filter((name) => !unsafe.includes(name) && fitsPlatform(nemesisSpec(name)));
-  if (system.survives !== undefined)
+  if (system.survives !== undefined) {
     return system.survives.map(parseNemesis).filter(({ name }) => supported.includes(name));
+  }
   return supported
     .filter((name) => name !== lateWrites.name)
     .filter((name) => name !== httpErrors.name || stubsOf(system).length > 0)
@@ -97,7 +98,9 @@ export function swarmFaults({ system, options }: SystemConfig): readonly Nemesis
  */
 export function dependencyFaults(system: SystemDefinition) {
   const dependencies = [...dependenciesOf(system)];
-  if (dependencies.length === 0 || system.survives !== undefined) return null;
+  if (dependencies.length === 0 || system.survives !== undefined) {
+    return null;
+  }
   const nodes = dependencies.map(([name]) => name).join('+');
   // Workers stay up, so that they have to cope with the outage.
   const durable = dependencies

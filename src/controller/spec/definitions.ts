@@ -28,7 +28,9 @@ function findSystem({ system }: RunSpec, loaded?: SystemDefinition): SystemDefin
 export function systemOf(spec: RunSpec, { system: loaded }: Definitions): SystemDefinition {
   const { name, module } = spec.system;
   const system = findSystem(spec, loaded);
-  if (system?.name === name) return system;
+  if (system?.name === name) {
+    return system;
+  }
   throw new UsageError('bad-option', `the run tested ${name}${loaded === undefined ? '' : `, not ${loaded.name}`}`, {
     remedy:
       module === null
@@ -39,12 +41,17 @@ export function systemOf(spec: RunSpec, { system: loaded }: Definitions): System
 
 /** Returns the definition of a run's workload. Throws a UsageError if it has not been loaded. */
 export function workloadOf({ workload: { name, module } }: RunSpec, { workload }: Definitions): Workload {
-  if (workload?.name === name) return workload;
-  if (workload !== undefined && workloads.includes(workload))
+  if (workload?.name === name) {
+    return workload;
+  }
+  if (workload !== undefined && workloads.includes(workload)) {
     throw new UsageError('bad-option', `the run had the workload ${name}, not ${workload.name}`, {
       remedy: 'Omit --workload.',
     });
-  if (module === null) return getWorkload(name);
+  }
+  if (module === null) {
+    return getWorkload(name);
+  }
   throw new UsageError('bad-option', `the run had a user-defined workload, ${name}`, {
     remedy: `If you trust its module, pass it with --workload. The run used --workload ${shellQuote(module)}.`,
   });
@@ -53,6 +60,8 @@ export function workloadOf({ workload: { name, module } }: RunSpec, { workload }
 /** Returns the observer that reads a run's traces. A simulated system without one gets an observer of the messages between its nodes. */
 export function traceObserverOf(spec: RunSpec, loaded: SystemObserver | undefined): TraceObserver | undefined {
   const observer = loaded ?? findSystem(spec)?.observer;
-  if (observer?.traceFile !== undefined) return observer.traces ?? foreignTraceObserver;
+  if (observer?.traceFile !== undefined) {
+    return observer.traces ?? foreignTraceObserver;
+  }
   return observer?.traces ?? (spec.backend === 'sim' ? trafficObserver : undefined);
 }

@@ -6,7 +6,9 @@ import type { RunSpec } from './run-spec.ts';
 
 /** Whether a fault exists on Kubernetes, or else outside it. Faults of disks and clocks need a process that the harness has started. */
 export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = false): boolean {
-  if (!onKubernetes) return name !== deletePod.name;
+  if (!onKubernetes) {
+    return name !== deletePod.name;
+  }
   return (
     !['power', 'disk', 'clock', 'upgrade'].includes(name) && !(name === 'pause' && options['method'] === 'freezer')
   );
@@ -32,7 +34,9 @@ export function validateKubernetes(spec: RunSpec, system: SystemDefinition): voi
     });
   }
   const unfit = nemeses.find((nemesis) => !fitsPlatform(nemesis, kubernetes !== undefined));
-  if (unfit === undefined) return;
+  if (unfit === undefined) {
+    return;
+  }
   const problem = kubernetes === undefined ? 'requires --kubernetes' : 'cannot be injected on Kubernetes';
   throw new UsageError('bad-nemesis', `nemesis ${formatNemesis(unfit)} ${problem}`, {
     remedy: 'Choose other faults with --nemesis.',

@@ -25,7 +25,9 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   if (!existsSync(file)) {
     throw new UsageError('no-module', `${option} ${path}: there is no such file`, { remedy: 'Check the path.' });
   }
-  if (file.endsWith('.json')) return readJson(option, path);
+  if (file.endsWith('.json')) {
+    return readJson(option, path);
+  }
   const { createJiti } = await import('jiti');
   const { codeCacheFolder } = await import('../../simulator/nodejs/code-cache.ts');
   // The loader's default cache folder may be shared with other users on this machine. With a cache, the compiler need not even be loaded.
@@ -37,7 +39,9 @@ export async function loadModule(option: string, path: string): Promise<unknown>
     const loader = createJiti(file, { fsCache, virtualModules, tsconfigPaths });
     loaded = await withWatchdog(() => loader.import<object>(file));
   } catch (thrown) {
-    if (thrown instanceof UsageError) throw thrown;
+    if (thrown instanceof UsageError) {
+      throw thrown;
+    }
     const message = `${option} ${path} cannot be loaded: ${asChaosError(thrown, 'it failed').message}`;
     const remedy = 'Fix the module, or run `npm install` if it imports a missing package.';
     throw new UsageError('bad-module', message, { remedy, cause: thrown });
@@ -45,7 +49,9 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   // Look for an own `default` property. If the module has no default export, the loader makes `.default` fall back to the module object itself, which
   // would hide the mistake.
   const isCommonJs = /\.c[jt]s$/.test(file) && !('__esModule' in loaded);
-  if (Object.hasOwn(loaded, 'default') || isCommonJs) return defaultExportOf(loaded);
+  if (Object.hasOwn(loaded, 'default') || isCommonJs) {
+    return defaultExportOf(loaded);
+  }
   throw new UsageError('bad-module', `${option} ${path} has no default export`, {
     remedy: `Add \`export default ${defineFunctions[option] ?? 'defineWorkload'}({ ... })\`.`,
   });

@@ -174,7 +174,9 @@ export function defaultNemeses(config: SystemConfig, backend: 'docker' | 'sim', 
   const scheduled = specs.map((spec) => {
     const startS = briefFaultStartS[spec.name];
     const isScheduled = hasSchedule(spec) || 'times' in spec.options || 'call' in spec.options;
-    if (startS === undefined || !hasOthers || isScheduled) return spec;
+    if (startS === undefined || !hasOthers || isScheduled) {
+      return spec;
+    }
     return withNemesisOptions(spec, oneShotSchedule(timeLimitMs / standardProfile.settings.timeLimitMs, startS, 2));
   });
   return withDependencyFaults(scheduled, config.system, timeLimitMs);
@@ -197,7 +199,9 @@ function withDependencyFaults(
   timeLimitMs: number,
 ): readonly NemesisSpec[] {
   const faults = dependencyFaults(system);
-  if (faults === null) return specs;
+  if (faults === null) {
+    return specs;
+  }
   const { lostResponses, delay, stubErrors, kill } = faults;
   // Times are percentages of the fault interval (`every`). The first fault ends at 75%, and the other nemeses start at 100%.
   const percentOfPeriod = (percent: number): string =>

@@ -128,7 +128,9 @@ export function systemOverrides(request: RunRequest): { bug: BugPreset | undefin
     const known = bugs.map((candidate) => candidate.name);
     throw unknownNameError('bad-option', '--bug', request.bug, known);
   }
-  if ((systemOptions['bug'] ?? name) !== name) throw givenTwice('--bug', name, systemOptions['bug']);
+  if ((systemOptions['bug'] ?? name) !== name) {
+    throw givenTwice('--bug', name, systemOptions['bug']);
+  }
   return { bug, overrides: { ...bug?.options, ...systemOptions, ...(bug && { bug: bug.name }) } };
 }
 
@@ -142,10 +144,12 @@ export function resolveSystemOptions(system: LoadedSystem, overrides: SystemOpti
         remedy: 'Omit --option.',
       });
     }
-    if (option === undefined)
+    if (option === undefined) {
       throw unknownNameError('bad-option', `--option of ${labelOf(system)}`, name, Object.keys(known));
-    if (option.values?.includes(value) === false)
+    }
+    if (option.values?.includes(value) === false) {
       throw unknownNameError('bad-option', `--option ${name} with the value`, value, option.values);
+    }
   }
   return Object.fromEntries(Object.entries(known).map(([name, option]) => [name, overrides[name] ?? option.default]));
 }
@@ -174,8 +178,9 @@ export function requireBackend(
   }
   for (const [key, value] of Object.entries(values)) {
     const option = table[key];
-    if (option?.backend === other && value !== false && value !== 'auto')
+    if (option?.backend === other && value !== false && value !== 'auto') {
       throw usageError(`${flagOf(option.name)} requires --backend ${other}`, 'Omit it.');
+    }
   }
 }
 
@@ -221,7 +226,9 @@ function systemSpec(
 /** The nodes that serve clients. `--nodes` cannot change existing services or pods. */
 function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequest): readonly string[] {
   const existing = existingNodesOf(system);
-  if (backend === 'sim' || existing === null) return nodeNames(nodeCount ?? system.nodes ?? 5);
+  if (backend === 'sim' || existing === null) {
+    return nodeNames(nodeCount ?? system.nodes ?? 5);
+  }
   const { kind, group, names } = existing;
   const serving = names.filter((name) => !dependenciesOf(system).has(name));
   if (serving.length === 0) {
@@ -229,7 +236,9 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
       remedy: `Name one that clients use in \`${kind}\`, and remove it from \`dependencies\`.`,
     });
   }
-  if (nodeCount === undefined || nodeCount === serving.length) return serving;
+  if (nodeCount === undefined || nodeCount === serving.length) {
+    return serving;
+  }
   const message = `--nodes ${nodeCount}: the system's nodes are ${serving.length} ${kind} of ${group}`;
   throw new UsageError('bad-option', message, { remedy: 'Omit --nodes.' });
 }
@@ -249,8 +258,9 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
       `It has one for ${names.join(' and ')}.`,
     );
   }
-  if (concurrency > 10_000)
+  if (concurrency > 10_000) {
     throw usageError(`--concurrency: ${concurrency} clients are too many`, 'Use at most 10000.');
+  }
   validateKubernetes(spec, system);
   const nodes = machinesOf(spec);
   const { userNemeses } = definitions;
@@ -259,11 +269,16 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
   for (const nemesis of spec.nemeses) {
     // Create the nemesis only to validate its options. Skip this for a scripted run, whose faults have fixed targets and times.
-    if (spec.script === null) createNemesis(nemesis, context, spec.timeLimitMs);
+    if (spec.script === null) {
+      createNemesis(nemesis, context, spec.timeLimitMs);
+    }
     const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
-    if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined)
+    if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined) {
       throw usageError(`${label} has no \`status\`, by which shape=diverge finds the leader`, 'Use another shape.');
-    if (name === httpErrors.name) requireStubs(system, label, nemesis.options['nodes']);
+    }
+    if (name === httpErrors.name) {
+      requireStubs(system, label, nemesis.options['nodes']);
+    }
     if (name === lateWrites.name && databasesWithLateWrites(system).length === 0) {
       throw usageError(
         `${label} has no PostgreSQL server, whose writes --nemesis ${name} delays`,
@@ -283,7 +298,9 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
       const message = `${label} cannot be simulated with the nemesis upgrade: administration.upgradeTo is an image`;
       throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
     }
-    if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) continue;
+    if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) {
+      continue;
+    }
     throw usageError(
       `${label} has no administration.${requiredAdminAction}, which --nemesis ${name} calls`,
       "Add that function to the system's module, or omit the nemesis.",
@@ -298,7 +315,9 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
 function requireStubs(system: SystemDefinition, label: string, nodes: string | undefined): void {
   const stubs = stubsOf(system);
   const other = nodes?.split('+').find((node) => !stubs.includes(node));
-  if (stubs.length > 0 && other === undefined) return;
+  if (stubs.length > 0 && other === undefined) {
+    return;
+  }
   throw new UsageError(
     'bad-nemesis',
     `${label} has no stub${other === undefined ? '' : ` ${other}`}, which --nemesis ${httpErrors.name} needs`,

@@ -53,7 +53,9 @@ const workloadType: OptionType<string | Workload, WorkloadChoice> = {
   input: nameOrDefinition(),
   value: v.custom(isRecord),
   parse: (input, flag) => {
-    if (typeof input !== 'string') return { workload: input, options: {} };
+    if (typeof input !== 'string') {
+      return { workload: input, options: {} };
+    }
     // A colon before a slash belongs to a drive letter.
     const [workload = '', ...pairs] = input.split(/:(?![/\\])/);
     const entries = Object.entries(parsePairs(flag, pairs)).map(([name, value]) => [name, Number(value)]);
@@ -75,7 +77,9 @@ export type NemesisChoice = NemesisSpec & { readonly definition?: NemesisDefinit
 
 function parseNemesisObject(item: Exclude<NemesisInput, string>, label: string): NemesisChoice {
   const fault: Fields = 'inject' in item ? { nemesis: item } : item;
-  if (!isRecord(fault['nemesis'])) return parseFault(fault, label);
+  if (!isRecord(fault['nemesis'])) {
+    return parseFault(fault, label);
+  }
   const definition = fault['nemesis'] as unknown as NemesisDefinition;
   return { ...parseFault({ ...fault, nemesis: String(definition.name) }, label), definition };
 }
@@ -88,7 +92,9 @@ const nemesisType: OptionType<NemesisInput | readonly NemesisInput[], readonly N
   isRepeatable: true,
   parse: (input, flag) =>
     [input].flat().flatMap((item, index): readonly object[] => {
-      if (typeof item !== 'string') return [parseNemesisObject(item, `${flag}: fault ${index + 1}`)];
+      if (typeof item !== 'string') {
+        return [parseNemesisObject(item, `${flag}: fault ${index + 1}`)];
+      }
       const specs = item.split(',').filter((spec) => spec !== '' && spec !== 'none');
       return specs.map(parseNemesis);
     }),
@@ -147,8 +153,9 @@ const latencyType: OptionType<
   parse: (input, flag) => {
     const ranges = parsePairs(flag, typeof input === 'string' ? input.split(',') : formatPairs(input));
     const entries = Object.entries(ranges).map(([name, range]) => {
-      if (!Object.hasOwn(defaultLatencyUs, name))
+      if (!Object.hasOwn(defaultLatencyUs, name)) {
         throw unknownNameError('bad-option', flag, name, Object.keys(defaultLatencyUs));
+      }
       return [name, parseDurationRangeUs(range, `${flag} ${name}`)];
     });
     return Object.fromEntries(entries);

@@ -19,16 +19,24 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
   let values = valuesOfSpec(spec);
   // Defaults depend on other options, on the seed's profile and on the system, so only resolving tells what can be omitted.
   const tryValues = (fewer: Values): void => {
-    if (resolvesTo(spec, fewer, definitions)) values = fewer;
+    if (resolvesTo(spec, fewer, definitions)) {
+      values = fewer;
+    }
   };
   // The nemeses come first, because a run has a profile only if they are omitted.
   for (const [key, { name }] of [['nemeses', runOptions.nemeses] as const, ...Object.entries(runOptions)]) {
     // A flag must stay if an environment variable would take its place.
-    if (!process.env[envNameOf(name)]) tryValues(omit(values, key));
+    if (!process.env[envNameOf(name)]) {
+      tryValues(omit(values, key));
+    }
   }
   for (const key of ['systemOptions', 'latencyUs'] as const) {
-    if (process.env[envNameOf(runOptions[key].name)]) continue;
-    for (const name of Object.keys(values[key] ?? {})) tryValues({ ...values, [key]: omit(values[key] ?? {}, name) });
+    if (process.env[envNameOf(runOptions[key].name)]) {
+      continue;
+    }
+    for (const name of Object.keys(values[key] ?? {})) {
+      tryValues({ ...values, [key]: omit(values[key] ?? {}, name) });
+    }
   }
   const hasConfig = Boolean(process.env[envNameOf('config')]) || configFiles.some((file) => existsSync(file));
   return commandOf(spec, values, hasConfig && (configured === undefined || changesRun(configured, spec, values)));
@@ -40,7 +48,9 @@ function omit<Value extends object>(value: Value, key: string): Partial<Value> {
 
 function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, definitions: Definitions): boolean {
   // The default backend depends on the machine, and the default seed is random.
-  if (values.backend === undefined || values.seed === undefined) return false;
+  if (values.backend === undefined || values.seed === undefined) {
+    return false;
+  }
   try {
     const request = {
       ...values,
@@ -54,7 +64,9 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
     };
     return isDeepStrictEqual(resolveSpec(request, spec.seed), spec);
   } catch (error) {
-    if (error instanceof UsageError) return false;
+    if (error instanceof UsageError) {
+      return false;
+    }
     throw error;
   }
 }
@@ -63,13 +75,23 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
 function changesRun(configured: Fields, spec: RunSpec, values: Values): boolean {
   const [given, resolved]: Fields[] = [values, valuesOfSpec(spec)].map((some) => formatOptions(runOptions, some));
   return Object.entries(configured).some(([name, value]) => {
-    if (value === undefined) return false;
+    if (value === undefined) {
+      return false;
+    }
     // Several seeds would make a swarm, and only Docker can keep a cluster.
-    if (name === 'seeds') return Number(value) !== 1;
-    if (name === 'keep') return value !== false && spec.backend === 'sim';
+    if (name === 'seeds') {
+      return Number(value) !== 1;
+    }
+    if (name === 'keep') {
+      return value !== false && spec.backend === 'sim';
+    }
     // The system's options are merged with those of the command line.
-    if (name === 'option' && isRecord(value)) return Object.keys(value).some((key) => !values.systemOptions?.[key]);
-    if (given?.[name] !== undefined || !optionNames(runOptions).includes(name)) return false;
+    if (name === 'option' && isRecord(value)) {
+      return Object.keys(value).some((key) => !values.systemOptions?.[key]);
+    }
+    if (given?.[name] !== undefined || !optionNames(runOptions).includes(name)) {
+      return false;
+    }
     return isRecord(value) || String(value) !== resolved?.[name] || (name === 'nemesis' && spec.profile !== undefined);
   });
 }

@@ -60,10 +60,16 @@ export function definitionsOf({ system, workload, userNemeses }: LoadedCode): De
 
 /** Looks up a system by name, or loads it from a module that contains `export default defineSystem({ ... })`. */
 export async function loadSystem(system: string | SystemDefinition = builtInSystems[0].name): Promise<LoadedSystem> {
-  if (typeof system !== 'string') return prepareSystem(system, inlineModule(system), null);
+  if (typeof system !== 'string') {
+    return prepareSystem(system, inlineModule(system), null);
+  }
   const definition = builtInSystems.find(({ name }) => name === system);
-  if (definition !== undefined) return { module: null, definition };
-  if (!isModule(system)) throw badOption('--system', system, 'raft, or the path of a module, such as ./etcd.ts');
+  if (definition !== undefined) {
+    return { module: null, definition };
+  }
+  if (!isModule(system)) {
+    throw badOption('--system', system, 'raft, or the path of a module, such as ./etcd.ts');
+  }
   const loaded = await recordEnvironment(resolve(system), () => loadModule('--system', system));
   return prepareSystem(loaded as SystemDefinition, system, resolve(system));
 }
@@ -91,7 +97,9 @@ export async function prepareSystem(input: SystemDefinition, name: string, file:
     ...upgrade,
     ...(dependencies.length === 0 ? {} : { dependencies: Object.fromEntries(dependencies) }),
   };
-  if (!canBeSimulated(resolved)) return { module: name, definition: resolved };
+  if (!canBeSimulated(resolved)) {
+    return { module: name, definition: resolved };
+  }
   const { simulatedSystem } = await import('../../simulator/nodejs/simulated-system.ts');
   const module = file === null ? null : { file, harnessModules: await harnessModules() };
   return { module: name, definition: simulatedSystem(resolved, module) };
@@ -111,7 +119,9 @@ function resolveFiles(
 }
 
 function requireProgram(file: string, module: string): string {
-  if (statSync(file, { throwIfNoEntry: false })?.isFile() === true) return file;
+  if (statSync(file, { throwIfNoEntry: false })?.isFile() === true) {
+    return file;
+  }
   throw new UsageError('bad-system', `program of ${module}: there is no file ${file}`, {
     remedy: 'Check the path, which is relative to the module. If the file is a build output, build it first.',
   });
@@ -139,8 +149,11 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
     }
     const kind = toNemesisKind(defineNemesis(loaded as NemesisDefinition));
     // One nemesis may be listed several times, with different options.
-    if (definition === undefined || inline.has(definition)) userNemeses.delete(spec.name);
-    else inline.add(definition);
+    if (definition === undefined || inline.has(definition)) {
+      userNemeses.delete(spec.name);
+    } else {
+      inline.add(definition);
+    }
     if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
       const remedy = 'Rename the nemesis.';
       throw new UsageError('bad-nemesis', `${spec.name}: a nemesis named ${kind.name} already exists`, { remedy });
@@ -157,7 +170,9 @@ export async function loadWorkload(choice: WorkloadChoice, system?: SystemDefini
   const isName = typeof given === 'string' && !isModule(given);
   const workload = isName ? (system?.tuning?.resolveWorkload?.(given) ?? given) : given;
   const isPath = typeof workload === 'string';
-  if (isPath && !isModule(workload)) return { module: null, definition: getWorkload(workload), options };
+  if (isPath && !isModule(workload)) {
+    return { module: null, definition: getWorkload(workload), options };
+  }
   const definition = defineWorkload(isPath ? ((await loadModule('--workload', workload)) as Workload) : workload);
   if (workloads.some(({ name }) => name === definition.name)) {
     const remedy = 'Rename your workload.';
@@ -176,13 +191,21 @@ function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder
         resolveImagePaths(requireImage(withoutWatchdog(() => image(options))), folder),
       );
   }
-  if (typeof image === 'string') return image;
+  if (typeof image === 'string') {
+    return image;
+  }
   const resolved = (sources: Readonly<Record<string, string>>) =>
     Object.fromEntries(Object.entries(sources).map(([destination, source]) => [destination, resolve(folder, source)]));
-  if (!('dockerfile' in image)) return 'files' in image ? { ...image, files: resolved(image.files ?? {}) } : image;
+  if (!('dockerfile' in image)) {
+    return 'files' in image ? { ...image, files: resolved(image.files ?? {}) } : image;
+  }
   const { dockerfile, context } = image;
   const absolute = { ...image, dockerfile: resolve(folder, dockerfile) };
-  if (context === undefined) return absolute;
-  if (typeof context === 'string') return { ...absolute, context: resolve(folder, context) };
+  if (context === undefined) {
+    return absolute;
+  }
+  if (typeof context === 'string') {
+    return { ...absolute, context: resolve(folder, context) };
+  }
   return { ...absolute, context: resolved(context) };
 }

@@ -36,8 +36,12 @@ export class MergedTraces {
   async next(): Promise<MergedLine | null> {
     let earliest: TraceReader | null = null;
     for (const reader of this.#readers) {
-      if (reader.isEmpty && !reader.isDone) await reader.fill();
-      if (!reader.isEmpty && (earliest === null || reader.timeNs < earliest.timeNs)) earliest = reader;
+      if (reader.isEmpty && !reader.isDone) {
+        await reader.fill();
+      }
+      if (!reader.isEmpty && (earliest === null || reader.timeNs < earliest.timeNs)) {
+        earliest = reader;
+      }
     }
     return earliest?.take() ?? null;
   }
@@ -92,6 +96,8 @@ class TraceReader {
   #updateTime(): void {
     const event = this.#events[this.#index];
     // An unparsable line has no timestamp, so it inherits the previous line's.
-    if (event) this.timeNs = event.time + this.#offsetNs;
+    if (event) {
+      this.timeNs = event.time + this.#offsetNs;
+    }
   }
 }

@@ -5,8 +5,8 @@ import { UsageError } from '../../base/errors.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { extractFaultPlan, type PlannedFault } from '../../nemesis/plan.ts';
-import { checkRun } from '../check/check-run.ts';
 import { failureName, failureOf } from '../../search/shrink/trial.ts';
+import { checkRun } from '../check/check-run.ts';
 import type { Definitions } from '../spec/definitions.ts';
 import { type EmbeddedRun, isReportPath, readEmbeddedRun } from './report-data.ts';
 import { readResults, readRunHistory, readTestRecord, runFiles, type TestRecord } from './run-folder.ts';
@@ -75,22 +75,31 @@ export function readTestToReplay(path: string): TestRecord {
 
 /** Reads the run whose folder or report is at `path`. Throws a UsageError if it cannot be replayed. */
 export function readRunToReplay(path: string, definitions: Definitions): DockerOriginal | SimulatedOriginal {
-  if (isReportPath(path)) return readReportToReplay(path);
+  if (isReportPath(path)) {
+    return readReportToReplay(path);
+  }
   const test = readTestRecord(path);
-  if (test.options.backend !== 'sim') return readOriginal(path, definitions);
+  if (test.options.backend !== 'sim') {
+    return readOriginal(path, definitions);
+  }
   try {
     return { ...readOriginal(path, definitions), history: 'readable' };
   } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
+    if (!(error instanceof UsageError)) {
+      throw error;
+    }
     return { test, results: readResults(path), historySha256: test.ending?.historySha256 ?? null, history: error };
   }
 }
 
 function readReportToReplay(path: string): DockerOriginal | SimulatedOriginal {
   const { test, results, faults } = readEmbeddedRun(path);
-  if (test.options.backend === 'sim')
+  if (test.options.backend === 'sim') {
     return { test, results, historySha256: test.ending?.historySha256 ?? null, history: 'absent' };
-  if (faults !== null) return { test, results, faults };
+  }
+  if (faults !== null) {
+    return { test, results, faults };
+  }
   throw new UsageError('no-replay', `${path} does not describe the run's faults`, {
     remedy: remedyWithoutHistory(test),
   });
@@ -102,7 +111,9 @@ function readReportToReplay(path: string): DockerOriginal | SimulatedOriginal {
  */
 export function isReproduced(original: OriginalResults, replayed: Results): boolean {
   const failure = failureOf(original);
-  if (original.valid !== false || failure === null) return replayed.valid === original.valid;
+  if (original.valid !== false || failure === null) {
+    return replayed.valid === original.valid;
+  }
   return replayed.anomalies.some((anomaly) => failureName(anomaly) === failureName(failure));
 }
 
@@ -118,7 +129,9 @@ export interface ReplaySummary {
 export function summarizeReplays(original: OriginalResults, replayed: readonly Results[]): ReplaySummary {
   const times = replayed.length;
   const reproduced = replayed.filter((results) => isReproduced(original, results)).length;
-  if (times === 0) return { times, reproduced, rate: null, interval: null };
+  if (times === 0) {
+    return { times, reproduced, rate: null, interval: null };
+  }
   return { times, reproduced, rate: reproduced / times, interval: wilsonInterval(reproduced, times) };
 }
 

@@ -52,7 +52,9 @@ function readPage(path: string): string {
   try {
     return readFileSync(resolveFile(dirname(path), basename(path), maxJsonBytes) ?? path, 'utf8');
   } catch (thrown) {
-    if (thrown instanceof UsageError) throw thrown;
+    if (thrown instanceof UsageError) {
+      throw thrown;
+    }
     throw new UsageError('no-run', asChaosError(thrown, `cannot read ${path}`).message, { cause: thrown });
   }
 }

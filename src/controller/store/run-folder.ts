@@ -20,9 +20,9 @@ import type { Results } from '../../checker/verdict.ts';
 import { bigintReplacer, parseJson } from '../../history/formats/json.ts';
 import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { isModule } from '../../nemesis/spec.ts';
-import type { StoredEnvironment } from '../../system/module-environment.ts';
 import type { PointOfNoReturn } from '../../search/shrink/no-return.ts';
 import type { RunSize } from '../../search/shrink/trial.ts';
+import type { StoredEnvironment } from '../../system/module-environment.ts';
 import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { invalidFields, resultsSchema, testRecordSchema } from './schemas.ts';
@@ -82,7 +82,9 @@ export function createRunFolder(runsDirectory: string, testName: string, started
     } catch (error) {
       // Retry with a different name. EEXIST means that another run started in the same millisecond. ENOENT means that another run has just removed
       // the parent folder because it was empty.
-      if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '') && attempt < 100) continue;
+      if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '') && attempt < 100) {
+        continue;
+      }
       throw writeError(error, folder);
     }
     return folder;
@@ -94,15 +96,18 @@ export function createRunFolder(runsDirectory: string, testName: string, started
  */
 export function makeDirectories(path: string, flag = '--runs-dir'): void {
   const missing: string[] = [];
-  for (let current = path; !existsSync(current) && dirname(current) !== current; current = dirname(current))
+  for (let current = path; !existsSync(current) && dirname(current) !== current; current = dirname(current)) {
     missing.unshift(current);
+  }
   for (const directory of missing) {
     try {
       mkdirSync(directory);
     } catch (error) {
       // Another run may have created the directory concurrently.
       const exists = (error as NodeJS.ErrnoException).code === 'EEXIST';
-      if (exists && statSync(directory, { throwIfNoEntry: false })?.isDirectory()) continue;
+      if (exists && statSync(directory, { throwIfNoEntry: false })?.isDirectory()) {
+        continue;
+      }
       throw writeError(error, directory, flag);
     }
   }
@@ -134,8 +139,12 @@ export function updateLatestLink(folder: string): void {
 /** Removes a run's folder if it contains only the options, which means that the run ended before its nodes started. */
 export function removeIfEmpty(folder: string): boolean {
   // Another process may already have removed the run's folder.
-  if (!existsSync(folder)) return true;
-  if (readdirSync(folder).some((name) => name !== runFiles.test)) return false;
+  if (!existsSync(folder)) {
+    return true;
+  }
+  if (readdirSync(folder).some((name) => name !== runFiles.test)) {
+    return false;
+  }
   rmSync(folder, { recursive: true });
   try {
     // Remove the test's folder too. `rmdirSync` fails if the folder contains other runs.
@@ -195,13 +204,17 @@ export function replayCommandOf(folder: string, spec: RunSpec): string {
   const flags = Object.entries(modules).flatMap(([name, path]) =>
     path === null ? [] : `--${name} ${shellQuote(path)}`,
   );
-  if (spec.kubernetes !== undefined) flags.push(`--kubernetes ${shellQuote(spec.kubernetes)}`);
+  if (spec.kubernetes !== undefined) {
+    flags.push(`--kubernetes ${shellQuote(spec.kubernetes)}`);
+  }
   return ['raft-chaos replay', shellQuote(folder), ...flags].join(' ');
 }
 
 /** Reads a run's results. Returns null if the run has not been checked. Throws a UsageError if the file is corrupt. */
 export function readResults(folder: string): Results | null {
-  if (resolveFile(folder, runFiles.results) === null) return null;
+  if (resolveFile(folder, runFiles.results) === null) {
+    return null;
+  }
   const remedy = `Remove it, then check the run again: \`raft-chaos check ${shellQuote(folder)}\`.`;
   return readRunJson(folder, runFiles.results, resultsSchema, remedy) as Results;
 }
@@ -219,7 +232,9 @@ function readRunJson(folder: string, name: string, schema: GenericSchema, remedy
   try {
     json = readFileSync(resolveFile(folder, name, maxJsonBytes) ?? path, 'utf8');
   } catch (error) {
-    if (error instanceof UsageError) throw error;
+    if (error instanceof UsageError) {
+      throw error;
+    }
     throw new UsageError('no-run', `${path} cannot be read: ${(error as Error).message}`, {
       remedy: 'Pass a run folder, such as runs/latest. `raft-chaos list runs` lists them.',
     });
@@ -240,13 +255,17 @@ export function parseDocument(source: string, json: string, schema: GenericSchem
     throw invalid(`is not JSON: ${(error as Error).message}`);
   }
   const fields = invalidFields(schema, document);
-  if (fields.length > 0) throw invalid(`has missing or invalid fields: ${fields.join(', ')}`);
+  if (fields.length > 0) {
+    throw invalid(`has missing or invalid fields: ${fields.join(', ')}`);
+  }
   return document;
 }
 
 /** Reads a stored run's history. The history is empty if the run ended before recording began. */
 export function readRunHistory(folder: string): HistoryFile {
   const path = join(folder, runFiles.history);
-  if (resolveFile(folder, runFiles.history) !== null) return readHistory(path, 'jsonl');
+  if (resolveFile(folder, runFiles.history) !== null) {
+    return readHistory(path, 'jsonl');
+  }
   return { format: 'jsonl', operations: [], warnings: [`${path} not found: the run recorded no operations`] };
 }

@@ -19,8 +19,11 @@ export function findRuns(directory: string, maxDepth: number): readonly string[]
   const visit = (prefix: string, depth: number): void => {
     for (const name of listSubdirectories(join(directory, prefix))) {
       const path = prefix + name;
-      if (modifiedAtMs(join(directory, path), runFiles.test) !== null) paths.push(path);
-      else if (depth < maxDepth) visit(`${path}/`, depth + 1);
+      if (modifiedAtMs(join(directory, path), runFiles.test) !== null) {
+        paths.push(path);
+      } else if (depth < maxDepth) {
+        visit(`${path}/`, depth + 1);
+      }
     }
   };
   visit('', 1);

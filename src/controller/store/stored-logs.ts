@@ -47,11 +47,15 @@ export function* readLines(path: string): Generator<string> {
       const lines = (partialLine + decoder.write(chunk.subarray(0, bytesRead))).split('\n');
       partialLine = lines.pop() ?? '';
       yield* lines;
-      if (partialLine.length < maxLineChars) continue;
+      if (partialLine.length < maxLineChars) {
+        continue;
+      }
       yield partialLine;
       partialLine = '';
     }
-    if (partialLine !== '') yield partialLine;
+    if (partialLine !== '') {
+      yield partialLine;
+    }
   } finally {
     closeSync(file);
   }

@@ -12,6 +12,7 @@ import type { NewOperation, Operation } from '../../history/operation.ts';
 import { HistoryWriter } from '../../history/writer.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { getNemesisKind } from '../../nemesis/spec.ts';
+import type { PointOfNoReturn } from '../../search/shrink/no-return.ts';
 import { withDriverErrors } from '../../system/driver-errors.ts';
 import { recordedEnvironment } from '../../system/module-environment.ts';
 import type { SystemObserver } from '../../system/observer.ts';
@@ -23,7 +24,6 @@ import { driveRun } from '../drive.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
 import { executeRun, type Phase, type RunStart } from '../run.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
-import type { PointOfNoReturn } from '../../search/shrink/no-return.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { versions } from '../versions.ts';
@@ -101,7 +101,9 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   const recorder = new Recorder(cluster, folder, request, runId);
   // Record an interrupt, such as Ctrl-C, in the history, so that checking the stored run again gives the same verdict.
   const unsubscribe = interrupt.onRequest(() => {
-    for (const type of ['invoke', 'info'] as const) recorder.record({ type, process: 'nemesis', f: stoppedOpName });
+    for (const type of ['invoke', 'info'] as const) {
+      recorder.record({ type, process: 'nemesis', f: stoppedOpName });
+    }
   });
   let failure: unknown = null;
   try {
@@ -136,7 +138,9 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   const harnessFailure =
     firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);
   const { operations } = recorder;
-  if (operations === null) throw harnessFailure ?? withFolder(interruptedError('before the cluster was up'), folder);
+  if (operations === null) {
+    throw harnessFailure ?? withFolder(interruptedError('before the cluster was up'), folder);
+  }
   // Check the history even if the harness failed. A harness error must not mask a failure in the system under test.
   recorder.setPhase('checking');
   const wasStopped = interrupt.requested;
@@ -185,7 +189,9 @@ interface Teardown {
 const cleanTeardown: Teardown = { detached: [], failure: null };
 
 async function keepClusterUnlessValid(cluster: Cluster, { valid }: Results): Promise<Teardown> {
-  if (valid === true || cluster.detach === null) return { ...cleanTeardown, failure: await catchError(cluster.stop()) };
+  if (valid === true || cluster.detach === null) {
+    return { ...cleanTeardown, failure: await catchError(cluster.stop()) };
+  }
   try {
     return { detached: await cluster.detach(), failure: null };
   } catch (failure) {
@@ -208,7 +214,9 @@ async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: st
     recorder.setPhase('collecting logs');
     await cluster.collect(logs, recorder.originNs);
     // The output and traces of simulated nodes have already been checked during the run.
-    if (cluster.backend === 'sim') return null;
+    if (cluster.backend === 'sim') {
+      return null;
+    }
     // Record the findings in the history, so that the run can be checked from its history alone.
     recorder.record({ type: 'invoke', process: 'nemesis', f: 'node-logs' });
     const value = searchNodeLogs(readNodeLogs(folder), cluster.system, recorder.damagedNodes);
@@ -232,7 +240,9 @@ function rejectOnForce(interrupt: Interrupt): Promise<never> {
 }
 
 function withFolder(error: ChaosError, folder: string): ChaosError {
-  if (removeIfEmpty(folder)) return error;
+  if (removeIfEmpty(folder)) {
+    return error;
+  }
   const hint = `The partial run is in ${folder}.`;
   const remedy = error.remedy === undefined ? hint : `${error.remedy} ${hint}`;
   // Preserve the error's class, because it determines the process's exit status.
@@ -327,7 +337,9 @@ class Recorder {
       traceOffsetsNs,
     };
     writeRunJson(this.#folder, runFiles.test, this.test);
-    if (this.#request.isReplay !== true) updateLatestLink(this.#folder);
+    if (this.#request.isReplay !== true) {
+      updateLatestLink(this.#folder);
+    }
     this.#originNs = originNs;
     const file = new FileSink(join(this.#folder, runFiles.history));
     const sink = {
@@ -342,7 +354,9 @@ class Recorder {
 
   /** Appends an operation to the history. Never throws: if the write fails, the run stops early and reports the error. */
   record(operation: NewOperation): void {
-    if (this.#isClosed || this.failure !== null || this.#writer === null) return;
+    if (this.#isClosed || this.failure !== null || this.#writer === null) {
+      return;
+    }
     this.#counters.count(operation);
     try {
       this.#writer.append(operation);
@@ -358,7 +372,9 @@ class Recorder {
 
   /** Records an error event from a database driver. The number of recorded events is capped, because a driver may emit them indefinitely. */
   recordDriverError(value: DriverErrorValue): void {
-    if (this.#isClosed || ++this.#driverErrorCount > maxDriverErrors) return;
+    if (this.#isClosed || ++this.#driverErrorCount > maxDriverErrors) {
+      return;
+    }
     this.record({ type: 'invoke', process: 'nemesis', f: 'driver-error', value: { node: value.node } });
     this.record({ type: 'info', process: 'nemesis', f: 'driver-error', value });
   }
@@ -370,7 +386,9 @@ class Recorder {
 
   close(): void {
     this.#isClosed = true;
-    if (this.#ticker !== null) clearInterval(this.#ticker);
+    if (this.#ticker !== null) {
+      clearInterval(this.#ticker);
+    }
     this.#requireHistory();
     try {
       this.#writer?.close();
@@ -382,7 +400,9 @@ class Recorder {
   /** Stops the run if its folder has been deleted, so the user does not have to wait until the end to find out. */
   #requireHistory(): void {
     const path = join(this.#folder, runFiles.history);
-    if (this.#writer === null || this.failure !== null || existsSync(path)) return;
+    if (this.#writer === null || this.failure !== null || existsSync(path)) {
+      return;
+    }
     const remedy = 'Do not modify a run folder while the run is in progress. Run the test again.';
     this.failure = new ChaosError('history-lost', `${path} was removed during the run`, { remedy });
     this.#request.interrupt.request();

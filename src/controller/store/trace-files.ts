@@ -43,5 +43,7 @@ export async function* readLineBatches(
     // After a disk error, treat the rest of the trace as missing. An incomplete report is better than none.
     yield null;
   }
-  if (partialLine !== '') yield [partialLine];
+  if (partialLine !== '') {
+    yield [partialLine];
+  }
 }

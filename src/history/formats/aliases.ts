@@ -80,21 +80,29 @@ export class AliasDetector {
 
   /** Renames an operation's fields and values as the user requested with `--rename`. */
   applyRenaming(fields: Fields): Fields {
-    if (this.renaming.size === 0) return fields;
+    if (this.renaming.size === 0) {
+      return fields;
+    }
     let remaining: Fields = fields;
     const found: [string, unknown][] = [];
     for (const [name, native] of this.renaming) {
       const value = valueAt(fields, name);
-      if (value === undefined || (native !== '' && !nativeNames.has(native))) continue;
+      if (value === undefined || (native !== '' && !nativeNames.has(native))) {
+        continue;
+      }
       this.#used.add(name);
       remaining = omitField(remaining, name);
-      if (native !== '') found.push([native, value]);
+      if (native !== '') {
+        found.push([native, value]);
+      }
     }
     const renamed: Record<string, unknown> = { ...remaining, ...Object.fromEntries(found) };
     for (const field of ['f', 'type']) {
       const word = `${renamed[field]}`;
       const native = this.renaming.get(word) ?? '';
-      if (native === '' || nativeNames.has(native)) continue;
+      if (native === '' || nativeNames.has(native)) {
+        continue;
+      }
       this.#used.add(word);
       renamed[field] = native;
     }
@@ -103,26 +111,39 @@ export class AliasDetector {
 
   /** Finds the unknown fields in an operation that are probably aliases for native fields. Returns a map from each alias to its native name. */
   detectAliases(fields: Fields): ReadonlyMap<string, string> {
-    if (fields['result'] !== undefined) this.#hasResults = true;
-    if (fields['process'] === 'nemesis' || hasOnlyNativeFields(fields)) return noAliases;
+    if (fields['result'] !== undefined) {
+      this.#hasResults = true;
+    }
+    if (fields['process'] === 'nemesis' || hasOnlyNativeFields(fields)) {
+      return noAliases;
+    }
     const aliases = new Map<string, string>();
     const { f, type } = fields;
     if (!isMissing(type) && !operationTypes.includes(type)) {
       const word = guessType(type);
-      if (word !== undefined) aliases.set(`${type}`, word);
+      if (word !== undefined) {
+        aliases.set(`${type}`, word);
+      }
       // Some programs use `type` for the operation name.
-      else if (isMissing(f)) aliases.set('type', 'f');
+      else if (isMissing(f)) {
+        aliases.set('type', 'f');
+      }
     }
     const { nativeFields, unknownFields } = findUnknownFields(fields);
-    if (unknownFields.size === 0) return aliases;
+    if (unknownFields.size === 0) {
+      return aliases;
+    }
     const missing = missingFields(nativeFields);
-    if (aliases.has('type')) missing.delete('f');
+    if (aliases.has('type')) {
+      missing.delete('f');
+    }
     for (const [name, candidates] of unknownFields) {
       const native = candidates.find((candidate) => missing.has(candidate));
       if (native === undefined) {
         this.#ignored.add(name);
-        if (readFunctions.includes(nativeFields['f']) && missing.has('result') && nativeFields['value'] === undefined)
+        if (readFunctions.includes(nativeFields['f']) && missing.has('result') && nativeFields['value'] === undefined) {
           this.#resultCandidates.add(name);
+        }
       } else {
         missing.delete(native);
         aliases.set(name, native);
@@ -153,7 +174,11 @@ const noAliases: ReadonlyMap<string, string> = new Map();
 
 /** Whether an operation contains only native fields and therefore needs no renaming. This is the common case. */
 function hasOnlyNativeFields(fields: Fields): boolean {
-  for (const name in fields) if (!nativeNames.has(name)) return false;
+  for (const name in fields) {
+    if (!nativeNames.has(name)) {
+      return false;
+    }
+  }
   const { type, value } = fields;
   return (isMissing(type) || operationTypes.includes(type)) && (typeof value !== 'object' || !isRecord(value));
 }
@@ -167,10 +192,14 @@ function formatNames(names: ReadonlySet<string>): string {
 
 /** Looks up a field or a nested element, such as `args.0`. */
 function valueAt(fields: Fields, name: string): unknown {
-  if (Object.hasOwn(fields, name)) return fields[name];
+  if (Object.hasOwn(fields, name)) {
+    return fields[name];
+  }
   for (let dotIndex = name.indexOf('.'); dotIndex >= 0; dotIndex = name.indexOf('.', dotIndex + 1)) {
     const part = valueAt(recordOf(fields[name.slice(0, dotIndex)]), name.slice(dotIndex + 1));
-    if (part !== undefined) return part;
+    if (part !== undefined) {
+      return part;
+    }
   }
   return undefined;
 }
@@ -179,14 +208,18 @@ function valueAt(fields: Fields, name: string): unknown {
 function omitField(fields: Fields, name: string): Fields {
   if (Object.hasOwn(fields, name)) {
     // Replace a list element with null so that the other elements keep their positions.
-    if (Array.isArray(fields)) return fields.with(Number(name), null) as unknown as Fields;
+    if (Array.isArray(fields)) {
+      return fields.with(Number(name), null) as unknown as Fields;
+    }
     return Object.fromEntries(Object.entries(fields).filter(([candidate]) => candidate !== name));
   }
   for (let dotIndex = name.indexOf('.'); dotIndex >= 0; dotIndex = name.indexOf('.', dotIndex + 1)) {
     const parentName = name.slice(0, dotIndex);
     const part = name.slice(dotIndex + 1);
     const parent = recordOf(fields[parentName]);
-    if (valueAt(parent, part) === undefined) continue;
+    if (valueAt(parent, part) === undefined) {
+      continue;
+    }
     const rest = omitField(parent, part);
     return Object.values(rest).every(isMissing) ? omitField(fields, parentName) : { ...fields, [parentName]: rest };
   }
@@ -206,15 +239,24 @@ function findUnknownFields(fields: Fields): {
   for (const name in fields) {
     const value = fields[name];
     const isNative = nativeNames.has(name);
-    if (isMissing(value) || value === '' || (isNative && (name !== 'value' || !isMissing(fields['key'])))) continue;
+    if (isMissing(value) || value === '' || (isNative && (name !== 'value' || !isMissing(fields['key'])))) {
+      continue;
+    }
     if (isRecord(value) && (isNative || candidateFields(name).length > 0) && isWrapper(value, isNative)) {
-      for (const part of Object.keys(value)) unknownFields.set(`${name}.${part}`, candidateFields(`${name}.${part}`));
-      if (isNative) nativeFields = { ...fields, [name]: undefined };
-    } else if (isNative) continue;
-    else if (Array.isArray(value) && !Array.isArray(value[0]) && candidateFields(name).includes('key')) {
+      for (const part of Object.keys(value)) {
+        unknownFields.set(`${name}.${part}`, candidateFields(`${name}.${part}`));
+      }
+      if (isNative) {
+        nativeFields = { ...fields, [name]: undefined };
+      }
+    } else if (isNative) {
+      continue;
+    } else if (Array.isArray(value) && !Array.isArray(value[0]) && candidateFields(name).includes('key')) {
       const isValue = value.length === 1 && !noArgFunctions.includes(fields['f']);
       for (const [index, native] of ([isValue ? 'value' : 'key', 'value'] as const).entries()) {
-        if (!isMissing(value[index])) unknownFields.set(`${name}.${index}`, [native]);
+        if (!isMissing(value[index])) {
+          unknownFields.set(`${name}.${index}`, [native]);
+        }
       }
     } else {
       const isEvent = isMissing(fields['start']) && isMissing(fields['type']);
@@ -232,7 +274,9 @@ function findUnknownFields(fields: Fields): {
 function isWrapper(object: Fields, isValue: boolean): boolean {
   const parts = Object.keys(object).map(candidateFields);
   const has = (native: NativeField): boolean => parts.some((candidate) => candidate.includes(native));
-  if (parts.length === 0 || parts.some((candidate) => candidate.length === 0)) return false;
+  if (parts.length === 0 || parts.some((candidate) => candidate.length === 0)) {
+    return false;
+  }
   return !isValue || has('key') || (has('value') && has('result'));
 }
 

@@ -18,13 +18,17 @@ export class CsvParser {
   line(text: string): void {
     this.#line++;
     this.#row += text.replace(/\r$/, '');
-    if (this.#row.trim() === '') return;
+    if (this.#row.trim() === '') {
+      return;
+    }
     if ((this.#row.match(/"/g)?.length ?? 0) % 2 === 1) {
       this.#row += '\n';
       return;
     }
     const location = { line: this.#line };
-    if (this.#header === null) this.#separator = /^[^,;\t]*([,;\t])/.exec(this.#row)?.[1] ?? ',';
+    if (this.#header === null) {
+      this.#separator = /^[^,;\t]*([,;\t])/.exec(this.#row)?.[1] ?? ',';
+    }
     const cells = splitRow(this.#row, this.#separator);
     this.#row = '';
     if (this.#header === null) {
@@ -42,8 +46,9 @@ export class CsvParser {
 
   /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
   end(): ParsedHistory {
-    if (this.#row !== '')
+    if (this.#row !== '') {
       throw this.history.parseError('unterminated quoted cell at end of file', { line: this.#line });
+    }
     return this.history.end(null);
   }
 }
@@ -61,9 +66,15 @@ function splitRow(row: string, separator: string): string[] {
  */
 function parseCell(cell: string): unknown {
   const text = cell.trim();
-  if (/^(?:|null|nil|none|\\N)$/i.test(text)) return null;
-  if (/^(?:true|false)$/i.test(text)) return text.toLowerCase() === 'true';
-  if (!/^(?:-?(?:0|[1-9]\d*)(?:\.\d*[1-9])?|[[{].*)$/s.test(text)) return cell;
+  if (/^(?:|null|nil|none|\\N)$/i.test(text)) {
+    return null;
+  }
+  if (/^(?:true|false)$/i.test(text)) {
+    return text.toLowerCase() === 'true';
+  }
+  if (!/^(?:-?(?:0|[1-9]\d*)(?:\.\d*[1-9])?|[[{].*)$/s.test(text)) {
+    return cell;
+  }
   try {
     return parseJson(text);
   } catch {

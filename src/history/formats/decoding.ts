@@ -32,7 +32,9 @@ export function* decodeChunks(path: string, source: Iterable<Uint8Array>): Gener
 
 function countNewlines(text: string): number {
   let count = 0;
-  for (let index = text.indexOf('\n'); index >= 0; index = text.indexOf('\n', index + 1)) count++;
+  for (let index = text.indexOf('\n'); index >= 0; index = text.indexOf('\n', index + 1)) {
+    count++;
+  }
   return count;
 }
 
@@ -58,5 +60,7 @@ export function* decodeLines(path: string, source: Iterable<Uint8Array>): Genera
     }
     yield lines;
   }
-  if (rest !== '') yield [rest];
+  if (rest !== '') {
+    yield [rest];
+  }
 }

@@ -62,10 +62,16 @@ const literals: ReadonlyMap<string, EdnValue> = new Map<string, EdnValue>([
 export function parseToken(token: string, location: EdnLocation): EdnValue {
   const code = token.charCodeAt(0);
   const isDigit = code >= zero && code <= nine;
-  if (isDigit && /^\d{1,15}$/.test(token)) return Number(token);
-  if (isDigit || /^[+-]\d/.test(token)) return parseNumber(token, location);
+  if (isDigit && /^\d{1,15}$/.test(token)) {
+    return Number(token);
+  }
+  if (isDigit || /^[+-]\d/.test(token)) {
+    return parseNumber(token, location);
+  }
   const name = code === colon ? token.slice(token.startsWith('::') ? 2 : 1) : token;
-  if (name === '') throw new EdnError(`expected a name after ${token}`, location);
+  if (name === '') {
+    throw new EdnError(`expected a name after ${token}`, location);
+  }
   const literal = code === colon ? undefined : literals.get(token);
   return literal === undefined ? intern(name) : literal;
 }
@@ -73,7 +79,9 @@ export function parseToken(token: string, location: EdnLocation): EdnValue {
 /** The value of a bare JSON token, which must be a number, `true`, `false` or `null`. */
 export function parseJsonToken(token: string, location: EdnLocation): EdnValue {
   const value = token === 'null' ? null : parseToken(token, location);
-  if (typeof value === 'string') throw new EdnError(`not JSON: ${token.slice(0, 40)}`, location);
+  if (typeof value === 'string') {
+    throw new EdnError(`not JSON: ${token.slice(0, 40)}`, location);
+  }
   return value;
 }
 
@@ -84,9 +92,13 @@ const colon = 0x3a;
 /** Interns a name. This saves memory, because a file repeats a few names many times. */
 function intern(name: string): string {
   const interned = internedNames.get(name);
-  if (interned !== undefined) return interned;
+  if (interned !== undefined) {
+    return interned;
+  }
   const copy = copyString(name);
-  if (internedNames.size < maxInternedNames) internedNames.set(copy, copy);
+  if (internedNames.size < maxInternedNames) {
+    internedNames.set(copy, copy);
+  }
   return copy;
 }
 
@@ -104,8 +116,12 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** The value of a tagged form. The tag is dropped, and Jepsen `independent` tuples are converted to pairs. */
 export function taggedValue(tag: string, form: EdnValue): EdnValue {
-  if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || typeof form !== 'object' || form === null) return form;
-  if (Array.isArray(form)) return form;
+  if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || typeof form !== 'object' || form === null) {
+    return form;
+  }
+  if (Array.isArray(form)) {
+    return form;
+  }
   const { key, k, value, val, v } = form as { readonly [key: string]: EdnValue };
   const name = key ?? k;
   const entryValue = value ?? val ?? v;
@@ -116,12 +132,18 @@ function parseNumber(token: string, location: EdnLocation): EdnValue {
   if (/^[+-]?(\d+|0[xX][0-9a-fA-F]+)N?$/.test(token)) {
     const digits = token.replace(/N$/, '');
     const isShort = digits.length < 16 && !/x/i.test(digits);
-    if (isShort) return Number(digits);
+    if (isShort) {
+      return Number(digits);
+    }
     const exact = digits.startsWith('-') ? -BigInt(digits.slice(1)) : BigInt(digits.replace('+', ''));
     return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
   }
-  if (/^[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?$/.test(token)) return Number(token.replace('M', ''));
-  if (/^[+-]?\d+\/\d+$/.test(token)) return token;
+  if (/^[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?$/.test(token)) {
+    return Number(token.replace('M', ''));
+  }
+  if (/^[+-]?\d+\/\d+$/.test(token)) {
+    return token;
+  }
   throw new EdnError(`not a number: ${token.slice(0, 40)}`, location);
 }
 
@@ -129,7 +151,9 @@ const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b
 
 /** Unescapes a string literal. `raw` excludes the quotes. */
 export function unescapeString(raw: string): string {
-  if (!raw.includes('\\')) return raw.length <= 12 ? intern(raw) : copyString(raw);
+  if (!raw.includes('\\')) {
+    return raw.length <= 12 ? intern(raw) : copyString(raw);
+  }
   return raw.replace(/\\(?:u([0-9a-fA-F]{4})|([\s\S]))/g, (_, code: string | undefined, character: string) =>
     code === undefined ? (escapes[character] ?? character) : String.fromCharCode(Number.parseInt(code, 16)),
   );
@@ -137,15 +161,21 @@ export function unescapeString(raw: string): string {
 
 /** Builds a map from alternating keys and values. */
 export function buildMap(items: readonly EdnValue[], location: EdnLocation): EdnValue {
-  if (items.length % 2 === 1) throw new EdnError('the last key of a map has no value', location);
+  if (items.length % 2 === 1) {
+    throw new EdnError('the last key of a map has no value', location);
+  }
   const map: Record<string, EdnValue> = {};
   for (let index = 0; index < items.length; index += 2) {
     const key = formatMapKey(items[index] ?? null);
-    if (map[key] !== undefined && Object.hasOwn(map, key))
+    if (map[key] !== undefined && Object.hasOwn(map, key)) {
       throw new EdnError(`duplicate map key ${key.slice(0, 40)}`, location);
+    }
     // Plain assignment to `__proto__` would change the map's prototype.
-    if (key === '__proto__') Object.defineProperty(map, key, { ...ownProperty, value: items[index + 1] ?? null });
-    else map[key] = items[index + 1] ?? null;
+    if (key === '__proto__') {
+      Object.defineProperty(map, key, { ...ownProperty, value: items[index + 1] ?? null });
+    } else {
+      map[key] = items[index + 1] ?? null;
+    }
   }
   return map;
 }
@@ -153,6 +183,8 @@ export function buildMap(items: readonly EdnValue[], location: EdnLocation): Edn
 const ownProperty = { enumerable: true, writable: true, configurable: true };
 
 function formatMapKey(key: EdnValue): string {
-  if (typeof key === 'string') return key;
+  if (typeof key === 'string') {
+    return key;
+  }
   return typeof key === 'object' && key !== null ? JSON.stringify(key, bigintReplacer) : String(key);
 }

@@ -5,7 +5,9 @@ import type { Operation } from '../operation.ts';
  * Jepsen's `independent`. Otherwise the key remains a separate field.
  */
 export function* ednLines(operations: Iterable<Operation>, isKeyed: boolean): Generator<string> {
-  for (const operation of operations) yield `${formatEdnOperation(operation, isKeyed)}\n`;
+  for (const operation of operations) {
+    yield `${formatEdnOperation(operation, isKeyed)}\n`;
+  }
 }
 
 /**
@@ -40,11 +42,21 @@ function formatEdnOperation(operation: Operation, isKeyed: boolean): string {
 }
 
 export function formatEdn(value: unknown): string {
-  if (value === null || value === undefined) return 'nil';
-  if (typeof value === 'string') return JSON.stringify(value);
-  if (typeof value === 'number' && !Number.isFinite(value)) return symbols.get(value) ?? '##NaN';
-  if (Array.isArray(value)) return `[${value.map(formatEdn).join(' ')}]`;
-  if (typeof value !== 'object') return String(value);
+  if (value === null || value === undefined) {
+    return 'nil';
+  }
+  if (typeof value === 'string') {
+    return JSON.stringify(value);
+  }
+  if (typeof value === 'number' && !Number.isFinite(value)) {
+    return symbols.get(value) ?? '##NaN';
+  }
+  if (Array.isArray(value)) {
+    return `[${value.map(formatEdn).join(' ')}]`;
+  }
+  if (typeof value !== 'object') {
+    return String(value);
+  }
   const entries = Object.entries(value).map(([key, field]) => `${formatMapKey(key)} ${formatEdn(field)}`);
   return `{${entries.join(', ')}}`;
 }

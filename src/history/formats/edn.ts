@@ -19,7 +19,9 @@ export function parseEdn(text: string): EdnValue {
   const reader = new EdnReader((form) => forms.push(form), 'whole forms');
   reader.push(text);
   const open = reader.end();
-  if (open !== null) throw new EdnError('unexpected end of input', open);
+  if (open !== null) {
+    throw new EdnError('unexpected end of input', open);
+  }
   const [form] = forms;
   if (forms.length !== 1 || form === undefined) {
     throw new EdnError(`expected one form, found ${forms.length}`, { line: 1, column: 1 });
@@ -83,13 +85,15 @@ export class EdnReader {
     this.#lineStart -= this.#offset;
     this.#text = this.#text.slice(this.#offset) + text;
     this.#offset = 0;
-    while (this.#readNext(false));
+    while (this.#readNext(false)) {}
   }
 
   /** Returns the location of an unfinished form, or null if there is none. Call this after the last chunk. */
   end(): EdnLocation | null {
-    while (this.#readNext(true));
-    if (this.#offset < this.#text.length) return this.#location();
+    while (this.#readNext(true)) {}
+    if (this.#offset < this.#text.length) {
+      return this.#location();
+    }
     return this.#stack.findLast(({ kind }) => !kind.startsWith('spread'))?.location ?? this.#stack[0]?.location ?? null;
   }
 
@@ -97,9 +101,13 @@ export class EdnReader {
   #readNext(isLast: boolean): boolean {
     this.#skipWhitespace();
     const character = this.#text[this.#offset];
-    if (character === undefined) return false;
+    if (character === undefined) {
+      return false;
+    }
     const location = this.#location();
-    if (this.#isJson && this.#readSeparator(character, location)) return true;
+    if (this.#isJson && this.#readSeparator(character, location)) {
+      return true;
+    }
     switch (character) {
       case '"':
         return this.#readString(location, false);
@@ -153,12 +161,15 @@ export class EdnReader {
     const frame = this.#stack.at(-1);
     if (frame !== undefined && this.#previous === 'value') {
       const separator = frame.kind === 'map' && frame.items.length % 2 === 1 ? ':' : ',';
-      if (character !== separator && !isClosing)
+      if (character !== separator && !isClosing) {
         throw new EdnError(`expected "${separator}", found ${character}`, location);
+      }
     } else if (isSeparator || (isClosing && this.#previous === 'separator')) {
       throw new EdnError(`expected a value, found ${character}`, location);
     }
-    if (!isSeparator) return false;
+    if (!isSeparator) {
+      return false;
+    }
     this.#offset++;
     this.#previous = 'separator';
     return true;
@@ -171,8 +182,11 @@ export class EdnReader {
   #skipWhitespace(): void {
     for (; this.#offset < this.#text.length; this.#offset++) {
       const code = this.#text.charCodeAt(this.#offset);
-      if (code === newline) this.#advanceLine(this.#offset);
-      else if (code > space && (code !== comma || this.#isJson) && code !== byteOrderMark) return;
+      if (code === newline) {
+        this.#advanceLine(this.#offset);
+      } else if (code > space && (code !== comma || this.#isJson) && code !== byteOrderMark) {
+        return;
+      }
     }
   }
 
@@ -183,7 +197,9 @@ export class EdnReader {
 
   #skipComment(isLast: boolean): boolean {
     const end = this.#text.indexOf('\n', this.#offset);
-    if (end < 0 && !isLast) return false;
+    if (end < 0 && !isLast) {
+      return false;
+    }
     this.#offset = end < 0 ? this.#text.length : end;
     return true;
   }
@@ -194,7 +210,9 @@ export class EdnReader {
     if (end > start + maxStringLength) {
       throw new EdnError(`string exceeds ${maxStringLength} characters; its closing quote may be missing`, location);
     }
-    if (end === this.#text.length) return false;
+    if (end === this.#text.length) {
+      return false;
+    }
     for (
       let offset = this.#text.indexOf('\n', start);
       offset >= 0 && offset < end;
@@ -211,7 +229,9 @@ export class EdnReader {
   #readCharacter(location: EdnLocation, isLast: boolean): boolean {
     // The character after the backslash is part of the token even if it is normally a delimiter, as in `\(`.
     const end = this.#tokenEnd(this.#offset + 2);
-    if (end >= this.#text.length && !isLast) return false;
+    if (end >= this.#text.length && !isLast) {
+      return false;
+    }
     const name = this.#text.slice(this.#offset + 1, end);
     this.#offset = end;
     this.#deliver(parseCharacter(name), location);
@@ -221,7 +241,9 @@ export class EdnReader {
   #readDispatch(location: EdnLocation, isLast: boolean): boolean {
     const next = this.#text[this.#offset + 1];
     if (next === undefined) {
-      if (isLast) throw new EdnError('expected a form after #', location);
+      if (isLast) {
+        throw new EdnError('expected a form after #', location);
+      }
       return false;
     }
     switch (next) {
@@ -242,19 +264,28 @@ export class EdnReader {
 
   #readTag(location: EdnLocation, isLast: boolean): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
-    if (end >= this.#text.length && !isLast) return false;
+    if (end >= this.#text.length && !isLast) {
+      return false;
+    }
     const tag = this.#text.slice(this.#offset + 1, end);
-    if (tag === '') throw new EdnError(`expected a tag after #, found ${this.#text[end] ?? 'the end'}`, location);
+    if (tag === '') {
+      throw new EdnError(`expected a tag after #, found ${this.#text[end] ?? 'the end'}`, location);
+    }
     this.#offset = end;
     const symbolicNumber = symbolicNumbers[tag];
-    if (symbolicNumber === undefined) this.#push({ kind: 'tag', location, items: [], tag });
-    else this.#deliver(symbolicNumber, location);
+    if (symbolicNumber === undefined) {
+      this.#push({ kind: 'tag', location, items: [], tag });
+    } else {
+      this.#deliver(symbolicNumber, location);
+    }
     return true;
   }
 
   #readToken(location: EdnLocation, isLast: boolean): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
-    if (end >= this.#text.length && !isLast) return false;
+    if (end >= this.#text.length && !isLast) {
+      return false;
+    }
     const token = this.#text.slice(this.#offset, end);
     this.#offset = end;
     this.#deliver(this.#isJson ? parseJsonToken(token, location) : parseToken(token, location), location);
@@ -263,7 +294,9 @@ export class EdnReader {
 
   #tokenEnd(from: number): number {
     let end = from;
-    while (end < this.#text.length && !isTerminator(this.#text.charCodeAt(end))) end++;
+    while (end < this.#text.length && !isTerminator(this.#text.charCodeAt(end))) {
+      end++;
+    }
     if (end - from > maxTokenLength) {
       throw new EdnError(`expected a value, found a token of more than ${maxTokenLength} characters`, this.#location());
     }
@@ -282,14 +315,17 @@ export class EdnReader {
   }
 
   #push(frame: Frame): void {
-    if (this.#stack.length > maxNestingDepth)
+    if (this.#stack.length > maxNestingDepth) {
       throw new EdnError(`nested more than ${maxNestingDepth} deep`, frame.location);
+    }
     this.#stack.push(frame);
   }
 
   #close(character: string, location: EdnLocation): void {
     const frame = this.#stack.pop();
-    if (frame === undefined) throw new EdnError(`unmatched ${character}`, location);
+    if (frame === undefined) {
+      throw new EdnError(`unmatched ${character}`, location);
+    }
     if (!kindsByCloser[character]?.includes(frame.kind)) {
       const expected = frame.kind === 'skip' || frame.kind === 'tag' ? 'a form' : `the end of the ${frame.kind}`;
       const { line, column } = frame.location;
@@ -298,7 +334,9 @@ export class EdnReader {
         location,
       );
     }
-    if (frame.kind === 'spread list' || frame.kind === 'spread vector') return;
+    if (frame.kind === 'spread list' || frame.kind === 'spread vector') {
+      return;
+    }
     this.#deliver(frame.kind === 'map' ? buildMap(frame.items, frame.location) : frame.items, frame.location);
   }
 
@@ -318,7 +356,9 @@ export class EdnReader {
         return;
       }
       this.#stack.pop();
-      if (frame.kind === 'skip') return;
+      if (frame.kind === 'skip') {
+        return;
+      }
       form = taggedValue(frame.tag ?? '', form);
       start = frame.location;
     }
@@ -332,7 +372,9 @@ const byteOrderMark = 0xfeff;
 
 /** A lookup table by ASCII code: 1 if the character ends a token. Non-ASCII characters never end a token. */
 const terminators = new Uint8Array(128).fill(1, 0, space + 1);
-for (const character of '()[]{}";,') terminators[character.charCodeAt(0)] = 1;
+for (const character of '()[]{}";,') {
+  terminators[character.charCodeAt(0)] = 1;
+}
 
 function isTerminator(code: number): boolean {
   return terminators[code] === 1;

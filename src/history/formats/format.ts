@@ -17,17 +17,33 @@ export type HistoryFormat = (typeof historyFormats)[number];
  */
 export function detectFormat(head: string, path: string): HistoryFormat {
   const log = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m.exec(head);
-  if (log !== null) return log[1] === ':' ? 'txt' : 'porcupine';
-  if (/^\s*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/.test(head)) return 'txt';
+  if (log !== null) {
+    return log[1] === ':' ? 'txt' : 'porcupine';
+  }
+  if (/^\s*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/.test(head)) {
+    return 'txt';
+  }
   const text = head.replace(/^(?:[\s,\ufeff]|;.*(?:\n|$))+/, '');
-  if (/^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/.test(text.split('\n', 1)[0] ?? '')) return 'csv';
-  if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) return isJsonLines(text) ? 'jsonl' : 'json';
+  if (/^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/.test(text.split('\n', 1)[0] ?? '')) {
+    return 'csv';
+  }
+  if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) {
+    return isJsonLines(text) ? 'jsonl' : 'json';
+  }
   // Python prints dicts with single quotes, which is not valid JSON. Choose `jsonl` anyway, because that parser's error message explains the mistake.
-  if (/^\[?\s*\{\s*'/.test(text)) return 'jsonl';
+  if (/^\[?\s*\{\s*'/.test(text)) {
+    return 'jsonl';
+  }
   // A file that ends inside its first field name is probably a truncated history written by this package.
-  if (/^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/.test(text)) return 'jsonl';
-  if (!/^[[({#]/.test(text)) return 'jsonl';
-  if (/\.jsonl?$/i.test(path) && !hasKeyword(text)) return 'jsonl';
+  if (/^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/.test(text)) {
+    return 'jsonl';
+  }
+  if (!/^[[({#]/.test(text)) {
+    return 'jsonl';
+  }
+  if (/\.jsonl?$/i.test(path) && !hasKeyword(text)) {
+    return 'jsonl';
+  }
   const [firstLine = ''] = text.split('\n', 1);
   return isKeyValue(firstLine) ? 'porcupine' : 'edn';
 }

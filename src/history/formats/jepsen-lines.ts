@@ -22,7 +22,9 @@ export class JepsenLinesParser {
   /** Parses the next line, which must not include its line break. */
   line(text: string): void {
     this.#line++;
-    if (text.trim() === '') return;
+    if (text.trim() === '') {
+      return;
+    }
     const [, logPrefix, content = text] = /^(.*?\bjepsen\.util(?: -|:) )(.*)$/.exec(text) ?? [];
     const parts = /^(\S+)\s+:(\S+)\s+:(\S+)\s+([^\t]*[^\t\s])(?:\s*\t\s*(.*?))?\s*$/.exec(content);
     if (parts === null) {
@@ -44,18 +46,26 @@ export class JepsenLinesParser {
 
   /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
   end(): ParsedHistory {
-    if (this.#count === 0) throw this.history.parseError('the file contains no operations', { line: this.#line });
+    if (this.#count === 0) {
+      throw this.history.parseError('the file contains no operations', { line: this.#line });
+    }
     const { operations, warnings } = this.history.end(null);
-    if (this.#skippedLines === 0) return { operations, warnings };
+    if (this.#skippedLines === 0) {
+      return { operations, warnings };
+    }
     const warning = `${this.#file}: skipped ${this.#skippedLines} lines that are not operations`;
     return { operations, warnings: [...warnings, warning] };
   }
 
   #parseOutcome(process: string, type: string, value: string, error: string | undefined): Record<string, unknown> {
     // A nemesis operation's value is free text, so do not parse it.
-    if (process === ':nemesis') return { value };
+    if (process === ':nemesis') {
+      return { value };
+    }
     const isError = error === undefined && (type === 'fail' || type === 'info') && value.startsWith(':');
-    if (isError) return { error: value.slice(1) };
+    if (isError) {
+      return { error: value.slice(1) };
+    }
     return { value: this.#parseValue(value), ...(error === undefined ? {} : { error: parseError(error) }) };
   }
 
@@ -63,7 +73,9 @@ export class JepsenLinesParser {
     try {
       return parseEdn(text);
     } catch (thrown) {
-      if (!(thrown instanceof EdnError)) throw thrown;
+      if (!(thrown instanceof EdnError)) {
+        throw thrown;
+      }
       const message = `expected a value, found ${text.slice(0, 60)}: ${thrown.message}`;
       throw this.history.parseError(message, { line: this.#line });
     }

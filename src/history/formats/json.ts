@@ -18,9 +18,13 @@ export class NestingDepthError extends Error {
 
 /** Parses JSON. Integers beyond 2^53 become bigints, so distinct integers remain distinct. Throws a SyntaxError or NestingDepthError. */
 export function parseJson(text: string): unknown {
-  if (text.length > maxNestingDepth) checkDepth(text);
+  if (text.length > maxNestingDepth) {
+    checkDepth(text);
+  }
   const value: unknown = JSON.parse(text);
-  if (!mayContainBigint(text)) return value;
+  if (!mayContainBigint(text)) {
+    return value;
+  }
   const quoted = quoteBigints(text);
   return quoted === null ? value : JSON.parse(quoted.text, (_, part) => reviveBigint(part, quoted.mark));
 }
@@ -34,12 +38,20 @@ const minBigintDigits = 16;
  */
 function mayContainBigint(text: string): boolean {
   for (let offset = minBigintDigits - 1; offset < text.length; offset += minBigintDigits) {
-    if (!isDigit(text, offset)) continue;
+    if (!isDigit(text, offset)) {
+      continue;
+    }
     let first = offset;
     let end = offset + 1;
-    while (isDigit(text, first - 1)) first--;
-    while (isDigit(text, end)) end++;
-    if (end - first >= minBigintDigits) return true;
+    while (isDigit(text, first - 1)) {
+      first--;
+    }
+    while (isDigit(text, end)) {
+      end++;
+    }
+    if (end - first >= minBigintDigits) {
+      return true;
+    }
   }
   return false;
 }
@@ -55,15 +67,22 @@ export function bigintReplacer(_: string, value: unknown): unknown {
 }
 
 function checkDepth(text: string): void {
-  if (!hasMoreBracketsThan(text, maxNestingDepth)) return;
+  if (!hasMoreBracketsThan(text, maxNestingDepth)) {
+    return;
+  }
   let depth = 0;
   for (let offset = 0; offset < text.length; offset++) {
     const character = text[offset];
-    if (character === '"') offset = endOfString(text, offset + 1);
-    else if (character === '[' || character === '{') {
+    if (character === '"') {
+      offset = endOfString(text, offset + 1);
+    } else if (character === '[' || character === '{') {
       depth++;
-      if (depth > maxNestingDepth) throw new NestingDepthError(offset + 1);
-    } else if (character === ']' || character === '}') depth--;
+      if (depth > maxNestingDepth) {
+        throw new NestingDepthError(offset + 1);
+      }
+    } else if (character === ']' || character === '}') {
+      depth--;
+    }
   }
 }
 
@@ -71,8 +90,13 @@ function checkDepth(text: string): void {
 function hasMoreBracketsThan(text: string, count: number): boolean {
   let found = 0;
   for (const bracket of '[{') {
-    for (let offset = text.indexOf(bracket); offset >= 0 && found <= count; offset = text.indexOf(bracket, offset + 1))
+    for (
+      let offset = text.indexOf(bracket);
+      offset >= 0 && found <= count;
+      offset = text.indexOf(bracket, offset + 1)
+    ) {
       found++;
+    }
   }
   return found > count;
 }
@@ -81,8 +105,12 @@ function hasMoreBracketsThan(text: string, count: number): boolean {
 export function endOfString(text: string, start: number): number {
   for (let offset = start; offset < text.length; offset++) {
     const code = text.charCodeAt(offset);
-    if (code === quote) return offset;
-    if (code === backslash) offset++;
+    if (code === quote) {
+      return offset;
+    }
+    if (code === backslash) {
+      offset++;
+    }
   }
   return text.length;
 }
@@ -93,10 +121,14 @@ export function endOfString(text: string, start: number): number {
  */
 function quoteBigints(text: string): { readonly text: string; readonly mark: string } | null {
   let mark = '#';
-  while (text.includes(`"${mark}`)) mark += '#';
+  while (text.includes(`"${mark}`)) {
+    mark += '#';
+  }
   let found = false;
   const marked = text.replace(stringOrBigintPattern, (token, digits: string | undefined) => {
-    if (digits === undefined || Number.isSafeInteger(Number(digits))) return token;
+    if (digits === undefined || Number.isSafeInteger(Number(digits))) {
+      return token;
+    }
     found = true;
     return `"${mark}${digits}"`;
   });
@@ -107,7 +139,9 @@ function quoteBigints(text: string): { readonly text: string; readonly mark: str
 const stringOrBigintPattern = /"(?:[^"\\]|\\.)*"|(?<![\d.eE+-])(-?\d{16,})(?![\d.eE])/g;
 
 function reviveBigint(value: unknown, mark: string): unknown {
-  if (typeof value !== 'string' || !value.startsWith(mark)) return value;
+  if (typeof value !== 'string' || !value.startsWith(mark)) {
+    return value;
+  }
   return BigInt(value.slice(mark.length));
 }
 
@@ -117,15 +151,23 @@ export function formatJson(value: unknown): string {
     return JSON.stringify(value);
   } catch (thrown) {
     // `JSON.stringify` throws a TypeError on a bigint. Trying it first is faster than scanning every value for bigints.
-    if (thrown instanceof TypeError) return stringifyWithBigints(value);
+    if (thrown instanceof TypeError) {
+      return stringifyWithBigints(value);
+    }
     throw thrown;
   }
 }
 
 function stringifyWithBigints(value: unknown): string {
-  if (typeof value === 'bigint') return value.toString();
-  if (Array.isArray(value)) return `[${value.map(stringifyWithBigints).join(',')}]`;
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null';
+  if (typeof value === 'bigint') {
+    return value.toString();
+  }
+  if (Array.isArray(value)) {
+    return `[${value.map(stringifyWithBigints).join(',')}]`;
+  }
+  if (typeof value !== 'object' || value === null) {
+    return JSON.stringify(value) ?? 'null';
+  }
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
   return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${stringifyWithBigints(field)}`).join(',')}}`;
 }

@@ -21,16 +21,24 @@ export class JsonlParser {
   /** Parses the next line, which must not include its line break. */
   line(text: string): void {
     this.#line++;
-    if (text.trim() === '') return;
-    if (this.#truncationError !== null) throw this.#truncationError;
+    if (text.trim() === '') {
+      return;
+    }
+    if (this.#truncationError !== null) {
+      throw this.#truncationError;
+    }
     const parsed = this.#parse(text);
-    if (parsed !== undefined) this.history.add(parsed, { line: this.#line });
+    if (parsed !== undefined) {
+      this.history.add(parsed, { line: this.#line });
+    }
   }
 
   /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
   end(): ParsedHistory {
     const { operations, warnings } = this.history.end(null);
-    if (this.#truncationError === null) return { operations, warnings };
+    if (this.#truncationError === null) {
+      return { operations, warnings };
+    }
     const warning = `${this.#file}, line ${this.#line}: ignored the truncated last line`;
     return { operations, warnings: [...warnings, warning] };
   }
@@ -41,16 +49,20 @@ export class JsonlParser {
       return parseJson(text);
     } catch (thrown) {
       const line = this.#line;
-      if (thrown instanceof NestingDepthError)
+      if (thrown instanceof NestingDepthError) {
         throw this.history.parseError(thrown.message, { line, column: thrown.column });
+      }
       const { message } = thrown as SyntaxError;
       const position = / at position (\d+)/.exec(message)?.[1];
       const location = position === undefined ? { line } : { line, column: Number(position) + 1 };
-      if (/^\s*\{\s*'/.test(text))
+      if (/^\s*\{\s*'/.test(text)) {
         throw this.history.parseError('expected JSON, found a Python dict', location, pythonRemedy);
+      }
       const error = this.history.parseError(`not JSON: ${message}`, location);
       // After a crash, the last line may be truncated or filled with NUL bytes. Anything else is an error.
-      if (!/^\s*(?:\{\s*(?:"|$)|\0)/.test(text)) throw error;
+      if (!/^\s*(?:\{\s*(?:"|$)|\0)/.test(text)) {
+        throw error;
+      }
       this.#truncationError = error;
       return undefined;
     }

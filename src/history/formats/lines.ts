@@ -10,7 +10,9 @@ export class LineMap {
 
   /** Records an operation's line number. Must be called in index order. */
   add(index: number, line: number): void {
-    if (this.#offsets.at(-1) === line - index) return;
+    if (this.#offsets.at(-1) === line - index) {
+      return;
+    }
     this.#rangeStarts.push(index);
     this.#offsets.push(line - index);
   }

@@ -7,7 +7,9 @@ import { bigintReplacer } from './json.ts';
  * value.
  */
 export function normalizeError(error: unknown): OperationError {
-  if (isError(error)) return error;
+  if (isError(error)) {
+    return error;
+  }
   const [code, text] = Array.isArray(error) ? (error as readonly unknown[]) : [error, error];
   const isCode = typeof code === 'string' || typeof code === 'number';
   const hasSingleMessage = !Array.isArray(error) || error.length === 2;

@@ -56,7 +56,9 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   initialStates(): SystemState[] {
     const { names, history } = this.#system;
     const words = [0, 0, this.#store.idOf({ history: history.initial }), ...names.map(() => 0)];
-    for (const id of names.keys()) this.#apply(words, id, this.#transitions.start(id));
+    for (const id of names.keys()) {
+      this.#apply(words, id, this.#transitions.start(id));
+    }
     return [words];
   }
 
@@ -64,26 +66,42 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     const { lossy, maxCrashes, names, inputs } = this.#system;
     const actions: ActorAction[] = [];
     for (let index = this.#messagesStart; index < state.length; index++) {
-      if (!this.#network.isDeliverable(state, this.#messagesStart, index)) continue;
+      if (!this.#network.isDeliverable(state, this.#messagesStart, index)) {
+        continue;
+      }
       const envelope = state[index]!;
       const { to } = this.envelope(envelope);
-      if (this.#transitions.enabledEvents(this.#nodeOf(state, to)).up) actions.push({ kind: 'deliver', envelope });
-      if (lossy) actions.push({ kind: 'drop', envelope });
+      if (this.#transitions.enabledEvents(this.#nodeOf(state, to)).up) {
+        actions.push({ kind: 'deliver', envelope });
+      }
+      if (lossy) {
+        actions.push({ kind: 'drop', envelope });
+      }
     }
     const canCrash = state[stateLayout.crashes]! < maxCrashes;
     for (let node = 0; node < names.length; node++) {
       const { up, events, crashes } = this.#transitions.enabledEvents(this.#nodeOf(state, node));
-      for (const event of events) actions.push(event);
-      if (canCrash) for (const crash of crashes) actions.push(crash);
+      for (const event of events) {
+        actions.push(event);
+      }
+      if (canCrash) {
+        for (const crash of crashes) {
+          actions.push(crash);
+        }
+      }
       for (let index = 0; up && index < inputs.length; index++) {
-        if (this.#canReceiveInput(state, node, index)) actions.push({ kind: 'input', node, index, description: '' });
+        if (this.#canReceiveInput(state, node, index)) {
+          actions.push({ kind: 'input', node, index, description: '' });
+        }
       }
     }
     return actions;
   }
 
   next(state: SystemState, action: ActorAction): SystemState | null {
-    if (action.kind === 'deliver') return this.#deliver(state, action.envelope);
+    if (action.kind === 'deliver') {
+      return this.#deliver(state, action.envelope);
+    }
     const words = state.slice();
     if (action.kind === 'drop') {
       this.#network.drop(words, this.#messagesStart, action.envelope);
@@ -91,9 +109,15 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     }
     const { kind, node, index } = action;
     const outcome = this.#transitions.applyEvent(this.#nodeOf(state, node), kind, index);
-    if (outcome === null) return null;
-    if (kind === 'crash') words[stateLayout.crashes] = words[stateLayout.crashes]! + 1;
-    if (kind === 'input') words[stateLayout.inputs] = words[stateLayout.inputs]! | (1 << index);
+    if (outcome === null) {
+      return null;
+    }
+    if (kind === 'crash') {
+      words[stateLayout.crashes] = words[stateLayout.crashes]! + 1;
+    }
+    if (kind === 'input') {
+      words[stateLayout.inputs] = words[stateLayout.inputs]! | (1 << index);
+    }
     this.#apply(words, node, outcome);
     return words;
   }
@@ -102,19 +126,26 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     const { to } = this.envelope(envelope);
     const outcome = this.#transitions.deliver(this.#nodeOf(state, to), envelope);
     // An ordered network removes a message even if it has no effect. Otherwise it would block the next message in its channel.
-    if (outcome === null && this.#system.network !== 'ordered') return null;
+    if (outcome === null && this.#system.network !== 'ordered') {
+      return null;
+    }
     const words = state.slice();
     this.#network.deliver(words, this.#messagesStart, envelope);
-    if (outcome !== null) this.#apply(words, to, outcome);
+    if (outcome !== null) {
+      this.#apply(words, to, outcome);
+    }
     return words;
   }
 
   /** Updates the encoded system state `words` with the result of an actor's step: its new local state, sent messages and recorded facts. */
   #apply(words: number[], id: number, { node, sent, observed }: ActorOutcome): void {
     words[stateLayout.nodes + id] = node;
-    for (const envelope of sent) this.#network.send(words, this.#messagesStart, envelope);
-    if (observed !== 0)
+    for (const envelope of sent) {
+      this.#network.send(words, this.#messagesStart, envelope);
+    }
+    if (observed !== 0) {
       words[stateLayout.history] = this.#transitions.observe(words[stateLayout.history]!, id, observed);
+    }
   }
 
   /**
@@ -124,7 +155,9 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   #canReceiveInput(state: SystemState, id: number, input: number): boolean {
     const { to, after } = present(this.#system.inputs[input], 'the input index must be in range');
     const deliveredInputs = state[stateLayout.inputs]!;
-    if ((deliveredInputs & (1 << input)) !== 0 || (to !== 'any' && to !== id)) return false;
+    if ((deliveredInputs & (1 << input)) !== 0 || (to !== 'any' && to !== id)) {
+      return false;
+    }
     return after === null || (deliveredInputs & (1 << after)) !== 0;
   }
 
@@ -146,7 +179,9 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
 
   /** Decodes a system state into the form that the model's properties inspect: the actors' local states and the history. */
   view(state: SystemState): SystemView<Local, History> {
-    if (state === this.#cachedState && this.#cachedView !== null) return this.#cachedView;
+    if (state === this.#cachedState && this.#cachedView !== null) {
+      return this.#cachedView;
+    }
     const nodes = this.#system.names.map((_, id) => this.#transitions.node(state[stateLayout.nodes + id]!));
     const { history } = this.#store.value(state[stateLayout.history]!) as { history: History };
     this.#cachedState = state;
@@ -178,7 +213,9 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   }
 
   #sentBy(state: SystemState, action: ActorAction): readonly number[] {
-    if (action.kind === 'drop') return [];
+    if (action.kind === 'drop') {
+      return [];
+    }
     if (action.kind === 'deliver') {
       const { to } = this.envelope(action.envelope);
       return this.#transitions.deliver(this.#nodeOf(state, to), action.envelope)?.sent ?? [];

@@ -67,8 +67,12 @@ export class ComponentStore {
     const high = this.#hash[0]!;
     const low = this.#hash[1]!;
     const existingId = this.#find(high, low);
-    if (existingId !== 0) return existingId;
-    if (this.size >= maxUnpublishedParts) this.#publish();
+    if (existingId !== 0) {
+      return existingId;
+    }
+    if (this.size >= maxUnpublishedParts) {
+      this.#publish();
+    }
     const bytes = this.#localIndex === null ? encodePlain(value) : null;
     this.#lock();
     try {
@@ -84,7 +88,9 @@ export class ComponentStore {
   /** Returns the interned value with the given ID. Callers must not modify it. */
   value(id: number): unknown {
     const cached = this.#values[id];
-    if (cached !== undefined) return cached;
+    if (cached !== undefined) {
+      return cached;
+    }
     const recordStart = recordWords * id;
     const offset = this.#records[recordStart + record.offset]!;
     const length = this.#records[recordStart + record.length]!;
@@ -104,42 +110,61 @@ export class ComponentStore {
   }
 
   #find(high: number, low: number): number {
-    if (this.#localIndex !== null) return this.#localIndex.get(high, low);
+    if (this.#localIndex !== null) {
+      return this.#localIndex.get(high, low);
+    }
     for (let slot = low & (indexSlots - 1); ; slot = (slot + 1) & (indexSlots - 1)) {
       const id = Atomics.load(this.#index, slot);
-      if (id === 0) return 0;
-      if (this.high(id) === high && this.low(id) === low) return id;
+      if (id === 0) {
+        return 0;
+      }
+      if (this.high(id) === high && this.low(id) === low) {
+        return id;
+      }
     }
   }
 
   #add(bytes: Uint8Array | null, high: number, low: number): number {
     const id = this.size + 1;
-    if (id > maxParts) throw tooLargeError();
+    if (id > maxParts) {
+      throw tooLargeError();
+    }
     this.#records[recordWords * id + record.high] = high;
     this.#records[recordWords * id + record.low] = low;
-    if (bytes === null) this.#localIndex?.add(high, low, id);
-    else this.#write(id, bytes);
+    if (bytes === null) {
+      this.#localIndex?.add(high, low, id);
+    } else {
+      this.#write(id, bytes);
+    }
     Atomics.store(this.#control, control.count, id);
     return id;
   }
 
   #write(id: number, bytes: Uint8Array): void {
     const offset = this.#control[control.used]!;
-    if (offset + bytes.length > maxBytes) throw tooLargeError();
+    if (offset + bytes.length > maxBytes) {
+      throw tooLargeError();
+    }
     this.#bytes.set(bytes, offset);
     this.#control[control.used] = offset + bytes.length;
     this.#records[recordWords * id + record.offset] = offset;
     this.#records[recordWords * id + record.length] = bytes.length;
     let slot = this.low(id) & (indexSlots - 1);
-    while (this.#index[slot] !== 0) slot = (slot + 1) & (indexSlots - 1);
+    while (this.#index[slot] !== 0) {
+      slot = (slot + 1) & (indexSlots - 1);
+    }
     // Write the value's ID last. Other threads read the index without locking and must never see a partly written value.
     Atomics.store(this.#index, slot, id);
   }
 
   #publish(): void {
-    if (this.#localIndex === null) return;
+    if (this.#localIndex === null) {
+      return;
+    }
     this.#localIndex = null;
-    for (let id = 1; id <= this.size; id++) this.#write(id, encodePlain(this.#values[id]));
+    for (let id = 1; id <= this.size; id++) {
+      this.#write(id, encodePlain(this.#values[id]));
+    }
   }
 
   #cache(id: number, value: unknown): void {

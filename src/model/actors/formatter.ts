@@ -55,7 +55,9 @@ export class SystemFormatter<Local, Message, Input, History> {
 
   view({ nodes, history }: SystemView<Local, History>, envelopes: readonly Envelope<Message>[]): StateView | null {
     const { card, timer, history: formatHistory } = this.#system.formatter;
-    if (card === undefined) return null;
+    if (card === undefined) {
+      return null;
+    }
     return {
       nodes: nodes.map((node) => ({
         ...card(node),

@@ -52,7 +52,9 @@ function insertSorted(words: number[], start: number, envelope: number): void {
  * any number of times.
  */
 function insertIfAbsent(words: number[], start: number, envelope: number): void {
-  if (words.indexOf(envelope, start) < 0) insertSorted(words, start, envelope);
+  if (words.indexOf(envelope, start) < 0) {
+    insertSorted(words, start, envelope);
+  }
 }
 
 function appendToChannel(
@@ -73,8 +75,12 @@ function appendToChannel(
 
 function remove(words: number[], start: number, envelope: number): void {
   let index = start;
-  while (words[index] !== envelope) index++;
-  for (; index < words.length - 1; index++) words[index] = words[index + 1]!;
+  while (words[index] !== envelope) {
+    index++;
+  }
+  for (; index < words.length - 1; index++) {
+    words[index] = words[index + 1]!;
+  }
   words.pop();
 }
 

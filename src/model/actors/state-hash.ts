@@ -37,8 +37,11 @@ export class StateHasher<Local, Message, Input, History> {
   }
 
   compute(state: SystemState, into: Fingerprint): void {
-    if (this.#permutations === null) this.#hashPlain(state, into);
-    else this.#hashSymmetric(state, this.#permutations, into);
+    if (this.#permutations === null) {
+      this.#hashPlain(state, into);
+    } else {
+      this.#hashSymmetric(state, this.#permutations, into);
+    }
   }
 
   #hashPlain(state: SystemState, into: Fingerprint): void {
@@ -71,7 +74,9 @@ export class StateHasher<Local, Message, Input, History> {
       const offset = permutations.hashesOf(state[index]!);
       const { hashes } = permutations;
       const queuePosition = this.#queuePosition(state, index);
-      for (let i = 0; i < sums.length; i++) sums[i] = sums[i]! + mixQueuePosition(hashes[offset + i]!, queuePosition);
+      for (let i = 0; i < sums.length; i++) {
+        sums[i] = sums[i]! + mixQueuePosition(hashes[offset + i]!, queuePosition);
+      }
     }
     let high = 0;
     let low = 0;
@@ -79,7 +84,9 @@ export class StateHasher<Local, Message, Input, History> {
       finalizeHash(sums[index]!, sums[index + 1]!, into);
       const nextHigh = into[0]!;
       const nextLow = into[1]!;
-      if (index > 0 && (nextHigh > high || (nextHigh === high && nextLow >= low))) continue;
+      if (index > 0 && (nextHigh > high || (nextHigh === high && nextLow >= low))) {
+        continue;
+      }
       high = nextHigh;
       low = nextLow;
     }
@@ -93,10 +100,14 @@ export class StateHasher<Local, Message, Input, History> {
    */
   #queuePosition(state: SystemState, index: number): number {
     const channelOf = this.#channelOf;
-    if (channelOf === null || index <= this.#start) return 0;
+    if (channelOf === null || index <= this.#start) {
+      return 0;
+    }
     const channel = channelOf(state[index]!);
     let aheadCount = 0;
-    for (let i = index - 1; i >= this.#start && channelOf(state[i]!) === channel; i--) aheadCount++;
+    for (let i = index - 1; i >= this.#start && channelOf(state[i]!) === channel; i--) {
+      aheadCount++;
+    }
     return aheadCount;
   }
 }

@@ -51,7 +51,9 @@ export class Permutations<Local, Message, Input, History> {
    */
   inputs(delivered: number): readonly number[] {
     const cached = this.#inputs.get(delivered);
-    if (cached !== undefined) return cached;
+    if (cached !== undefined) {
+      return cached;
+    }
     const permuted = this.#inputMappings.map((mapping) =>
       mapping.reduce((bits, target, from) => ((delivered & (1 << from)) === 0 ? bits : bits | (1 << target)), 0),
     );
@@ -65,12 +67,16 @@ export class Permutations<Local, Message, Input, History> {
    */
   hashesOf(part: number): number {
     const offset = 2 * this.count * part;
-    if (this.#isHashed[part] !== 1) this.#hashAllPermutations(part, offset);
+    if (this.#isHashed[part] !== 1) {
+      this.#hashAllPermutations(part, offset);
+    }
     return offset;
   }
 
   #hashAllPermutations(part: number, offset: number): void {
-    while (part >= this.#isHashed.length) this.#grow();
+    while (part >= this.#isHashed.length) {
+      this.#grow();
+    }
     for (const [index, permutation] of this.#permutations.entries()) {
       hashPlain(this.#permute(this.#store.value(part), permutation), this.#hash);
       this.hashes.set(this.#hash, offset + 2 * index);
@@ -98,7 +104,9 @@ export class Permutations<Local, Message, Input, History> {
         message: symmetry.message(value.message, permutation),
       };
     }
-    if ('history' in value) return { history: symmetry.history(value.history, permutation) };
+    if ('history' in value) {
+      return { history: symmetry.history(value.history, permutation) };
+    }
     return { ...value, id: permutation[value.id], local: symmetry.local(value.local, permutation) };
   }
 }
@@ -117,7 +125,9 @@ function permuteInputs<Local, Message, Input, History>(
 ): number[] {
   const names = inputs.map(({ to, input }) => JSON.stringify([to, input]));
   return inputs.map(({ to, input }, index) => {
-    if (to === 'any') return index;
+    if (to === 'any') {
+      return index;
+    }
     const permuted = JSON.stringify([permutation[to], symmetry.input(input, permutation)]);
     const occurrence = names.slice(0, index).filter((name) => name === names[index]).length;
     return names.flatMap((name, other) => (name === permuted ? [other] : []))[occurrence] ?? -1;
@@ -126,7 +136,9 @@ function permuteInputs<Local, Message, Input, History>(
 
 /** Returns all permutations of `items`, starting with the original order. */
 function permutationsOf(items: readonly number[]): number[][] {
-  if (items.length === 0) return [[]];
+  if (items.length === 0) {
+    return [[]];
+  }
   return items.flatMap((first) =>
     permutationsOf(items.filter((item) => item !== first)).map((rest) => [first, ...rest]),
   );

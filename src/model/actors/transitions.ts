@@ -104,12 +104,17 @@ export class ActorTransitions<Local, Message, Input, History> {
     });
     const events: ActorEvent[] = [];
     const crashes: ActorEvent[] = [];
-    for (const timer of activeTimers) events.push(event('timeout', timers.indexOf(timer)));
+    for (const timer of activeTimers) {
+      events.push(event('timeout', timers.indexOf(timer)));
+    }
     if (up) {
-      for (const [index, description] of (actor.choices?.(id, local) ?? []).entries())
+      for (const [index, description] of (actor.choices?.(id, local) ?? []).entries()) {
         events.push(event('choice', index, description));
+      }
       const crashStates = actor.crash?.(id, local) ?? [{ description: '' }];
-      for (const [index, { description }] of crashStates.entries()) crashes.push(event('crash', index, description));
+      for (const [index, { description }] of crashStates.entries()) {
+        crashes.push(event('crash', index, description));
+      }
     } else if (recovers) {
       events.push(event('recover', 0));
     }
@@ -125,7 +130,9 @@ export class ActorTransitions<Local, Message, Input, History> {
   observe(history: number, id: number, observed: number): number {
     const key = observed * this.#system.names.length + id;
     const cached = this.#histories.get(history, key);
-    if (cached !== 0) return cached;
+    if (cached !== 0) {
+      return cached;
+    }
     let value = this.#store.value(history) as { history: History };
     for (const observation of this.#store.value(observed) as readonly unknown[]) {
       value = { history: this.#system.history.observe(value.history, id, observation) };
@@ -182,7 +189,9 @@ export class ActorTransitions<Local, Message, Input, History> {
     node: number,
     reaction: Reaction<Local, Message> | null,
   ): ActorOutcome | null {
-    if (reaction === null) return null;
+    if (reaction === null) {
+      return null;
+    }
     const outcome = this.#outcome(view, reaction, node);
     const changes = outcome.node !== node || outcome.sent.length > 0 || outcome.observed !== 0;
     return changes ? outcome : null;
@@ -202,8 +211,12 @@ export class ActorTransitions<Local, Message, Input, History> {
     const sent: number[] = [];
     const observations: unknown[] = [];
     for (const command of commands) {
-      if (command.type === 'send') sent.push(store.idOf({ from: before.id, to: command.to, message: command.message }));
-      if (command.type === 'observe') observations.push(command.observation);
+      if (command.type === 'send') {
+        sent.push(store.idOf({ from: before.id, to: command.to, message: command.message }));
+      }
+      if (command.type === 'observe') {
+        observations.push(command.observation);
+      }
     }
     const observed = observations.length === 0 ? 0 : store.idOf(observations);
     const isSame = node !== 0 && local === this.node(node).local && timers.join() === before.timers.join();
@@ -214,15 +227,21 @@ export class ActorTransitions<Local, Message, Input, History> {
     return this.#system.timers.filter((timer) => {
       let isSet = before.includes(timer);
       for (const command of commands) {
-        if (command.type === 'set-timer' && command.timer === timer) isSet = true;
-        if (command.type === 'cancel-timer' && command.timer === timer) isSet = false;
+        if (command.type === 'set-timer' && command.timer === timer) {
+          isSet = true;
+        }
+        if (command.type === 'cancel-timer' && command.timer === timer) {
+          isSet = false;
+        }
       }
       return isSet;
     });
   }
 
   #cacheOutcome(node: number, event: number, outcome: ActorOutcome | null): ActorOutcome | null {
-    if (this.#cache.size > maxCachedOutcomes) this.#clearCache();
+    if (this.#cache.size > maxCachedOutcomes) {
+      this.#clearCache();
+    }
     this.#cache.add(node, event, this.#outcomes.push(outcome) - 1);
     return outcome;
   }

@@ -61,7 +61,9 @@ export class BackgroundSearch<State, Action> {
   /** Starts the search. It runs in the background until it completes, reaches a limit or is stopped. */
   start(): void {
     this.#runGuarded(() => this.#levels.expander.seed());
-    if (this.#status === 'searching') this.#beginLevel();
+    if (this.#status === 'searching') {
+      this.#beginLevel();
+    }
     this.#scheduleSlice();
   }
 
@@ -81,7 +83,9 @@ export class BackgroundSearch<State, Action> {
   }
 
   #scheduleSlice(): void {
-    if (this.#status !== 'searching') return;
+    if (this.#status !== 'searching') {
+      return;
+    }
     this.#timer = this.#clock.setTimer(0, () => {
       this.#runSlice();
       this.#scheduleSlice();
@@ -92,12 +96,19 @@ export class BackgroundSearch<State, Action> {
     const startNs = this.#clock.nowNs();
     const elapsedMs = (): number => (this.#clock.nowNs() - startNs) / 1e6;
     this.#runGuarded(() => {
-      while (this.#status === 'searching' && elapsedMs() < sliceMs) this.#expandBatch();
+      while (this.#status === 'searching' && elapsedMs() < sliceMs) {
+        this.#expandBatch();
+      }
     });
     this.#elapsedMs += elapsedMs();
-    if (this.#status !== 'searching') return;
-    if (this.#elapsedMs >= this.#bounds.timeMs) this.#status = 'time';
-    else if (this.#levels.progress.bytes >= this.#bounds.memoryBytes) this.#status = 'memory';
+    if (this.#status !== 'searching') {
+      return;
+    }
+    if (this.#elapsedMs >= this.#bounds.timeMs) {
+      this.#status = 'time';
+    } else if (this.#levels.progress.bytes >= this.#bounds.memoryBytes) {
+      this.#status = 'memory';
+    }
   }
 
   /** Runs part of the search by calling `work`. If the model throws, the search stops, but the user can still step through the model. */
@@ -112,21 +123,30 @@ export class BackgroundSearch<State, Action> {
 
   #expandBatch(): void {
     for (let remaining = statesPerClockCheck; remaining > 0 && this.#status === 'searching'; remaining--) {
-      if (!this.#levels.expandOne()) this.#beginLevel();
+      if (!this.#levels.expandOne()) {
+        this.#beginLevel();
+      }
     }
   }
 
   #beginLevel(): void {
-    if (!this.#levels.advance()) this.#status = 'done';
-    else if (this.#levels.completeDepth >= this.#bounds.depth) this.#status = 'depth';
+    if (!this.#levels.advance()) {
+      this.#status = 'done';
+    } else if (this.#levels.completeDepth >= this.#bounds.depth) {
+      this.#status = 'depth';
+    }
   }
 
   #pathFor(index: number): readonly string[] | null {
     const discovery = this.#levels.expander.discoveries.get(index);
-    if (discovery === undefined) return null;
+    if (discovery === undefined) {
+      return null;
+    }
     const key = `${discovery.high}/${discovery.low}`;
     const cached = this.#pathCache.get(index);
-    if (cached?.key === key) return cached.path;
+    if (cached?.key === key) {
+      return cached.path;
+    }
     const path = fingerprintsOf(this.#model, pathTo(this.#model, this.#visited, discovery.high, discovery.low));
     this.#pathCache.set(index, { key, path });
     return path;
@@ -143,13 +163,19 @@ export function describeProperty<State>(
   const isComplete = report.status === 'done';
   switch (expectation) {
     case 'always':
-      if (path !== null) return `violated after ${steps}`;
+      if (path !== null) {
+        return `violated after ${steps}`;
+      }
       return isComplete ? 'holds in every state' : 'no violation so far';
     case 'sometimes':
-      if (path !== null) return `holds after ${steps}`;
+      if (path !== null) {
+        return `holds after ${steps}`;
+      }
       return isComplete ? 'holds in no state' : 'no example so far';
     case 'eventually':
-      if (path !== null) return `violated: never holds on a path of ${steps}`;
+      if (path !== null) {
+        return `violated: never holds on a path of ${steps}`;
+      }
       return isComplete ? 'holds on every terminating path' : 'no violation so far';
   }
 }

@@ -13,7 +13,9 @@ export function toDisplayState<State, Action>(model: Model<State, Action>, state
 
 /** Describes the differences between two states as text for screen readers. */
 export function describeChanges(before: DisplayState, after: DisplayState, lifelines: readonly string[]): string[] {
-  if (before.kind === 'lines' || after.kind === 'lines') return newLines(linesOf(before), linesOf(after));
+  if (before.kind === 'lines' || after.kind === 'lines') {
+    return newLines(linesOf(before), linesOf(after));
+  }
   const changes = after.nodes.flatMap((node, index) => {
     const previous = before.nodes[index];
     return previous === undefined ? [] : cardChanges(previous, node).map((change) => `${node.name}: ${change}`);
@@ -22,7 +24,9 @@ export function describeChanges(before: DisplayState, after: DisplayState, lifel
   countMessages(before, -1);
   countMessages(after, 1);
   for (const [text, count] of counts) {
-    if (count > 0) changes.push(`sent ${text}${count === 1 ? '' : `, ${count} times`}`);
+    if (count > 0) {
+      changes.push(`sent ${text}${count === 1 ? '' : `, ${count} times`}`);
+    }
   }
   return [...changes, ...newLines(before.notes, after.notes)];
 
@@ -36,13 +40,18 @@ export function describeChanges(before: DisplayState, after: DisplayState, lifel
 
 function cardChanges(before: NodeCard, after: NodeCard): string[] {
   const changes: string[] = [];
-  if (before.status !== after.status) changes.push(`${before.status} → ${after.status}`);
+  if (before.status !== after.status) {
+    changes.push(`${before.status} → ${after.status}`);
+  }
   for (const { name, value } of after.fields) {
     const previous = before.fields.find((fact) => fact.name === name)?.value;
-    if (previous !== value)
+    if (previous !== value) {
       changes.push(previous === undefined ? `${name} ${value}` : `${name} ${previous} → ${value}`);
+    }
   }
-  if (before.log !== null && after.log !== null) changes.push(...logChanges(before.log, after.log));
+  if (before.log !== null && after.log !== null) {
+    changes.push(...logChanges(before.log, after.log));
+  }
   return changes;
 }
 
@@ -50,9 +59,13 @@ function logChanges(before: readonly LogBox[], after: readonly LogBox[]): string
   const firstDifference = after.findIndex((box, index) => !isSameEntry(box, before[index]));
   const commonLength = firstDifference === -1 ? Math.min(before.length, after.length) : firstDifference;
   const changes: string[] = [];
-  if (commonLength < before.length) changes.push(`log truncated from entry ${commonLength + 1} on`);
+  if (commonLength < before.length) {
+    changes.push(`log truncated from entry ${commonLength + 1} on`);
+  }
   for (const [index, { term, label }] of after.entries()) {
-    if (index >= commonLength) changes.push(`entry ${index + 1} added: ${label}, term ${term}`);
+    if (index >= commonLength) {
+      changes.push(`entry ${index + 1} added: ${label}, term ${term}`);
+    }
   }
   return changes;
 }

@@ -16,14 +16,17 @@ export function getStateResponse<State, Action>(
   model: Model<State, Action>,
   fingerprints: readonly string[],
 ): StateResponse {
-  for (const text of fingerprints) checkFingerprint(text);
+  for (const text of fingerprints) {
+    checkFingerprint(text);
+  }
   if (fingerprints.length > maxPathLength) {
     throw new ChaosError('bad-path', `path too long: ${fingerprints.length} states (the maximum is ${maxPathLength})`);
   }
   const initials = model.initialStates();
   const [first] = initials;
-  if (fingerprints.length === 0 && (first === undefined || initials.length > 1))
+  if (fingerprints.length === 0 && (first === undefined || initials.length > 1)) {
     return listInitialStates(model, initials);
+  }
   const path =
     fingerprints.length === 0 ? { initial: first as State, steps: [] } : pathOfFingerprints(model, fingerprints);
   if (path === null) {
@@ -33,7 +36,9 @@ export function getStateResponse<State, Action>(
 }
 
 function checkFingerprint(text: string): void {
-  if (/^[0-9a-f]{16}$/.test(text)) return;
+  if (/^[0-9a-f]{16}$/.test(text)) {
+    return;
+  }
   throw new ChaosError(
     'bad-path',
     `${JSON.stringify(text.slice(0, 40))} is not a fingerprint: expected 16 hexadecimal digits`,
@@ -83,8 +88,9 @@ function actionsOf<State, Action>(
     const description = model.describeAction(action);
     const existing = byFingerprint.get(fingerprint);
     if (existing !== undefined) {
-      if (existing.description !== description && !existing.equivalents.includes(description))
+      if (existing.description !== description && !existing.equivalents.includes(description)) {
         existing.equivalents.push(description);
+      }
       continue;
     }
     const step = model.diagramStep?.(state, action) ?? null;
@@ -104,7 +110,9 @@ function actionsOf<State, Action>(
 }
 
 function describeStepBriefly({ kind, label, message }: DiagramStep, lifelines: readonly string[]): string {
-  if (message === null) return label;
+  if (message === null) {
+    return label;
+  }
   return `${kind === 'drop' ? 'lost, ' : ''}from ${lifelines[message.from]}: ${label}`;
 }
 

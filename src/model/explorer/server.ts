@@ -30,11 +30,16 @@ export async function serveExplorer<State, Action>(
 ): Promise<LoopbackServer> {
   const search = new BackgroundSearch(model, bounds, realClock());
   const route = (path: string): LoopbackResponse => {
-    if (path === '/api/model')
+    if (path === '/api/model') {
       return jsonResponse({ name: model.name, command, lifelines: model.lifelines ?? [] } satisfies ModelResponse);
-    if (path === '/api/search') return jsonResponse(getSearchResponse(model, search, bounds));
+    }
+    if (path === '/api/search') {
+      return jsonResponse(getSearchResponse(model, search, bounds));
+    }
     const match = /^\/api\/state(?:\/(.*))?$/s.exec(path);
-    if (match !== null) return jsonResponse(getStateResponse(model, match[1] ? match[1].split('/') : []));
+    if (match !== null) {
+      return jsonResponse(getStateResponse(model, match[1] ? match[1].split('/') : []));
+    }
     return jsonErrorResponse(404, 'not-found', 'not found; the routes are /, /api/model, /api/search and /api/state/…');
   };
   const { url, close } = await serveOnLoopback(port, (target) => handleRequest(target, route));
@@ -56,7 +61,9 @@ function handleRequest(target: string, route: (path: string) => LoopbackResponse
   try {
     return route(path);
   } catch (thrown) {
-    if (thrown instanceof ChaosError) return jsonErrorResponse(400, thrown.code, thrown.message);
+    if (thrown instanceof ChaosError) {
+      return jsonErrorResponse(400, thrown.code, thrown.message);
+    }
     // The model's code threw while this request was being handled. Fail only this request, because the model may still work in other states.
     return jsonErrorResponse(500, 'model-failed', asChaosError(thrown, 'the model failed').message);
   }

@@ -79,17 +79,22 @@ class ParallelSearch<State, Action> {
     this.#options = options;
     this.#source = source;
     this.#local = new LevelSearch(model, this.#visited, options.depth);
-    if (options.strategy !== 'simulation') this.#local.expander.seed();
+    if (options.strategy !== 'simulation') {
+      this.#local.expander.seed();
+    }
   }
 
   async breadthFirst(): Promise<SearchResult<State, Action>> {
     while (this.#stopReason === null && this.#local.advance(this.#progress().depth)) {
-      if (isDecided(this.#model, this.#discoveries)) this.#stopReason = 'found';
-      else if (this.#local.completeDepth >= (this.#options.depth ?? Number.POSITIVE_INFINITY))
+      if (isDecided(this.#model, this.#discoveries)) {
+        this.#stopReason = 'found';
+      } else if (this.#local.completeDepth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) {
         this.#stopReason = 'depth';
-      else if (this.#local.expander.counts.unique < statesBeforeThreads || this.#options.workers === 1)
+      } else if (this.#local.expander.counts.unique < statesBeforeThreads || this.#options.workers === 1) {
         await this.#expandLevelLocally();
-      else await this.#expandLevel();
+      } else {
+        await this.#expandLevel();
+      }
     }
     return this.#result(this.#local.completeDepth);
   }
@@ -103,12 +108,16 @@ class ParallelSearch<State, Action> {
         (_, reply) => {
           this.#queue.push(...reply.blocks.map(toWorkItem));
           this.#checkLimits();
-          if (isDecided(this.#model, this.#discoveries) && this.#queue.length > 0) this.#stopReason ??= 'found';
+          if (isDecided(this.#model, this.#discoveries) && this.#queue.length > 0) {
+            this.#stopReason ??= 'found';
+          }
         },
       );
       await this.#grow();
     }
-    if (this.#progress().depth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) this.#stopReason ??= 'depth';
+    if (this.#progress().depth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) {
+      this.#stopReason ??= 'depth';
+    }
     return this.#result(this.#stopReason === null ? this.#progress().depth : 0);
   }
 
@@ -116,7 +125,9 @@ class ParallelSearch<State, Action> {
     let remaining = this.#options.walks;
     await this.#threads.run<Task & { type: 'walk' }>(
       () => {
-        if (remaining <= 0 || this.#stopReason !== null) return null;
+        if (remaining <= 0 || this.#stopReason !== null) {
+          return null;
+        }
         const walks = Math.min(walksPerTask, remaining);
         remaining -= walks;
         return { type: 'walk', walks };
@@ -124,7 +135,9 @@ class ParallelSearch<State, Action> {
       (task, reply) => {
         remaining += task.walks - reply.walks;
         this.#checkLimits();
-        if (isDecided(this.#model, this.#threads.walkPaths)) this.#stopReason ??= 'found';
+        if (isDecided(this.#model, this.#threads.walkPaths)) {
+          this.#stopReason ??= 'found';
+        }
       },
     );
     const findings = collectWalkFindings(this.#model, this.#threads.walkPaths);
@@ -157,7 +170,9 @@ class ParallelSearch<State, Action> {
   async #expandLevelLocally(): Promise<void> {
     while (this.#stopReason === null && this.#expandOneLocally()) {
       const { states } = this.#local.expander.counts;
-      if (states - this.#statesAtLastCheck < statesPerCheck) continue;
+      if (states - this.#statesAtLastCheck < statesPerCheck) {
+        continue;
+      }
       this.#statesAtLastCheck = states;
       this.#checkLimits();
       // Yield to the event loop so that this thread can handle signals and requests.
@@ -173,7 +188,9 @@ class ParallelSearch<State, Action> {
     try {
       return this.#local.expandOne();
     } catch (thrown) {
-      if (!isTooLarge(thrown)) throw thrown;
+      if (!isTooLarge(thrown)) {
+        throw thrown;
+      }
       this.#stopReason = 'too-large';
       return false;
     }
@@ -187,7 +204,9 @@ class ParallelSearch<State, Action> {
         () => this.#nextTask(() => this.#queue.shift(), 'expand'),
         (task, reply) => {
           this.#local.next.push(...reply.blocks);
-          if (reply.resumeAt !== null) this.#queue.push({ block: task.block, from: reply.resumeAt });
+          if (reply.resumeAt !== null) {
+            this.#queue.push({ block: task.block, from: reply.resumeAt });
+          }
           this.#checkLimits();
         },
       );
@@ -202,13 +221,17 @@ class ParallelSearch<State, Action> {
 
   /** Returns the next task for a thread. Returns null if there is no more work, the search must stop, or the visited set needs to grow first. */
   #nextTask<T extends 'expand' | 'dfs'>(next: () => WorkItem | undefined, type: T): (Task & { type: T }) | null {
-    if (this.#stopReason !== null || this.#visited.isFull) return null;
+    if (this.#stopReason !== null || this.#visited.isFull) {
+      return null;
+    }
     const work = next();
     return work === undefined ? null : ({ type, ...work } as Task & { type: T });
   }
 
   async #grow(): Promise<void> {
-    if (!this.#visited.isFull) return;
+    if (!this.#visited.isFull) {
+      return;
+    }
     this.#visited.grow();
     await this.#threads.broadcast({ type: 'use-segments', segments: this.#visited.segments });
   }
@@ -216,7 +239,9 @@ class ParallelSearch<State, Action> {
   #checkLimits(): void {
     const progress = this.#progress();
     this.#options.progress?.(progress);
-    if (this.#startedThreads?.tooLarge) this.#stopReason ??= 'too-large';
+    if (this.#startedThreads?.tooLarge) {
+      this.#stopReason ??= 'too-large';
+    }
     this.#stopReason ??= this.#options.stop?.(progress) ?? null;
   }
 

@@ -35,7 +35,9 @@ function handleTask(task: Task): Reply {
   try {
     result = runTask(task);
   } catch (thrown) {
-    if (!isTooLarge(thrown)) throw thrown;
+    if (!isTooLarge(thrown)) {
+      throw thrown;
+    }
     tooLarge = true;
   }
   const { counts, walkPaths } = task.type === 'walk' ? walker : { counts: expander.counts, walkPaths: new Map() };
@@ -75,7 +77,9 @@ function runTask(task: Task): Partial<Reply> {
 function expandBlock(reader: FrontierReader): number | null {
   while (!reader.done) {
     const { position } = reader;
-    if (!expander.expand(reader.next())) return position;
+    if (!expander.expand(reader.next())) {
+      return position;
+    }
   }
   return null;
 }
@@ -86,13 +90,17 @@ function expandBlock(reader: FrontierReader): number | null {
  */
 function searchDepthFirstFrom(reader: FrontierReader): void {
   push = (entry) => stack.push(entry);
-  while (!reader.done) stack.push(reader.next());
+  while (!reader.done) {
+    stack.push(reader.next());
+  }
   for (let remaining = statesPerDfsTask; remaining > 0 && stack.length > 0 && !visited.isFull; remaining -= 100) {
     expandDepthFirst(expander, stack, 100);
   }
   const half = Math.ceil(stack.length / 2);
   for (const part of [stack.slice(0, half), stack.slice(half)]) {
-    for (const entry of part) writer.push(entry);
+    for (const entry of part) {
+      writer.push(entry);
+    }
     writer.flush();
   }
   stack.length = 0;

@@ -30,7 +30,9 @@ export class ThreadPool {
   async run<T extends Task>(next: () => T | null, onReply: (task: T, reply: Reply) => void): Promise<void> {
     await Promise.all(
       this.#threads.map(async (thread) => {
-        for (let task = next(); task !== null; task = next()) onReply(task, await this.#request(thread, task));
+        for (let task = next(); task !== null; task = next()) {
+          onReply(task, await this.#request(thread, task));
+        }
       }),
     );
   }
@@ -51,10 +53,14 @@ export class ThreadPool {
   async #request(thread: Thread, task: Task): Promise<Reply> {
     const reply = await thread.request(task);
     this.tooLarge ||= reply.tooLarge;
-    for (const discovery of reply.discoveries.values()) recordDiscovery(this.discoveries, discovery);
+    for (const discovery of reply.discoveries.values()) {
+      recordDiscovery(this.discoveries, discovery);
+    }
     for (const [property, keys] of reply.walkPaths) {
       const shortest = this.walkPaths.get(property);
-      if (shortest === undefined || keys.length < shortest.length) this.walkPaths.set(property, keys);
+      if (shortest === undefined || keys.length < shortest.length) {
+        this.walkPaths.set(property, keys);
+      }
     }
     return reply;
   }
@@ -78,7 +84,9 @@ class Thread {
 
   request(task: Task): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      if (this.#error !== null) reject(this.#error);
+      if (this.#error !== null) {
+        reject(this.#error);
+      }
       this.#pendingReply = { resolve, reject };
       this.worker.postMessage(task);
     });

@@ -21,8 +21,12 @@ export function raftCard({ id, up, local }: ActorView<RaftLocal>): Omit<NodeCard
 }
 
 function statusOf(up: boolean, { failure, state }: RaftLocal): Pick<NodeCard, 'status' | 'tone'> {
-  if (!up) return { status: 'down', tone: 'down' };
-  if (failure !== null) return { status: 'stopped', tone: 'down' };
+  if (!up) {
+    return { status: 'down', tone: 'down' };
+  }
+  if (failure !== null) {
+    return { status: 'stopped', tone: 'down' };
+  }
   const styleByRole = { follower: 'plain', 'pre-candidate': 'busy', candidate: 'busy', leader: 'active' } as const;
   return { status: state.role.name, tone: styleByRole[state.role.name] };
 }
@@ -51,30 +55,54 @@ function logBoxes({ state }: RaftLocal): LogBox[] {
 function detailsOf(id: number, local: RaftLocal): string[] {
   const { state, writes, snapshotWrites, heldEffects, failure, deliveryError } = local;
   const details: string[] = [];
-  if (failure !== null) details.push(`stopped: ${failure}`);
-  if (deliveryError !== null) details.push(deliveryError);
+  if (failure !== null) {
+    details.push(`stopped: ${failure}`);
+  }
+  if (deliveryError !== null) {
+    details.push(deliveryError);
+  }
   const latest = state.configurations.at(-1);
-  if (latest !== undefined && latest.index > 0) details.push(`members: ${formatMembers(latest.configuration)}`);
+  if (latest !== undefined && latest.index > 0) {
+    details.push(`members: ${formatMembers(latest.configuration)}`);
+  }
   details.push(...describeLeader(id, state));
-  if (writes.length > 0) details.push(`${plural(writes.length, 'write')} not yet durable`);
-  if (snapshotWrites.length > 0) details.push(`${plural(snapshotWrites.length, 'snapshot')} not yet durable`);
-  if (heldEffects.length > 0) details.push(`${plural(heldEffects.length, 'effect')} waiting for the disk`);
+  if (writes.length > 0) {
+    details.push(`${plural(writes.length, 'write')} not yet durable`);
+  }
+  if (snapshotWrites.length > 0) {
+    details.push(`${plural(snapshotWrites.length, 'snapshot')} not yet durable`);
+  }
+  if (heldEffects.length > 0) {
+    details.push(`${plural(heldEffects.length, 'effect')} waiting for the disk`);
+  }
   return details;
 }
 
 /** Describes what a leader knows about the other nodes' logs, and its outstanding work, such as client requests. */
 function describeLeader(nodeIndex: number, { role, configurations }: PlainState): string[] {
-  if (role.name !== 'leader') return [];
+  if (role.name !== 'leader') {
+    return [];
+  }
   const details: string[] = [];
   const members = configurations.at(-1)?.configuration ?? [];
   const matchIndexes = members
     .map(({ id }, index) => ({ id, match: role.progress[index]?.match ?? 0 }))
     .filter(({ id }) => id !== `n${nodeIndex + 1}`)
     .map(({ id, match }) => `${id} ${match}`);
-  if (matchIndexes.length > 0) details.push(`match index: ${matchIndexes.join(', ')}`);
-  if (role.pending.length > 0) details.push(`pending: ${plural(role.pending.length, 'request')}`);
-  if (role.reads.length > 0) details.push(`pending: ${plural(role.reads.length, 'read')}`);
-  if (role.transfer !== null) details.push(`transferring leadership to ${role.transfer.to}`);
-  if (role.change !== null) details.push(`changing membership to ${formatMembers(role.change.target)}`);
+  if (matchIndexes.length > 0) {
+    details.push(`match index: ${matchIndexes.join(', ')}`);
+  }
+  if (role.pending.length > 0) {
+    details.push(`pending: ${plural(role.pending.length, 'request')}`);
+  }
+  if (role.reads.length > 0) {
+    details.push(`pending: ${plural(role.reads.length, 'read')}`);
+  }
+  if (role.transfer !== null) {
+    details.push(`transferring leadership to ${role.transfer.to}`);
+  }
+  if (role.change !== null) {
+    details.push(`changing membership to ${formatMembers(role.change.target)}`);
+  }
   return details;
 }

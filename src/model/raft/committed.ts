@@ -1,6 +1,6 @@
+import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
 import { sameStamp } from '../../raft-rules/rules/entries.ts';
 import type { CommittedEntry } from '../../raft-rules/rules/rules.ts';
-import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
 import { messageNumberOf } from './deliveries.ts';
 import { PlainLog } from './logs.ts';
 
@@ -22,11 +22,15 @@ export interface ExpectedDeliveries {
  */
 export function expectedDeliveries(committed: CommittedLog): ExpectedDeliveries {
   const cached = cache.get(committed);
-  if (cached !== undefined) return cached;
+  if (cached !== undefined) {
+    return cached;
+  }
   const messages: number[] = [];
   const positionByIndex = [0];
   for (const [index, { entry }] of committed.entries()) {
-    if (entry.kind === 'message' && isFirstCopy(committed, index)) messages.push(messageNumberOf(entry.payload));
+    if (entry.kind === 'message' && isFirstCopy(committed, index)) {
+      messages.push(messageNumberOf(entry.payload));
+    }
     positionByIndex.push(messages.length);
   }
   const log = new PlainLog({ logStart: { index: 0, term: 0 }, log: committed.map(({ entry }) => entry) });
@@ -39,8 +43,12 @@ const cache = new WeakMap<CommittedLog, ExpectedDeliveries>();
 
 function isFirstCopy(committed: CommittedLog, index: number): boolean {
   const stamp = stampAt(committed, index);
-  if (stamp === null) return true;
-  if (committed[stamp.session - 1]?.entry.kind !== 'session' || stamp.session > index) return false;
+  if (stamp === null) {
+    return true;
+  }
+  if (committed[stamp.session - 1]?.entry.kind !== 'session' || stamp.session > index) {
+    return false;
+  }
   return committed.findIndex((_, earlier) => sameStamp(stampAt(committed, earlier), stamp)) === index;
 }
 
@@ -53,7 +61,9 @@ function stampAt(committed: CommittedLog, index: number) {
 export function configurationAt(committed: CommittedLog, index: number, initial: Configuration): Configuration {
   for (let i = index - 1; i >= 0; i--) {
     const entry = committed[i]?.entry;
-    if (entry?.kind === 'configuration') return entry.configuration;
+    if (entry?.kind === 'configuration') {
+      return entry.configuration;
+    }
   }
   return initial;
 }
@@ -61,7 +71,9 @@ export function configurationAt(committed: CommittedLog, index: number, initial:
 /** Returns the sessions open at `index`, each with the sequence numbers of its delivered messages. */
 export function sessionsAt(committed: CommittedLog, index: number): { id: number; sequences: number[] }[] {
   return committed.slice(0, index).flatMap(({ entry }, i) => {
-    if (entry.kind !== 'session') return [];
+    if (entry.kind !== 'session') {
+      return [];
+    }
     const sequences = committed.slice(0, index).flatMap((_, later) => {
       const stamp = stampAt(committed, later);
       return stamp?.session === i + 1 && isFirstCopy(committed, later) ? [stamp.sequence] : [];

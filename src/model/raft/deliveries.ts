@@ -1,7 +1,7 @@
-import { sameBytes } from '../../raft-rules/rules/entries.ts';
 import type { Delivery } from '../../raft/protocol/events.ts';
 import type { RequestReply, SnapshotMeta } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
+import { sameBytes } from '../../raft-rules/rules/entries.ts';
 import { decodeMessages, type StoredSnapshot } from './disk.ts';
 
 /**
@@ -40,7 +40,9 @@ function checkDelivery(
   expected: number,
   { commitIndex, log }: State,
 ): string | null {
-  if (position !== expected) return `delivers position ${position}, expected ${expected}`;
+  if (position !== expected) {
+    return `delivers position ${position}, expected ${expected}`;
+  }
   if (index < log.first || index > Math.min(commitIndex, log.last)) {
     return `delivers entry ${index}, which is not committed`;
   }
@@ -58,8 +60,9 @@ export function recordRestore(
   { position }: SnapshotMeta,
   stored: StoredSnapshot | null,
 ): DeliveryRecord {
-  if (stored === null)
+  if (stored === null) {
     return { ...record, deliveryError: record.deliveryError ?? 'restores a snapshot that it does not have' };
+  }
   const isRollback = position < record.delivered.length;
   const error = isRollback ? `rolls back its state from position ${record.delivered.length} to ${position}` : null;
   return { delivered: decodeMessages(stored.data), deliveryError: record.deliveryError ?? error };
@@ -67,7 +70,9 @@ export function recordRestore(
 
 /** Checks that a node has delivered all of its committed messages by the end of a step. */
 export function checkAllDelivered(record: DeliveryRecord, { applied }: State): DeliveryRecord {
-  if (record.deliveryError !== null || record.delivered.length === applied.position) return record;
+  if (record.deliveryError !== null || record.delivered.length === applied.position) {
+    return record;
+  }
   return {
     ...record,
     deliveryError: `has committed ${applied.position} messages and delivered ${record.delivered.length}`,
@@ -76,6 +81,8 @@ export function checkAllDelivered(record: DeliveryRecord, { applied }: State): D
 
 /** Checks a response to a client. The node must already have delivered every message up to the position in the response. */
 export function checkDeliveredBeforeResponse(record: DeliveryRecord, response: RequestReply): DeliveryRecord {
-  if (record.deliveryError !== null || !response.ok || response.position <= record.delivered.length) return record;
+  if (record.deliveryError !== null || !response.ok || response.position <= record.delivered.length) {
+    return record;
+  }
   return { ...record, deliveryError: `acknowledges the message at position ${response.position} before delivering it` };
 }

@@ -32,7 +32,9 @@ export function applyWrite(
   disk: DiskContent,
   { term, votedFor, restartAfter, truncateFrom, entries }: Omit<Write, 'write'>,
 ): DiskContent {
-  if (restartAfter !== null) return compact({ ...disk, term, votedFor, logStart: restartAfter, entries });
+  if (restartAfter !== null) {
+    return compact({ ...disk, term, votedFor, logStart: restartAfter, entries });
+  }
   const retained =
     truncateFrom === null ? disk.entries : disk.entries.slice(0, Math.max(0, truncateFrom - 1 - disk.logStart.index));
   return compact({ ...disk, term, votedFor, entries: [...retained, ...entries] });
@@ -48,9 +50,13 @@ export function storeSnapshot(disk: DiskContent, { snapshot, data }: StoredSnaps
 /** Returns the disk contents as a node reads them at startup. See `RecoveredState` in raft/storage/storage.ts. */
 export function recoverDisk(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
-  if (newest === undefined) return disk;
+  if (newest === undefined) {
+    return disk;
+  }
   const { index, term } = newest;
-  if (disk.logStart.index === index && disk.logStart.term === term) return disk;
+  if (disk.logStart.index === index && disk.logStart.term === term) {
+    return disk;
+  }
   return { ...disk, logStart: { index, term }, entries: [] };
 }
 
@@ -67,10 +73,14 @@ export function durableStateOf({ term, votedFor, entries, snapshots }: DiskConte
 /** Removes the log entries covered by the newest snapshot. The log is left unchanged if it does not contain the snapshot's last entry. */
 function compact(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
-  if (newest === undefined || newest.index <= disk.logStart.index) return disk;
+  if (newest === undefined || newest.index <= disk.logStart.index) {
+    return disk;
+  }
   const { index, term } = newest;
   const i = index - disk.logStart.index;
-  if (disk.entries[i - 1]?.term !== term) return disk;
+  if (disk.entries[i - 1]?.term !== term) {
+    return disk;
+  }
   return { ...disk, logStart: { index, term }, entries: disk.entries.slice(i) };
 }
 

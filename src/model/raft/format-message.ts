@@ -28,7 +28,9 @@ function detailsOf(message: Message): string[] {
     case 'append-accepted':
       return [`up to ${message.matchIndex}`, ...formatRound(message.round)];
     case 'append-rejected':
-      if (message.prevLogIndex === 0) return ['stale term'];
+      if (message.prevLogIndex === 0) {
+        return ['stale term'];
+      }
       return [`no match at index ${message.prevLogIndex}`, `try ${message.hintIndex}`, ...formatRound(message.round)];
     case 'install-snapshot': {
       const { snapshot, offset, data, last, round } = message;
@@ -69,7 +71,9 @@ export function formatRequest(request: Request): string {
 }
 
 function formatResponse(response: RequestReply): string {
-  if (response.ok) return `done at index ${response.index}, position ${response.position}`;
+  if (response.ok) {
+    return `done at index ${response.index}, position ${response.position}`;
+  }
   return `${response.code}${response.definite ? '' : ', outcome unknown'}`;
 }
 

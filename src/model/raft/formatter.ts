@@ -49,8 +49,12 @@ function notes(before: RaftLocal, after: RaftLocal): string[] {
   const previous = before.state;
   const current = after.state;
   const notes: string[] = [];
-  if (after.failure !== null) notes.push(`stops: ${after.failure}`);
-  if (after.deliveryError !== null && before.deliveryError === null) notes.push(after.deliveryError);
+  if (after.failure !== null) {
+    notes.push(`stops: ${after.failure}`);
+  }
+  if (after.deliveryError !== null && before.deliveryError === null) {
+    notes.push(after.deliveryError);
+  }
   if (
     current.role.name !== previous.role.name ||
     (current.role.name !== 'follower' && current.term !== previous.term)
@@ -59,11 +63,16 @@ function notes(before: RaftLocal, after: RaftLocal): string[] {
   } else if (current.term !== previous.term) {
     notes.push(`term ${current.term}`);
   }
-  if (after.installed) notes.push(`installs the snapshot, ${formatLog(current)}`);
-  else if (after.truncated) notes.push(`truncates entries, ${formatLog(current)}`);
-  else if (lastIndexOf(current) !== lastIndexOf(previous) || current.logStart.index !== previous.logStart.index)
+  if (after.installed) {
+    notes.push(`installs the snapshot, ${formatLog(current)}`);
+  } else if (after.truncated) {
+    notes.push(`truncates entries, ${formatLog(current)}`);
+  } else if (lastIndexOf(current) !== lastIndexOf(previous) || current.logStart.index !== previous.logStart.index) {
     notes.push(formatLog(current));
-  if (current.commitIndex > previous.commitIndex) notes.push(`commits up to index ${current.commitIndex}`);
+  }
+  if (current.commitIndex > previous.commitIndex) {
+    notes.push(`commits up to index ${current.commitIndex}`);
+  }
   return notes;
 }
 

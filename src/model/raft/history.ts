@@ -1,10 +1,10 @@
 import { unreachable } from '../../base/assert.ts';
 import { checkElectionSafety } from '../../checker/protocol.ts';
+import { finalConfiguration, sameConfiguration } from '../../raft/protocol/configuration.ts';
+import type { Entry } from '../../raft/protocol/messages.ts';
 import { sameEntry } from '../../raft-rules/rules/entries.ts';
 import { checkReadFreshness } from '../../raft-rules/rules/guarantees.ts';
 import { checkStateMachineSafety } from '../../raft-rules/rules/rules.ts';
-import { finalConfiguration, sameConfiguration } from '../../raft/protocol/configuration.ts';
-import type { Entry } from '../../raft/protocol/messages.ts';
 import type { HistoryRecorder } from '../actors/actor.ts';
 import { type CommittedLog, configurationAt, expectedDeliveries } from './committed.ts';
 import { messageNumberOf } from './deliveries.ts';
@@ -82,8 +82,9 @@ function applyObservation(history: RaftHistory, node: number, observation: Obser
     case 'elected': {
       const { term } = observation;
       const leader = history.leaders.find((recorded) => recorded.term === term);
-      if (checkElectionSafety(`${node}`, term, leader && `${leader.node}`) !== null)
+      if (checkElectionSafety(`${node}`, term, leader && `${leader.node}`) !== null) {
         return withViolation(history, 'Election Safety');
+      }
       const leaders = [...history.leaders, { term, node }].sort((a, b) => a.term - b.term);
       return { ...history, leaders };
     }
@@ -129,10 +130,14 @@ function committed(history: RaftHistory, from: number, entries: readonly Entry[]
  * request whose client was told that it definitely failed.
  */
 function checkNewCommits(history: RaftHistory, before: number, scope: RaftScope): RaftHistory {
-  if (!hasAtMostOnceDelivery(scope)) return history;
+  if (!hasAtMostOnceDelivery(scope)) {
+    return history;
+  }
   const requests = history.committed.map(({ entry }) => requestOf(entry, scope));
   return requests.slice(before).reduce<RaftHistory>((checked, requestId, index) => {
-    if (requestId === null) return checked;
+    if (requestId === null) {
+      return checked;
+    }
     const isChange = purposeOf(requestId).kind === 'change';
     const updated =
       isChange || requests.indexOf(requestId) === before + index ? checked : withViolation(checked, 'No Duplicates');
@@ -145,7 +150,9 @@ function recordRejection(history: RaftHistory, requestId: number, scope: RaftSco
   // A refused request must never be committed. Check this only for membership changes and for messages sent without a session. A message sent in a
   // session may still be committed by a retry, and reads and leadership transfers add no entry of their own.
   const isChecked = purpose.kind === 'change' || (purpose.kind === 'message' && !purpose.hasSession);
-  if (!isChecked || history.rejected.includes(requestId)) return history;
+  if (!isChecked || history.rejected.includes(requestId)) {
+    return history;
+  }
   const next = { ...history, rejected: [...history.rejected, requestId].sort((a, b) => a - b) };
   const isCommitted = history.committed.some(({ entry }) => requestOf(entry, scope) === requestId);
   return isCommitted ? withViolation(next, 'Definite Failures Have No Effect') : next;
@@ -156,8 +163,12 @@ function recordRejection(history: RaftHistory, requestId: number, scope: RaftSco
  * may retry.
  */
 function requestOf(entry: Entry, { changes }: RaftScope): number | null {
-  if (entry.kind === 'message') return entry.stamp === null ? messageNumberOf(entry.payload) : null;
-  if (entry.kind !== 'configuration') return null;
+  if (entry.kind === 'message') {
+    return entry.stamp === null ? messageNumberOf(entry.payload) : null;
+  }
+  if (entry.kind !== 'configuration') {
+    return null;
+  }
   const target = finalConfiguration(entry.configuration);
   const matches = changes.flatMap((members, index) => (sameConfiguration(members, target) ? [index] : []));
   return matches.length === 1 ? changeRequestId(matches[0]!) : null;

@@ -38,8 +38,9 @@ export function inputsOf(scope: RaftScope): Inputs {
   };
   add(times(broadcasts, (index) => broadcast(firstRequestId.broadcast + index)));
   add(times(reads, (index) => ({ kind: 'read', requestId: firstRequestId.read + index })));
-  for (let index = 0; index < retries; index++)
+  for (let index = 0; index < retries; index++) {
     add([sessionBroadcast(index, firstRequestId.stamped), sessionBroadcast(index, firstRequestId.retry)]);
+  }
   add(times(snapshots, () => ({ kind: 'snapshot' })));
   add(changes.map((members, index) => change(changeRequestId(index), members)));
   return inputs;
@@ -73,9 +74,15 @@ export type RequestPurpose =
   | { readonly kind: 'transfer' | 'read' };
 
 export function purposeOf(requestId: number): RequestPurpose {
-  if (requestId >= firstRequestId.read) return { kind: 'read' };
-  if (requestId >= firstRequestId.transfer) return { kind: 'transfer' };
-  if (requestId >= firstRequestId.change) return { kind: 'change', index: requestId - firstRequestId.change };
+  if (requestId >= firstRequestId.read) {
+    return { kind: 'read' };
+  }
+  if (requestId >= firstRequestId.transfer) {
+    return { kind: 'transfer' };
+  }
+  if (requestId >= firstRequestId.change) {
+    return { kind: 'change', index: requestId - firstRequestId.change };
+  }
   const hasSession = requestId >= firstRequestId.stamped;
   const isRetry = requestId >= firstRequestId.retry;
   return {

@@ -92,7 +92,9 @@ export type PlainRole =
  */
 export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
   const cached = states.get(local);
-  if (cached !== undefined) return cached;
+  if (cached !== undefined) {
+    return cached;
+  }
   const { term, votedFor, log, logStart, snapshot, configurations, commitIndex, applied, role } = local.state;
   const { hasLeaderContact, unsynced, termWrite, durableIndex, waitingReads, draining } = local.state;
   const state: State = {

@@ -1,6 +1,6 @@
+import type { Entry } from '../../raft/protocol/messages.ts';
 import { sameEntry } from '../../raft-rules/rules/entries.ts';
 import { checkLogMatching, type LoggedEntry, type LogView } from '../../raft-rules/rules/rules.ts';
-import type { Entry } from '../../raft/protocol/messages.ts';
 import type { PlainState } from './local-state.ts';
 
 /** Adapts a node's log, or the list of committed entries, to the `LogView` interface used by the checks of Raft's safety properties. */
@@ -23,9 +23,13 @@ export class PlainLog implements LogView {
 
   /** Whether the two logs satisfy Log Matching at every index they share. */
   matches(other: PlainLog): boolean {
-    if (this.#entries === other.#entries && this.start === other.start) return true;
+    if (this.#entries === other.#entries && this.start === other.start) {
+      return true;
+    }
     for (let index = Math.min(this.last, other.last); index > Math.max(this.start, other.start); index--) {
-      if (checkLogMatching(index, this.#entryAt(index), other.#entryAt(index), sameEntry) !== null) return false;
+      if (checkLogMatching(index, this.#entryAt(index), other.#entryAt(index), sameEntry) !== null) {
+        return false;
+      }
     }
     return true;
   }
@@ -40,7 +44,9 @@ export class PlainLog implements LogView {
 export function hasMonotonicTerms({ log, logStart }: PlainState): boolean {
   let previousTerm = logStart.term;
   for (const { term } of log) {
-    if (term < previousTerm) return false;
+    if (term < previousTerm) {
+      return false;
+    }
     previousTerm = term;
   }
   return true;

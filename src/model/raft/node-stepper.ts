@@ -1,11 +1,11 @@
 import { AssertionError, assert, present, unreachable } from '../../base/assert.ts';
-import { checkLeaderAppendOnly } from '../../raft-rules/rules/rules.ts';
-import { StateLog } from '../../raft-rules/rules/state-log.ts';
 import { EffectQueue } from '../../raft/protocol/effect-queue.ts';
 import type { Effect, Event, TimerName } from '../../raft/protocol/events.ts';
 import type { Message, RequestReply } from '../../raft/protocol/messages.ts';
 import { snapshotOf } from '../../raft/protocol/snapshots.ts';
 import type { LogStart, State } from '../../raft/protocol/state.ts';
+import { checkLeaderAppendOnly } from '../../raft-rules/rules/rules.ts';
+import { StateLog } from '../../raft-rules/rules/state-log.ts';
 import type { Command, Reaction } from '../actors/actor.ts';
 import {
   checkAllDelivered,
@@ -57,23 +57,33 @@ export class NodeStepper {
   }
 
   handle(event: Event): void {
-    if (this.#local.failure !== null) return;
+    if (this.#local.failure !== null) {
+      return;
+    }
     const before = this.#state;
     this.#isForwardedResponse = event.type === 'receive' && event.message.kind === 'forward-responses';
     this.#isLeaderSnapshot = event.type === 'snapshot-stored' && event.origin === 'leader';
     try {
       const { state, effects } = this.#protocol.step(before, event);
       this.#state = state;
-      if (state !== before) this.#observe(before, state);
-      if (event.type === 'timeout') this.#firedTimer = event.timer;
+      if (state !== before) {
+        this.#observe(before, state);
+      }
+      if (event.type === 'timeout') {
+        this.#firedTimer = event.timer;
+      }
       this.perform(effects);
     } catch (thrown) {
       // A failed protocol assertion stops the node, just as it does in raft/driver/driver.ts.
-      if (!(thrown instanceof AssertionError)) throw thrown;
+      if (!(thrown instanceof AssertionError)) {
+        throw thrown;
+      }
       this.#local.failure = thrown.message;
     }
     const next = this.#queuedEvents.shift();
-    if (next !== undefined) this.handle(next);
+    if (next !== undefined) {
+      this.handle(next);
+    }
   }
 
   perform(effects: readonly Effect[]): void {
@@ -102,16 +112,22 @@ export class NodeStepper {
   /** Completes all pending log and snapshot writes. */
   flushDisk(): void {
     while (this.#local.failure === null) {
-      if (this.#local.writes.length > 0) this.sync(this.#local.writes.length);
-      else if (this.#local.snapshotWrites.length > 0) this.storeSnapshot();
-      else return;
+      if (this.#local.writes.length > 0) {
+        this.sync(this.#local.writes.length);
+      } else if (this.#local.snapshotWrites.length > 0) {
+        this.storeSnapshot();
+      } else {
+        return;
+      }
     }
   }
 
   /** Starts storing a snapshot of the messages delivered so far. Returns false if there is nothing to snapshot. */
   takeSnapshot(): boolean {
     const snapshot = snapshotOf(this.#state);
-    if (snapshot === null) return false;
+    if (snapshot === null) {
+      return false;
+    }
     const write = { snapshot, data: encodeMessages(this.#local.delivered), origin: 'local' } as const;
     this.#local.snapshotWrites = [...this.#local.snapshotWrites, write];
     return true;
@@ -136,10 +152,14 @@ export class NodeStepper {
     // Record this step's facts in the history variable, except when mimicking the model from the raft-lite library (`compat`). That model's
     // properties do not use the history.
     if (this.#scope.compat === null) {
-      for (const observation of this.observations) this.#commands.push({ type: 'observe', observation });
+      for (const observation of this.observations) {
+        this.#commands.push({ type: 'observe', observation });
+      }
     }
     this.#setDeliveries(checkAllDelivered(local, this.#state));
-    if (this.#isUnchanged()) return { local: this.#before.local, commands: this.#commands };
+    if (this.#isUnchanged()) {
+      return { local: this.#before.local, commands: this.#commands };
+    }
     local.state = toPlainState(this.#state);
     local.writes = local.writes.map((write, index) => ({ ...write, write: index + 1 }));
     local.heldEffects = sortHeldEffects(deferred).map((effect) => ({
@@ -155,9 +175,13 @@ export class NodeStepper {
    */
   #isUnchanged(): boolean {
     const { state, local } = this.#before;
-    if (this.#state !== state || this.#effects.deferred.length !== local.heldEffects.length) return false;
+    if (this.#state !== state || this.#effects.deferred.length !== local.heldEffects.length) {
+      return false;
+    }
     for (const field in local) {
-      if (this.#local[field as keyof RaftLocal] !== local[field as keyof RaftLocal]) return false;
+      if (this.#local[field as keyof RaftLocal] !== local[field as keyof RaftLocal]) {
+        return false;
+      }
     }
     return true;
   }
@@ -177,7 +201,9 @@ export class NodeStepper {
       case 'set-timer':
         // When mimicking raft-lite's model, ignore a request to rearm the timer that just fired, because timers there do not repeat. See `raftLiteScope`
         // in scope.ts.
-        if (this.#scope.compat === null || effect.timer !== this.#firedTimer) this.#commands.push(effect);
+        if (this.#scope.compat === null || effect.timer !== this.#firedTimer) {
+          this.#commands.push(effect);
+        }
         return;
       case 'cancel-timer':
         this.#commands.push(effect);
@@ -215,7 +241,9 @@ export class NodeStepper {
   }
 
   #respond(requestId: number, response: RequestReply): void {
-    if (!this.#isForwardedResponse) this.#setDeliveries(checkDeliveredBeforeResponse(this.#local, response));
+    if (!this.#isForwardedResponse) {
+      this.#setDeliveries(checkDeliveredBeforeResponse(this.#local, response));
+    }
     if (response.ok) {
       const { index, position } = response;
       this.observations.push({ type: 'answered', requestId, index, position });
@@ -261,10 +289,13 @@ export class NodeStepper {
 
   #observe(before: State, after: State): void {
     const { term, commitIndex, log, logStart, role } = after;
-    if (role.name === 'leader' && before.role.name !== 'leader') this.observations.push({ type: 'elected', term });
-    else if (role.name === 'leader' && log !== before.log) {
+    if (role.name === 'leader' && before.role.name !== 'leader') {
+      this.observations.push({ type: 'elected', term });
+    } else if (role.name === 'leader' && log !== before.log) {
       const violation = checkLeaderAppendOnly('', term, new StateLog(before), new StateLog(after));
-      if (violation !== null) this.observations.push({ type: 'rewrote-log', term });
+      if (violation !== null) {
+        this.observations.push({ type: 'rewrote-log', term });
+      }
     }
     // `from` is the index of the first entry that this node commits itself. Entries covered by a snapshot were already committed by another node.
     const from = Math.max(before.commitIndex, logStart.index) + 1;
@@ -286,14 +317,21 @@ export class NodeStepper {
   #boundTimers(): void {
     const { maxTerm, heartbeats, checkQuorum, transfers } = this.#scope;
     const isLeader = this.#state.role.name === 'leader';
-    if (!isLeader) this.#local.transfers = 0;
+    if (!isLeader) {
+      this.#local.transfers = 0;
+    }
     const isPreCandidate = this.#state.role.name === 'pre-candidate';
     const leaderNeedsTimer = checkQuorum || transfers > 0;
-    if (isPreCandidate || (isLeader ? !leaderNeedsTimer : this.#state.term >= maxTerm))
+    if (isPreCandidate || (isLeader ? !leaderNeedsTimer : this.#state.term >= maxTerm)) {
       this.#commands.push(cancelTimer('election'));
-    if (heartbeats === Number.POSITIVE_INFINITY) return;
+    }
+    if (heartbeats === Number.POSITIVE_INFINITY) {
+      return;
+    }
     this.#local.heartbeats = isLeader ? this.#local.heartbeats + (this.#firedTimer === 'heartbeat' ? 1 : 0) : 0;
-    if (this.#local.heartbeats >= heartbeats) this.#commands.push(cancelTimer('heartbeat'));
+    if (this.#local.heartbeats >= heartbeats) {
+      this.#commands.push(cancelTimer('heartbeat'));
+    }
   }
 }
 

@@ -1,6 +1,6 @@
+import type { Entry } from '../../raft/protocol/messages.ts';
 import { sameEntry } from '../../raft-rules/rules/entries.ts';
 import { checkLeaderCompleteness } from '../../raft-rules/rules/rules.ts';
-import type { Entry } from '../../raft/protocol/messages.ts';
 import type { ActorProperty, ActorView, SystemView } from '../actors/actor.ts';
 import { expectedDeliveries } from './committed.ts';
 import { type HistoryProperty, hasAtMostOnceDelivery, type RaftHistory } from './history.ts';
@@ -19,7 +19,9 @@ type RaftProperty = ActorProperty<RaftLocal, RaftHistory>;
  */
 export function raftProperties(scope: RaftScope): RaftProperty[] {
   const liveness: RaftProperty[] = [sometimes('Election Liveness', isLeader)];
-  if (scope.broadcasts + scope.retries > 0) liveness.push(sometimes('Log Liveness', hasDelivered));
+  if (scope.broadcasts + scope.retries > 0) {
+    liveness.push(sometimes('Log Liveness', hasDelivered));
+  }
   if (scope.compat === 'raft-lite') {
     return [
       ...liveness,
@@ -146,7 +148,9 @@ function isLeaderWithOlderCommit(node: ActorView<RaftLocal>, { committed }: Raft
  */
 function hasLostNoop({ id, up, local }: ActorView<RaftLocal>, { leaders }: RaftHistory): boolean {
   const { role, term, log, logStart } = local.state;
-  if (!up || role.name === 'leader' || logStart.term === term || log.some((entry) => entry.term === term)) return false;
+  if (!up || role.name === 'leader' || logStart.term === term || log.some((entry) => entry.term === term)) {
+    return false;
+  }
   return leaders.some((leader) => leader.term === term && leader.node === id);
 }
 
@@ -156,15 +160,21 @@ function hasRetry(committed: RaftHistory['committed']): boolean {
 
 /** Whether Raft's Log Matching property holds between every pair of logs, and between each log and the committed entries. */
 function logsMatch({ nodes, history: { committed } }: View): boolean {
-  if (!nodes.every(({ local }) => hasMonotonicTerms(local.state))) return false;
+  if (!nodes.every(({ local }) => hasMonotonicTerms(local.state))) {
+    return false;
+  }
   const logs = nodes.map(({ local }) => new PlainLog(local.state));
-  if (committed.length > 0) logs.push(expectedDeliveries(committed).log);
+  if (committed.length > 0) {
+    logs.push(expectedDeliveries(committed).log);
+  }
   return logs.every((log, index) => logs.slice(index + 1).every((other) => log.matches(other)));
 }
 
 function leadersAreComplete({ nodes, history: { committed } }: View): boolean {
   return nodes.every((node) => {
-    if (committed.length === 0 || !isLeader(node)) return true;
+    if (committed.length === 0 || !isLeader(node)) {
+      return true;
+    }
     const { state } = node.local;
     const log = new PlainLog(state);
     return committed.every(
@@ -179,7 +189,9 @@ function hasOneLeaderPerTerm({ nodes }: View): boolean {
     for (let b = a + 1; b < nodes.length; b++) {
       const first = nodes[a]!;
       const second = nodes[b]!;
-      if (isLeader(first) && isLeader(second) && first.local.state.term === second.local.state.term) return false;
+      if (isLeader(first) && isLeader(second) && first.local.state.term === second.local.state.term) {
+        return false;
+      }
     }
   }
   return true;
@@ -188,12 +200,18 @@ function hasOneLeaderPerTerm({ nodes }: View): boolean {
 /** As in raft-lite's model: any two nodes agree on every position that both have delivered. */
 function deliveriesAgree({ nodes }: View): boolean {
   let longest = nodes[0]!;
-  for (const node of nodes) if (node.local.state.commitIndex > longest.local.state.commitIndex) longest = node;
+  for (const node of nodes) {
+    if (node.local.state.commitIndex > longest.local.state.commitIndex) {
+      longest = node;
+    }
+  }
   const { log } = longest.local.state;
   return nodes.every(({ local: { state } }) => {
     for (let index = 0; index < state.commitIndex; index++) {
       const entry = log[index];
-      if (entry === undefined || !containsEntry(state, index + 1, entry)) return false;
+      if (entry === undefined || !containsEntry(state, index + 1, entry)) {
+        return false;
+      }
     }
     return true;
   });

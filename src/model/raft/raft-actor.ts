@@ -41,13 +41,17 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   }
 
   receive(id: number, local: RaftLocal, from: number, message: Message): Reaction<RaftLocal, Message> | null {
-    if (local.failure !== null || this.#exceedsMaxTerm(local, message)) return null;
+    if (local.failure !== null || this.#exceedsMaxTerm(local, message)) {
+      return null;
+    }
     const sender = this.#config(from).id;
     return this.#handle(id, local, { type: 'receive', from: sender, message, nowMs });
   }
 
   timeout(id: number, local: RaftLocal, timer: string): Reaction<RaftLocal, Message> | null {
-    if (local.failure !== null) return null;
+    if (local.failure !== null) {
+      return null;
+    }
     return this.#handle(id, local, { type: 'timeout', timer: timer as TimerName, nowMs });
   }
 
@@ -56,14 +60,20 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
    * requests, and the client retries later.
    */
   input(id: number, local: RaftLocal, input: RaftInput): Reaction<RaftLocal, Message> | null {
-    if (local.failure !== null) return null;
-    if (input.kind === 'snapshot') return this.#takeSnapshot(id, local);
+    if (local.failure !== null) {
+      return null;
+    }
+    if (input.kind === 'snapshot') {
+      return this.#takeSnapshot(id, local);
+    }
     return knowsLeader(local.state) ? this.#handle(id, local, eventOf(input)) : null;
   }
 
   choices(id: number, local: RaftLocal): string[] {
     const { writes, snapshotWrites, failure } = local;
-    if (failure !== null) return [];
+    if (failure !== null) {
+      return [];
+    }
     const synced = writes.map((_, index) => `its disk has synced ${describeCount(index + 1, writes.length)}`);
     const stored = snapshotWrites
       .slice(0, 1)
@@ -77,10 +87,16 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   choose(id: number, local: RaftLocal, choice: number): Reaction<RaftLocal, Message> {
     const stepper = this.#createStepper(id, local);
     const action = decodeChoice(local, choice);
-    if (action.kind === 'sync') stepper.sync(action.count);
-    else if (action.kind === 'store') stepper.storeSnapshot();
-    else stepper.transferTo(present(transfereesOf(this.#scope, id, local)[action.transferee], 'the transferee exists'));
-    if (!this.#scope.lostWrites) stepper.flushDisk();
+    if (action.kind === 'sync') {
+      stepper.sync(action.count);
+    } else if (action.kind === 'store') {
+      stepper.storeSnapshot();
+    } else {
+      stepper.transferTo(present(transfereesOf(this.#scope, id, local)[action.transferee], 'the transferee exists'));
+    }
+    if (!this.#scope.lostWrites) {
+      stepper.flushDisk();
+    }
     return stepper.finish();
   }
 
@@ -99,7 +115,9 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
 
   #boot(id: number, disk: DiskContent): Reaction<RaftLocal, Message> {
     const initial = stateAfterCrash(disk);
-    if (initial.failure !== null) return { local: initial, commands: [] };
+    if (initial.failure !== null) {
+      return { local: initial, commands: [] };
+    }
     const { state, effects } = this.#protocol.recover(this.#config(id), durableStateOf(initial.disk), nowMs);
     const local = { ...initial, state: toPlainState(state), delivered: [] };
     const stepper = new NodeStepper(this.#scope, this.#protocol, this.#names, state, local);
@@ -109,9 +127,13 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
 
   #handle(id: number, local: RaftLocal, event: Event): Reaction<RaftLocal, Message> {
     const stepper = this.#createStepper(id, local);
-    if (event.type === 'read') stepper.observations.push({ type: 'read-started', requestId: event.requestId });
+    if (event.type === 'read') {
+      stepper.observations.push({ type: 'read-started', requestId: event.requestId });
+    }
     stepper.handle(event);
-    if (!this.#scope.lostWrites) stepper.flushDisk();
+    if (!this.#scope.lostWrites) {
+      stepper.flushDisk();
+    }
     return stepper.finish();
   }
 
@@ -119,10 +141,16 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   #takeSnapshot(id: number, local: RaftLocal): Reaction<RaftLocal, Message> | null {
     const { state, snapshotWrites } = local;
     const isSaving = snapshotWrites.some(({ origin }) => origin === 'local');
-    if (isSaving || state.commitIndex <= (state.snapshot?.index ?? 0)) return null;
+    if (isSaving || state.commitIndex <= (state.snapshot?.index ?? 0)) {
+      return null;
+    }
     const stepper = this.#createStepper(id, local);
-    if (!stepper.takeSnapshot()) return null;
-    if (!this.#scope.lostWrites) stepper.flushDisk();
+    if (!stepper.takeSnapshot()) {
+      return null;
+    }
+    if (!this.#scope.lostWrites) {
+      stepper.flushDisk();
+    }
     return stepper.finish();
   }
 
@@ -142,7 +170,9 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
 
 /** Returns the nodes to which a leader may transfer leadership. */
 export function transfereesOf(scope: RaftScope, id: number, { state, transfers }: RaftLocal): string[] {
-  if (state.role.name !== 'leader' || transfers >= scope.transfers) return [];
+  if (state.role.name !== 'leader' || transfers >= scope.transfers) {
+    return [];
+  }
   const voters = votersOf(state.configurations.at(-1)?.configuration ?? []);
   return voters.filter((transferee) => transferee !== nodeNames(scope.nodes)[id]);
 }
@@ -152,7 +182,9 @@ export function transfereesOf(scope: RaftScope, id: number, { state, transfers }
  * stores a snapshot, if one is pending. Each remaining choice transfers leadership to a different node.
  */
 export function decodeChoice({ writes, snapshotWrites }: RaftLocal, choice: number): Choice {
-  if (choice < writes.length) return { kind: 'sync', count: choice + 1 };
+  if (choice < writes.length) {
+    return { kind: 'sync', count: choice + 1 };
+  }
   const stores = snapshotWrites.length > 0 ? 1 : 0;
   return choice < writes.length + stores
     ? { kind: 'store' }
@@ -166,7 +198,9 @@ type Choice =
 
 function eventOf(input: Exclude<RaftInput, { kind: 'snapshot' }>): Event {
   const { requestId } = input;
-  if (input.kind === 'read') return { type: 'read', requestId, nowMs };
+  if (input.kind === 'read') {
+    return { type: 'read', requestId, nowMs };
+  }
   return { type: 'request', requests: [{ requestId, request: input.request }] };
 }
 
@@ -228,6 +262,8 @@ function disksAfterCrash<T>(
 }
 
 function describeCount(count: number, total: number, noun = 'write'): string {
-  if (count === total) return total === 1 ? `its ${noun}` : `all ${total} ${noun}s`;
+  if (count === total) {
+    return total === 1 ? `its ${noun}` : `all ${total} ${noun}s`;
+  }
   return count === 1 ? `the first of ${total} ${noun}s` : `the first ${count} of ${total} ${noun}s`;
 }

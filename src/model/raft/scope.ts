@@ -128,7 +128,9 @@ export function initialMembers({ members }: RaftScope): Configuration {
  * specifies its own disks, each initial member then starts with two entries from term 1: a no-op, and the entry that opens the session.
  */
 export function initialClusterOf(scope: RaftScope): InitialCluster | null {
-  if (scope.initialCluster !== null || scope.retries === 0) return scope.initialCluster;
+  if (scope.initialCluster !== null || scope.retries === 0) {
+    return scope.initialCluster;
+  }
   const disks = nodeNames(scope.nodes).map((_, index) =>
     index < scope.members ? { ...emptyDisk, term: 1, votedFor: 'n1', entries: openedSession } : emptyDisk,
   );

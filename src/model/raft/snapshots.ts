@@ -22,7 +22,9 @@ function isCommitted({ index, term }: LogStart, committed: CommittedLog): boolea
 
 function matchesCommitted({ snapshot, data }: StoredSnapshot, committed: CommittedLog, scope: RaftScope): boolean {
   const { index, position, configuration, sessions } = snapshot;
-  if (!isCommitted(snapshot, committed)) return false;
+  if (!isCommitted(snapshot, committed)) {
+    return false;
+  }
   const { messages, positionByIndex } = expectedDeliveries(committed);
   const snapshotSessions = sessions.map(({ id, delivered }) => ({
     id,

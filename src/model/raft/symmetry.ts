@@ -71,15 +71,25 @@ class NodePermutation {
    * special handling, such as request IDs.
    */
   apply(value: unknown, field: string): unknown {
-    if (typeof value === 'string') return value.replace(/\bn\d+\b/g, (name) => this.#names.get(name) ?? name);
-    if (typeof value === 'number') return requestFields.includes(field) ? this.#permuteRequestId(value) : value;
-    if (typeof value !== 'object' || value === null || memberFields.includes(field)) return value;
-    if (value instanceof Uint8Array) return value.map((request) => this.#permuteRequestId(request));
+    if (typeof value === 'string') {
+      return value.replace(/\bn\d+\b/g, (name) => this.#names.get(name) ?? name);
+    }
+    if (typeof value === 'number') {
+      return requestFields.includes(field) ? this.#permuteRequestId(value) : value;
+    }
+    if (typeof value !== 'object' || value === null || memberFields.includes(field)) {
+      return value;
+    }
+    if (value instanceof Uint8Array) {
+      return value.map((request) => this.#permuteRequestId(request));
+    }
     if (!Array.isArray(value)) {
       return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, this.apply(part, name)]));
     }
     const items = value.map((item) => this.apply(item, field));
-    if (field === 'votes') return items.sort();
+    if (field === 'votes') {
+      return items.sort();
+    }
     // `progress` holds one item per member, in member order, so renaming must also reorder its items.
     return field === 'progress' ? items.map((_, id) => items[this.#permutation.indexOf(id)]) : items;
   }

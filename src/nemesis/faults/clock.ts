@@ -108,7 +108,9 @@ function parseChange(recorded: unknown): ClockChange {
 }
 
 function describeChange({ rate, jumpMs }: ClockChange): string {
-  if (rate !== undefined) return `clock runs at ${rate.toFixed(3)} times real time`;
+  if (rate !== undefined) {
+    return `clock runs at ${rate.toFixed(3)} times real time`;
+  }
   return `clock jumps by ${(jumpMs ?? 0) / 1000} s`;
 }
 
@@ -180,9 +182,13 @@ function readAllClocks(cluster: Cluster, clocks: ClockFaults, nodes: readonly st
       for (let attempt = 1; attempt <= maxAttempts && (fastest === null || fastest.latencyNs > maxReadNs); attempt++) {
         const beforeNs = cluster.clock.nowNs();
         const reading = await readClocks(cluster, clocks, node);
-        if (reading === null) return null;
+        if (reading === null) {
+          return null;
+        }
         const latencyNs = cluster.clock.nowNs() - beforeNs;
-        if (fastest !== null && fastest.latencyNs <= latencyNs) continue;
+        if (fastest !== null && fastest.latencyNs <= latencyNs) {
+          continue;
+        }
         fastest = { ...reading, trueNs: Math.round(beforeNs + latencyNs / 2), latencyNs };
       }
       return fastest;
@@ -196,9 +202,13 @@ async function readClocks(
   node: string,
 ): Promise<Omit<Reading, 'trueNs'> | null> {
   const status = await nodeStatus(cluster, node, statusTimeoutMs);
-  if (status === null && cluster.system.status !== undefined) return null;
+  if (status === null && cluster.system.status !== undefined) {
+    return null;
+  }
   const { nowNs, wallMs, boot } = status ?? {};
-  if (nowNs !== undefined && wallMs !== undefined) return { nowNs, wallMs, boot };
+  if (nowNs !== undefined && wallMs !== undefined) {
+    return { nowNs, wallMs, boot };
+  }
   const read = await clocks.read(node);
   return read === null ? null : { ...read, boot };
 }

@@ -34,7 +34,9 @@ export const disk: NemesisKind = {
   createFault: (target, cluster) => {
     const fault = parseChoice(target['fault'], faultTypes, 'fault');
     const nodes = targetedNodes(target, cluster);
-    if (fault !== 'bitflip') return createIoFault(fault, nodes, Number(target['delayMs']), cluster);
+    if (fault !== 'bitflip') {
+      return createIoFault(fault, nodes, Number(target['delayMs']), cluster);
+    }
     const recorded = Array.isArray(target['flips']) ? (target['flips'] as Partial<BitFlip>[]) : [];
     return createBitFlips(nodes, recorded, cluster);
   },
@@ -80,7 +82,9 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async (name) => {
-      for (const node of nodes) before.set(node, await disks.counters(node));
+      for (const node of nodes) {
+        before.set(node, await disks.counters(node));
+      }
       for (const [index, node] of nodes.entries()) {
         await disks.impair(`${name} ${index}`, node, toDiskFault(fault, delayMs));
       }
@@ -88,8 +92,12 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
     },
     heal: async (name) => {
       const evidence = await collectEvidence(cluster, disks, fault, before);
-      for (const index of nodes.keys()) await disks.heal(`${name} ${index}`);
-      for (const node of nodes) await cluster.restart(node);
+      for (const index of nodes.keys()) {
+        await disks.heal(`${name} ${index}`);
+      }
+      for (const node of nodes) {
+        await cluster.restart(node);
+      }
       return evidence;
     },
   };
@@ -196,7 +204,9 @@ function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFli
           output: excerpt(await cluster.lastOutput(node, corruptionPattern)),
         })),
       );
-      for (const index of nodes.keys()) await disks.heal(`${name} ${index}`);
+      for (const index of nodes.keys()) {
+        await disks.heal(`${name} ${index}`);
+      }
       await Promise.all(nodes.map((node) => cluster.restart(node)));
       return {
         evidence: results.map(

@@ -38,12 +38,17 @@ export function divergeLogs(logs: readonly (typeof oldLogs)[number][], random: R
     const successor = leader === null ? null : await awaitLeaderOtherThan(old, round);
     if (successor === null) {
       // Without load on the other nodes, this partition says nothing about a failover.
-      if (log !== 'longer' || leader === null) await first.awaitService();
+      if (log !== 'longer' || leader === null) {
+        await first.awaitService();
+      }
       await first.heal();
       return load.restrict(null);
     }
-    if (log === 'compacted') await awaitCompaction(old, successor, round);
-    else await awaitWrite(log === 'longer' ? successor : null, round);
+    if (log === 'compacted') {
+      await awaitCompaction(old, successor, round);
+    } else {
+      await awaitWrite(log === 'longer' ? successor : null, round);
+    }
     const others = serving.filter((node) => node !== old);
     const minority = moveFirst(successor, others).slice(0, Math.floor((serving.length - 1) / 2));
     const second = await round.inject({
@@ -68,9 +73,13 @@ function awaitLeaderOtherThan(old: string | null, { cluster, forMs, poll }: Roun
 /** Waits until a write is acknowledged. If `node` is given, that is the only write, unless it takes long or its outcome is unknown. */
 async function awaitWrite(node: string | null, { forMs, load, poll, sleep }: Round): Promise<void> {
   const before = load.acknowledgedWrites();
-  if (node === null) await sleep(forMs / 4);
+  if (node === null) {
+    await sleep(forMs / 4);
+  }
   for (let attempt = 0; attempt < 4 && load.acknowledgedWrites() === before; attempt++) {
-    if (node !== null) load.restrict({ node, count: 1 });
+    if (node !== null) {
+      load.restrict({ node, count: 1 });
+    }
     await poll(forMs / 4, async () => load.acknowledgedWrites() > before || null);
   }
 }

@@ -82,8 +82,11 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
     leavesQuorum: leavesQuorum(cluster, hit),
     hit,
     inject: async () => {
-      for (const stage of stages)
-        if (isMajority(await membersReporting(cluster, stage), stage)) preexisting.push(stage);
+      for (const stage of stages) {
+        if (isMajority(await membersReporting(cluster, stage), stage)) {
+          preexisting.push(stage);
+        }
+      }
       const evidence: string[] = [];
       const observed: (readonly string[])[] = [];
       for (const stage of stages) {
@@ -98,7 +101,9 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
     },
     heal: async () => {
       const before = await membersReporting(cluster, last);
-      if (offline.length > 0) await restoreMembership(cluster, offlineAddTimeoutMs);
+      if (offline.length > 0) {
+        await restoreMembership(cluster, offlineAddTimeoutMs);
+      }
       await Promise.all(offline.map((node) => cluster.restart(node)));
       const result = await restoreMembership(cluster, healTimeoutMs);
       const error = result.ok ? null : result.error.message;
@@ -129,8 +134,9 @@ function describeConfirmation(
 
 function parseStages(target: FaultTarget, cluster: Cluster): readonly MemberNames[] {
   const { stages } = target;
-  if (Array.isArray(stages) && stages.length > 0 && stages.every((stage) => isMembership(stage, cluster)))
+  if (Array.isArray(stages) && stages.length > 0 && stages.every((stage) => isMembership(stage, cluster))) {
     return stages;
+  }
   throw unknownNodesError(stages, cluster);
 }
 

@@ -112,7 +112,9 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
       const during = await ping(faults, probed, bytes);
       isDetected = showsEffect(fault, before, during);
       // Read the network counters after sending the test messages, so that only the nodes' own messages are counted.
-      for (const link of links) baseline.set(link, await faults.traffic(link));
+      for (const link of links) {
+        baseline.set(link, await faults.traffic(link));
+      }
       const evidence = [
         describePings('before the fault', probed, before),
         describePings('during the fault', probed, during),
@@ -144,7 +146,9 @@ function pingBytes({ fault, kilobytes }: LinkFaultSettings): number {
 
 /** Whether the test messages show a problem during the fault that was absent before it. */
 function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoStats | null): boolean {
-  if (before === null || during === null || before.sent === 0 || during.sent === 0) return false;
+  if (before === null || during === null || before.sent === 0 || during.sent === 0) {
+    return false;
+  }
   const slower = before.medianMs !== null && during.medianMs !== null && during.medianMs > 1.5 * before.medianMs;
   const lost = before.received === before.sent && during.received < during.sent;
   switch (fault) {
@@ -189,8 +193,9 @@ function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettin
 /** Returns the function that recognizes the commits of all dependencies. Throws a UsageError if no commit could ever be dropped. */
 function commitDetector({ backend, system }: Cluster): NonNullable<LinkCondition['acknowledgesCommit']> {
   const dependencies = dependenciesOf(system);
-  if (backend === 'sim' && [...dependencies.values()].some(({ acknowledgesCommit }) => acknowledgesCommit))
+  if (backend === 'sim' && [...dependencies.values()].some(({ acknowledgesCommit }) => acknowledgesCommit)) {
     return (host, response) => dependencies.get(host)?.acknowledgesCommit?.(response) ?? false;
+  }
   throw new UsageError('bad-nemesis', 'nemesis network: fault=drop-commits cannot recognize the commits of this run', {
     remedy:
       'Use --backend sim and a dependency that has acknowledgesCommit, such as postgres(); or fault=drop-responses.',
@@ -233,9 +238,13 @@ const effects: Readonly<Record<FaultType, readonly [label: string, count: (traff
 };
 
 function describePings(phase: string, link: Link | undefined, stats: EchoStats | null): string {
-  if (link === undefined || stats === null) return `${phase}, no link was reachable because of another fault`;
+  if (link === undefined || stats === null) {
+    return `${phase}, no link was reachable because of another fault`;
+  }
   const { sent, received, duplicated, reordered, medianMs } = stats;
-  if (sent === 0) return `${phase}, ${link.to} was unreachable from ${link.from} because of another fault`;
+  if (sent === 0) {
+    return `${phase}, ${link.to} was unreachable from ${link.from} because of another fault`;
+  }
   const median = medianMs === null ? '' : `, median ${medianMs.toFixed(1)} ms`;
   return `${phase}, pings ${link.from}→${link.to}: ${received} of ${sent} received, ${duplicated} duplicated, ${reordered} reordered${median}`;
 }

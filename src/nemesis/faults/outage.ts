@@ -40,7 +40,9 @@ export function createOutage(
       const isRestarted = cluster.restartsNodes && startCount > (before.get(node)?.startCount ?? 0);
       // The kubelet reports a restart only after the new process may have begun to listen.
       const isDead = state === 'dead' && (connection !== 'accepted' || cluster.restartsNodes);
-      if ((isDead || isRestarted) && before.get(node)?.state !== 'dead') killed.push(node);
+      if ((isDead || isRestarted) && before.get(node)?.state !== 'dead') {
+        killed.push(node);
+      }
       evidence.push(
         `${node}: process ${before.get(node)?.detail}, then ${isRestarted ? 'restarted' : detail}, ${describeConnection(connection)}`,
       );
@@ -67,10 +69,16 @@ export function createOutage(
 }
 
 async function describeResponse(cluster: Cluster, node: string, { connection }: NodeObservation): Promise<string> {
-  if (!servingNodes(cluster).includes(node)) return 'running';
-  if (cluster.system.status === undefined) return describeConnection(connection);
+  if (!servingNodes(cluster).includes(node)) {
+    return 'running';
+  }
+  if (cluster.system.status === undefined) {
+    return describeConnection(connection);
+  }
   const status = await nodeStatus(cluster, node, 1000);
-  if (status === null) return 'not responding yet';
+  if (status === null) {
+    return 'not responding yet';
+  }
   return status.boot === undefined ? 'responding' : `responding (boot ${status.boot})`;
 }
 

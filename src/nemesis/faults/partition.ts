@@ -39,7 +39,9 @@ export const partition: NemesisKind = {
     // Start with the `hosts` shape (a partition between machines), because no other nemesis affects the network between machines.
     selector.moveToFront('hosts');
     return async (cluster, first) => {
-      if (namedSide !== undefined) return { shape: namedSide.shape, groups: split(cluster.nodes, namedSide.nodes) };
+      if (namedSide !== undefined) {
+        return { shape: namedSide.shape, groups: split(cluster.nodes, namedSide.nodes) };
+      }
       const shape = selector.next();
       const shuffled = selector.leastHitFirst(context.random.shuffle(cluster.nodes));
       const ordered = first === undefined ? shuffled : moveFirst(first, shuffled);
@@ -50,8 +52,12 @@ export const partition: NemesisKind = {
   },
   createSequence: (options, { nodes, random }) => {
     const isDiverge = options.get('shape') === 'diverge';
-    if (isDiverge && nodes.length > 2) return divergeLogs(allowedChoices(options, 'log', oldLogs), random);
-    if (!isDiverge && !options.has('log')) return undefined;
+    if (isDiverge && nodes.length > 2) {
+      return divergeLogs(allowedChoices(options, 'log', oldLogs), random);
+    }
+    if (!isDiverge && !options.has('log')) {
+      return undefined;
+    }
     throw new UsageError(
       'bad-nemesis',
       'nemesis partition: log= requires shape=diverge, which requires at least 3 nodes',
@@ -64,7 +70,9 @@ export const partition: NemesisKind = {
   leaderOptions: { shape: 'isolate-leader' },
   createFault: ({ shape: name, groups }, cluster) => {
     const shape = parseChoice(name, shapes, 'shape');
-    if (!isGroups(groups, cluster)) throw unknownNodesError(groups, cluster);
+    if (!isGroups(groups, cluster)) {
+      throw unknownNodesError(groups, cluster);
+    }
     return createFault(shape, groups, cluster);
   },
   randomOptions: (random, nodeCount) =>
@@ -74,7 +82,9 @@ export const partition: NemesisKind = {
 /** Returns the nodes named by the `nodes` option, which form one side of the partition. Returns undefined if the option is unset. */
 function parseSide(options: NemesisOptions, context: NemesisContext) {
   const nodes = parseNodesOption(options, 'partition', context);
-  if (nodes === undefined) return undefined;
+  if (nodes === undefined) {
+    return undefined;
+  }
   const shape = options.get('shape') ?? 'halves';
   if ((shape === 'halves' || shape === 'one-way') && nodes.length < context.nodes.length) {
     return { shape, nodes } as const;
@@ -88,7 +98,9 @@ function parseShapes(options: NemesisOptions, context: NemesisContext): readonly
   const nodeCount = context.nodes.length;
   const chosen = options.get('shape') === 'diverge' ? shapes : allowedChoices(options, 'shape', shapes);
   const feasible = feasibleShapes(nodeCount, context.hosts?.length ?? 1, chosen);
-  if (feasible.length > 0) return feasible;
+  if (feasible.length > 0) {
+    return feasible;
+  }
   const [shape = 'halves'] = chosen;
   if (shape === 'hosts') {
     throw new UsageError('bad-nemesis', 'nemesis partition: shape=hosts requires more than one machine', {
@@ -198,7 +210,9 @@ async function probeUntilOpen(cluster: Cluster, links: readonly Link[]): Promise
   for (let attempt = 1; ; attempt++) {
     const open = await cluster.partitions.probe();
     const closed = links.filter((link) => !includes(open, link));
-    if (closed.length === 0 || attempt === 3) return closed;
+    if (closed.length === 0 || attempt === 3) {
+      return closed;
+    }
     await sleep(cluster.clock, 300);
   }
 }

@@ -65,7 +65,9 @@ function createFault(nodes: readonly string[], call: number | null, files: Power
     return `${node}: disk lost ${lostWrites} unsynced writes and tore ${tornWrites} so far${note}`;
   };
   const describeCrashPoint = async (): Promise<readonly string[]> => {
-    if (stoppedAt === null || call === null) return [];
+    if (stoppedAt === null || call === null) {
+      return [];
+    }
     const diskCall = await stoppedAt;
     const notReached = `${first}: fewer than ${call} disk calls, power cut after ${callTimeoutMs(call)} ms`;
     return [diskCall === null ? notReached : `${first}: power cut before disk call ${call} (${diskCall})`];
@@ -74,7 +76,9 @@ function createFault(nodes: readonly string[], call: number | null, files: Power
     ...(await describeCrashPoint()),
     ...(await Promise.all(hit.map(describeLoss))),
   ]);
-  if (call === null) return fault;
+  if (call === null) {
+    return fault;
+  }
   return {
     ...fault,
     inject: async (name) => {

@@ -47,7 +47,9 @@ export function rollingRestart(
           (await isServing(cluster, node)) ? true : null,
         );
         const after = await cluster.observe(node);
-        if (after.startCount > before.startCount) restarts++;
+        if (after.startCount > before.startCount) {
+          restarts++;
+        }
         const readiness = isReady ? 'ready' : `not ready within ${readyTimeoutMs / 1000} s`;
         const state = `start count ${after.startCount}, process ${after.detail}, ${describeConnection(after.connection)}`;
         evidence.push(`${node}: ${state}, ${readiness}, ${note}`);
@@ -65,10 +67,16 @@ async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   const testedNode = (name: string) => new TestedNode(name, cluster, requestTimeoutMs);
   const { state, connection } = await cluster.observe(node);
   const serving = servingNodes(cluster);
-  if (!serving.includes(node)) return state === 'running';
-  if (connection !== 'accepted') return false;
+  if (!serving.includes(node)) {
+    return state === 'running';
+  }
+  if (connection !== 'accepted') {
+    return false;
+  }
   try {
-    if (ready.node !== undefined) await awaitResponse(cluster, requestTimeoutMs, ready.node(testedNode(node), plan));
+    if (ready.node !== undefined) {
+      await awaitResponse(cluster, requestTimeoutMs, ready.node(testedNode(node), plan));
+    }
     if (ready.cluster !== undefined) {
       await awaitResponse(cluster, requestTimeoutMs, ready.cluster(serving.map(testedNode), plan));
     }
@@ -84,8 +92,12 @@ async function isServing(cluster: Cluster, node: string): Promise<boolean> {
  */
 async function hasLeader(cluster: Cluster, node: string): Promise<boolean> {
   const leader = await leaderStatus(cluster, requestTimeoutMs);
-  if (leader === null) return false;
-  if (leader.node === node || leader.members?.some(({ id }) => id === node) === false) return true;
+  if (leader === null) {
+    return false;
+  }
+  if (leader.node === node || leader.members?.some(({ id }) => id === node) === false) {
+    return true;
+  }
   const status = await nodeStatus(cluster, node, requestTimeoutMs);
   return status !== null && status.leader !== null;
 }

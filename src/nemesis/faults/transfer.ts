@@ -49,7 +49,9 @@ function createFault(transferees: readonly string[], cluster: Cluster): Fault {
     hit: [],
     inject: async () => {
       const results: TransferResult[] = [];
-      for (const transferee of transferees) results.push(await transferTo(cluster, transferee));
+      for (const transferee of transferees) {
+        results.push(await transferTo(cluster, transferee));
+      }
       return {
         evidence: results.map(({ sentence }) => sentence),
         effective: results.some(({ witness }) => witness !== null),
@@ -77,7 +79,9 @@ interface TransferResult {
 async function transferTo(cluster: Cluster, transferee: string): Promise<TransferResult> {
   const deadline = deadlineAfter(cluster.clock, transferTimeoutMs);
   const leader = await pollUntil(cluster.clock, pollIntervalMs, deadline, () => leaderStatus(cluster, statusTimeoutMs));
-  if (leader === null) return { sentence: `transfer to ${transferee} skipped: no leader`, witness: null };
+  if (leader === null) {
+    return { sentence: `transfer to ${transferee} skipped: no leader`, witness: null };
+  }
   const before = describeLeader(leader.node, leader.term);
   const [to] = plannedNodes(cluster, [transferee]);
   const result = await runAdmin(
@@ -87,8 +91,9 @@ async function transferTo(cluster: Cluster, transferee: string): Promise<Transfe
   );
   const witness = await waitForConfirmation(cluster, transferee, leader, result.ok ? transferTimeoutMs : 0);
   const failure = result.ok ? '' : `, transfer request failed (${result.error.message})`;
-  if (witness === null)
+  if (witness === null) {
     return { sentence: `${before}${failure}; no other node confirms ${transferee} as leader`, witness: null };
+  }
   return {
     sentence: `${before}${failure}; then ${witness.node} reports that ${describeLeader(transferee, witness.term)}`,
     witness: witness.node,
@@ -107,13 +112,17 @@ async function waitForConfirmation(cluster: Cluster, transferee: string, before:
     const statuses = await Promise.all(others.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));
     const responses = statuses.filter((status) => status !== null);
     const witness = responses.find((status) => status.leader === transferee && isLaterTerm(status));
-    if (witness !== undefined) return witness;
+    if (witness !== undefined) {
+      return witness;
+    }
     // Some systems do not report which leader a node follows. In that case, the old leader must report that it has stepped down, and the new leader
     // must report that it has taken over.
     const oldLeader = responses.find(
       ({ node, isLeader, leader }) => node === before.node && !isLeader && leader === undefined,
     );
-    if (oldLeader !== undefined && (await nodeStatus(cluster, transferee, statusTimeoutMs))?.isLeader) return oldLeader;
+    if (oldLeader !== undefined && (await nodeStatus(cluster, transferee, statusTimeoutMs))?.isLeader) {
+      return oldLeader;
+    }
     return null;
   });
 }

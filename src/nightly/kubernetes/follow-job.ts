@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
-import { shardContainer } from './job-manifest.ts';
 import type { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
+import { shardContainer } from './job-manifest.ts';
 
 interface Condition {
   readonly type: string;
@@ -69,13 +69,19 @@ export async function followJob(kubectl: Kubectl, name: string, options: FollowO
   let lastActiveMs = Date.now();
   const report = (problem: string | undefined): void => {
     // The set is ordered by the latest occurrence.
-    if (problem === undefined) return;
-    if (!problems.delete(problem)) warn(problem);
+    if (problem === undefined) {
+      return;
+    }
+    if (!problems.delete(problem)) {
+      warn(problem);
+    }
     problems.add(problem);
   };
   /** The API server or a node may be unreachable for a while. The next poll tries again. */
   const tolerate = (error: unknown): false => {
-    if (!(error instanceof ChaosError && error.code.startsWith('kubectl-'))) throw error;
+    if (!(error instanceof ChaosError && error.code.startsWith('kubectl-'))) {
+      throw error;
+    }
     report(error.message);
     return false;
   };
@@ -90,7 +96,9 @@ export async function followJob(kubectl: Kubectl, name: string, options: FollowO
   };
   /** The log of a pod that is being deleted vanishes when it exits. There is only one attempt, because its node may be dead. */
   const followLog = async (pod: Pod): Promise<void> => {
-    if (followed.has(pod.metadata.name)) return;
+    if (followed.has(pod.metadata.name)) {
+      return;
+    }
     followed.add(pod.metadata.name);
     await fetchLog(pod, ['--follow', '--request-timeout=40s']).catch(tolerate);
   };
@@ -100,14 +108,25 @@ export async function followJob(kubectl: Kubectl, name: string, options: FollowO
     const { items: pods } = await kubectl.json<{ items: readonly Pod[] }>(['get', 'pods', selector]);
     await Promise.all(pods.filter((pod) => pod.status.phase === 'Running' && !isRunning(pod)).map(followLog));
     const unread = () => pods.filter((pod) => hasLog(pod) && !fetched.has(pod.metadata.name));
-    for (const pod of unread()) if (!interrupt.forced) await fetchLog(pod).catch(tolerate);
-    if (hasEnded(job)) return unread().length === 0;
-    if (pods.some(isRunning)) lastActiveMs = Date.now();
-    else report(pods.map(pendingReason).find(Boolean) ?? (await creationError(kubectl, metadata.uid)));
+    for (const pod of unread()) {
+      if (!interrupt.forced) {
+        await fetchLog(pod).catch(tolerate);
+      }
+    }
+    if (hasEnded(job)) {
+      return unread().length === 0;
+    }
+    if (pods.some(isRunning)) {
+      lastActiveMs = Date.now();
+    } else {
+      report(pods.map(pendingReason).find(Boolean) ?? (await creationError(kubectl, metadata.uid)));
+    }
     return false;
   };
   while (!(await poll().catch(tolerate)) && !interrupt.requested) {
-    if (Date.now() - lastActiveMs > pendingTimeoutMs) return [...problems].at(-1) ?? 'its pods have not started';
+    if (Date.now() - lastActiveMs > pendingTimeoutMs) {
+      return [...problems].at(-1) ?? 'its pods have not started';
+    }
     await sleep(pollIntervalMs);
   }
   return null;
@@ -139,7 +158,9 @@ function describePod({ metadata: { name, annotations = {} }, status }: Pod, coun
 
 function pendingReason({ status }: Pod): string | undefined {
   const waiting = status.containerStatuses?.[0]?.state.waiting;
-  if (waiting?.message !== undefined) return `${waiting.reason}: ${waiting.message}`;
+  if (waiting?.message !== undefined) {
+    return `${waiting.reason}: ${waiting.message}`;
+  }
   return status.conditions?.find(({ type }) => type === 'PodScheduled')?.message;
 }
 

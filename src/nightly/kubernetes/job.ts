@@ -1,18 +1,18 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { AbortedError, asChaosError, ChaosError, errorCode } from '../../base/errors.ts';
-import type { WithDefaults } from '../../base/options.ts';
-import { type EndedPod, followJob } from './follow-job.ts';
-import type { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
-import { mergeAttempts, type StoredNightly } from '../folder.ts';
-import { checkWritable } from '../past-results.ts';
-import { decodeShard } from './shard-log.ts';
-import { isDifferentBuild } from '../../controller/versions.ts';
 import type { collectOptions } from '../../api/options.ts';
 import { type Context, loggerOf } from '../../api/progress.ts';
-import { manifestOf, type PreparedJob } from './prepare-job.ts';
+import { AbortedError, asChaosError, ChaosError, errorCode } from '../../base/errors.ts';
+import type { WithDefaults } from '../../base/options.ts';
+import type { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
+import { isDifferentBuild } from '../../controller/versions.ts';
+import { mergeAttempts, type StoredNightly } from '../folder.ts';
+import { checkWritable } from '../past-results.ts';
 import { mergeShards, type NightlyResult } from '../result.ts';
+import { type EndedPod, followJob } from './follow-job.ts';
+import { manifestOf, type PreparedJob } from './prepare-job.ts';
+import { decodeShard } from './shard-log.ts';
 
 /** Creates a Job, merges the results of its shards, and deletes it, also after an interrupt. It is kept if its results could not be stored. */
 export async function runJob(job: PreparedJob, context: Context): Promise<NightlyResult> {
@@ -30,12 +30,13 @@ export async function runJob(job: PreparedJob, context: Context): Promise<Nightl
   } finally {
     const args = ['delete', `job/${name}`, '--ignore-not-found', '--wait=false'];
     const warn = loggerOf(context, 'warning');
-    if (hasUnreadResults)
+    if (hasUnreadResults) {
       warn(`the Job is kept for \`raft-chaos nightly collect ${name} --kubernetes ${values.kubernetes}\``);
-    else
+    } else {
       await kubectl
         .run(args)
         .catch(({ message }: Error) => warn(`delete the Job ${name} yourself, if it exists: ${message}`));
+    }
   }
 }
 
@@ -70,15 +71,18 @@ export async function collectJob(
     if (problem !== null) {
       const message = `${job} made no progress for ${pendingTimeoutMs / 1000} s: ${problem}`;
       const remedy = 'A pod needs access to --runner-image, a core and 1 GiB. To wait longer, raise --pending-timeout.';
-      if (shards.size === 0) throw new ChaosError('job-stuck', message, { remedy });
+      if (shards.size === 0) {
+        throw new ChaosError('job-stuck', message, { remedy });
+      }
       warn(message);
     }
     if (shards.size === 0) {
       const remedy = context.interrupt.requested ? undefined : 'Check that the runner image has your current project.';
       throw new AbortedError('no-shards', `no shard of ${job} has reported`, { remedy });
     }
-    if ([...shards.values()].some(({ manifest }) => isDifferentBuild(manifest.versions)))
+    if ([...shards.values()].some(({ manifest }) => isDifferentBuild(manifest.versions))) {
       warn('the runner image has another build of raft-chaos, so its runs may not replay here');
+    }
     return mergeShards([...shards.values()], values, context);
   } finally {
     rmSync(downloads, { recursive: true, force: true });

@@ -1,15 +1,15 @@
 import { join } from 'node:path';
+import { type NightlyOptions, nightlyOptions, swarmJobOptions } from '../../api/options.ts';
+import { type Context, loggerOf } from '../../api/progress.ts';
 import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { argsOf, flagOf, type InputOf, parseOptions, withDefaults } from '../../base/options.ts';
 import type { Fields } from '../../base/value-checks.ts';
-import { jobManifest } from './job-manifest.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
-import { readKnownFailures } from '../past-results.ts';
 import { randomSeed } from '../../controller/spec/resolve.ts';
-import { type NightlyOptions, nightlyOptions, swarmJobOptions } from '../../api/options.ts';
-import { type Context, loggerOf } from '../../api/progress.ts';
 import { createManifest, type NightlyValues } from '../nightly.ts';
+import { readKnownFailures } from '../past-results.ts';
+import { jobManifest } from './job-manifest.ts';
 import type { ShardInput } from './shard.ts';
 
 /** A Job whose options are valid. Preparing it does not contact the cluster. */
@@ -39,7 +39,9 @@ export async function prepareNightlyJob(
   const known = readKnownFailures(values.knownFailures);
   const manifest = await createManifest(values, options, defaults, known, context);
   const skipped = manifest.tests.filter(({ backend }) => backend !== 'sim');
-  for (const { name } of skipped) loggerOf(context, 'warning')(`skipped, because it is not simulated: ${name}`);
+  for (const { name } of skipped) {
+    loggerOf(context, 'warning')(`skipped, because it is not simulated: ${name}`);
+  }
   const { commit, command, seed, runsPerTest, missingShards, budgetMs, tests } = manifest;
   const input = { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, options: all, shards };
   return { kubectl, image, values, input };
@@ -63,9 +65,12 @@ export async function prepareSwarmJob(
     context,
   );
   refuse({ shrink, keep: keep || undefined });
-  if (keepGoing === false)
+  if (keepGoing === false) {
     throw new UsageError('bad-option', 'shards cannot stop at the first failure', { remedy: 'Add --keep-going.' });
-  if (seeds === 1) throw new UsageError('bad-option', '--shards requires a swarm', { remedy: 'Add --seeds 10000.' });
+  }
+  if (seeds === 1) {
+    throw new UsageError('bad-option', '--shards requires a swarm', { remedy: 'Add --seeds 10000.' });
+  }
   // A swarm runs only its own seeds, and does not retest known failures.
   const tests = job.input.tests
     .filter((test) => test.seed === undefined)
@@ -86,6 +91,7 @@ export function reusableManifestOf(job: PreparedJob): object {
 
 function refuse(options: Fields): void {
   const name = Object.keys(options).find((key) => options[key] !== undefined);
-  if (name !== undefined)
+  if (name !== undefined) {
     throw new UsageError('bad-option', `${flagOf(name)} does not apply with --shards`, { remedy: 'Omit it.' });
+  }
 }

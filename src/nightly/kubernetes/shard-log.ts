@@ -6,8 +6,8 @@ import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { listFilesRecursive } from '../../base/real/folder-files.ts';
 import { type StoredNightly, wrapWriteErrors } from '../folder.ts';
 import type { Shard } from '../scheduler.ts';
-import { runFilesSchema, shardSchema } from './shard-schema.ts';
 import { exampleRank, groupByCause } from '../triage.ts';
+import { runFilesSchema, shardSchema } from './shard-schema.ts';
 
 /*
  * A shard's results as lines of its pod's log, which outlives the container and needs neither a volume nor credentials. There is a line for each
@@ -31,11 +31,15 @@ export function encodeShard({ folder, manifest, batches }: StoredNightly): reado
   const lines = [encodeLine(prefixes.shard, { manifest, batches })];
   for (const path of paths.slice(0, maxFolders)) {
     const files = listFilesRecursive(join(folder, path));
-    if (files.reduce((sum, { bytes }) => sum + bytes, 0) > maxLineBytes / 8) continue;
+    if (files.reduce((sum, { bytes }) => sum + bytes, 0) > maxLineBytes / 8) {
+      continue;
+    }
     // Latin-1 preserves any bytes, and compresses better than Base64.
     const contents = files.map((file) => [file.path, readFileSync(join(folder, path, file.path), 'latin1')]);
     const line = encodeLine(prefixes.run, { path, files: contents });
-    if (lines.reduce((sum, { length }) => sum + length, line.length) <= maxLogChars) lines.unshift(line);
+    if (lines.reduce((sum, { length }) => sum + length, line.length) <= maxLogChars) {
+      lines.unshift(line);
+    }
   }
   return lines;
 }
@@ -44,10 +48,13 @@ export function encodeShard({ folder, manifest, batches }: StoredNightly): reado
 export function decodeShard(log: string, shard: Shard, folder: string): StoredNightly {
   const lines = log.trimEnd().split('\n');
   const last = lines.findLast((line) => line.startsWith(prefixes.shard));
-  if (last === undefined) throw badLogError(`it ends with: ${lines.slice(-3).join(' ').slice(-500)}`);
+  if (last === undefined) {
+    throw badLogError(`it ends with: ${lines.slice(-3).join(' ').slice(-500)}`);
+  }
   const { manifest, batches } = decodeLine(last, shardSchema);
-  if (manifest.shard.number !== shard.number || manifest.shard.count !== shard.count)
+  if (manifest.shard.number !== shard.number || manifest.shard.count !== shard.count) {
     throw badLogError(`it is that of shard ${manifest.shard.number}/${manifest.shard.count}`);
+  }
   const stored = new Set<unknown>();
   for (const line of lines.filter((line) => line.startsWith(prefixes.run)).slice(-maxFolders)) {
     const { path, files } = decodeLine(line, runFilesSchema);

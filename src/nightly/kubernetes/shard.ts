@@ -1,14 +1,14 @@
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ChaosError, UsageError } from '../../base/errors.ts';
-import { shardVariables } from './job-manifest.ts';
-import { createNightly, type NightlyManifest } from '../folder.ts';
-import { encodeShard } from './shard-log.ts';
-import { triage } from '../triage.ts';
 import type { Context } from '../../api/progress.ts';
 import { exitStatus, exitStatusOf } from '../../api/status.ts';
+import { ChaosError, UsageError } from '../../base/errors.ts';
+import { createNightly, type NightlyManifest } from '../folder.ts';
 import { describeStart, executeBatches } from '../nightly.ts';
 import { createTestCase } from '../plan.ts';
+import { triage } from '../triage.ts';
+import { shardVariables } from './job-manifest.ts';
+import { encodeShard } from './shard-log.ts';
 
 /** The input that all pods of a Job share. Without a seed, each Job that is made from the manifest tests other seeds. */
 export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeof describeStart> | 'seed' | 'shard'> {
@@ -30,14 +30,17 @@ export async function runShard(context: Context): Promise<{ status: number; line
   };
   const tests = manifest.tests.filter(({ backend }) => backend === 'sim');
   // Fails at once if the image lacks a module.
-  for (const { options } of tests) await createTestCase(options, false);
+  for (const { options } of tests) {
+    await createTestCase(options, false);
+  }
   const nightly = createNightly(tmpdir(), { ...manifest, tests });
   const batches = await executeBatches(nightly, null, context);
   const encode = (isFinished: boolean) =>
     encodeShard({ folder: nightly.folder, manifest: { ...manifest, isFinished }, batches });
   if (context.interrupt.requested) {
-    if (batches.every(({ invalid }) => invalid === 0))
+    if (batches.every(({ invalid }) => invalid === 0)) {
       throw new ChaosError('pod-stopped', 'the pod was stopped before its shard ended');
+    }
     // The retry may not reach the same seeds within its budget. The exit status of a verdict would keep Kubernetes from retrying.
     await sleep(lingerMs);
     return { status: exitStatus.failure, lines: encode(false) };
@@ -53,7 +56,9 @@ export async function runShard(context: Context): Promise<{ status: number; line
 
 function readVariable(name: string): string {
   const value = process.env[name];
-  if (value) return value;
+  if (value) {
+    return value;
+  }
   throw new UsageError('not-in-job', `${name} is not set: this command runs in the pods of a Job`, {
     remedy: 'Start one with `raft-chaos nightly --kubernetes CONTEXT/NAMESPACE --shards N`.',
   });

@@ -42,7 +42,9 @@ export async function reportFailures(
   repository: Repository,
   reportUrl: string | null,
 ): Promise<readonly ReportedFailure[]> {
-  if (nightly.groups.length === 0) return [];
+  if (nightly.groups.length === 0) {
+    return [];
+  }
   const issues = await listIssues(repository);
   const reported: ReportedFailure[] = [];
   // Update the issues sequentially, because GitHub rejects too many concurrent changes.
@@ -70,7 +72,9 @@ async function listIssues(repository: Repository): Promise<readonly Issue[]> {
     const query = `issues?labels=${label}&state=all&per_page=100&page=${page}`;
     const { content, isLastPage } = await request(repository, 'GET', query);
     issues.push(...(content as readonly Issue[]));
-    if (isLastPage) return issues;
+    if (isLastPage) {
+      return issues;
+    }
   }
 }
 

@@ -1,6 +1,6 @@
+import { type JunitCase, junitDocument } from '../../report/junit-document.ts';
 import type { NightlyRecord, NightlyTest } from '../record.ts';
 import { isUnknownTest } from '../triage.ts';
-import { type JunitCase, junitDocument } from '../../report/junit-document.ts';
 import { formatRunCounts } from './format.ts';
 
 /** Renders a nightly run's results as JUnit XML, with one case per test. A test with no conclusive runs is reported as an error. */
@@ -27,8 +27,9 @@ function toJunitCase(test: NightlyTest, { groups, inconclusive }: NightlyRecord)
     });
     return { ...identity, valid: false, message, text: text.join('\n\n') };
   }
-  if (counts.valid > 0 && !isUnknownTest(test, inconclusive))
+  if (counts.valid > 0 && !isUnknownTest(test, inconclusive)) {
     return { ...identity, valid: true, message: '', text: '' };
+  }
   const reasons = inconclusive.filter(({ tests }) => tests.includes(name));
   const text = reasons.map(({ code, sentence, remedy }) => [`${code}: ${sentence}`, remedy ?? ''].join('\n').trim());
   return { ...identity, valid: 'unknown', message: reasons[0]?.sentence ?? 'not run', text: text.join('\n\n') };

@@ -1,8 +1,6 @@
 import { shellQuote } from '../../base/escape.ts';
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { readBrowserAsset } from '../../base/real/browser-asset.ts';
-import type { FailureGroup, NightlyRecord, NightlyTest, PastNightly, ReportLink, RunCounts } from '../record.ts';
-import { sumCounts, toPastNightly } from '../triage.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { describeAnomalyKind } from '../../report/anomaly-descriptions.ts';
 import { copyableCommand } from '../../report/command.ts';
@@ -11,6 +9,8 @@ import { formatTimestamp, verdictLabel } from '../../report/format.ts';
 import { type Content, type Html, html, linkTo } from '../../report/html.ts';
 import { dataElement } from '../../report/page-data.ts';
 import { fact, verdictBadge, verdictClass, verdictSymbol } from '../../report/sections/header-section.ts';
+import type { FailureGroup, NightlyRecord, NightlyTest, PastNightly, ReportLink, RunCounts } from '../record.ts';
+import { sumCounts, toPastNightly } from '../triage.ts';
 import {
   commitSuffix,
   dateOf,
@@ -78,7 +78,9 @@ const maxReportLinks = 10;
  * if all of its runs were valid.
  */
 function matrixSection({ tests, skippedTests: notRun }: NightlyRecord): Content {
-  if (tests.length + notRun.length === 0) return null;
+  if (tests.length + notRun.length === 0) {
+    return null;
+  }
   const backends = [
     { backend: 'docker', title: 'In containers' },
     { backend: 'sim', title: 'Simulated' },
@@ -93,7 +95,9 @@ ${notRun.length > 0 && skippedTests(notRun)}</section>`;
 }
 
 function matrixTitle(count: number): string {
-  if (count === 0) return 'Tests';
+  if (count === 0) {
+    return 'Tests';
+  }
   return count === 1 ? 'The test' : `All ${formatCount(count)} tests`;
 }
 
@@ -121,7 +125,9 @@ function matrix(title: string, tests: readonly NightlyTest[]): Html {
 
 function row(tests: readonly NightlyTest[], nemeses: readonly (string | null)[]): Content {
   const [first] = tests;
-  if (first === undefined) return null;
+  if (first === undefined) {
+    return null;
+  }
   const { system, bug, workload, nodes } = first;
   const cells = nemeses.map((nemesis) => {
     const cellTests = tests.filter((test) => test.nemesis === nemesis);
@@ -138,7 +144,9 @@ function row(tests: readonly NightlyTest[], nemeses: readonly (string | null)[])
 function cell(nemesis: string, counts: RunCounts, reports: readonly ReportLink[]): Html {
   const { valid, invalid, inconclusive } = counts;
   const checked = valid + invalid;
-  if (checked + inconclusive === 0) return html`<td></td>`;
+  if (checked + inconclusive === 0) {
+    return html`<td></td>`;
+  }
   const [kind, text] =
     invalid > 0
       ? ['invalid', `✗ ${formatCount(invalid)} of ${formatCount(checked)}`]
@@ -166,7 +174,9 @@ const maxListedTests = 10;
  */
 function failuresSection(nightly: NightlyRecord, nightlyRuns: readonly PastNightly[], folder: string): Content {
   const { groups } = nightly;
-  if (groups.length === 0) return null;
+  if (groups.length === 0) {
+    return null;
+  }
   return html`<section id="failures" aria-labelledby="failures-title"><h2 id="failures-title" class="small">${groups.length === 1 ? 'Failure' : `${formatCount(groups.length)} failures`}</h2>
 ${groups.map((group, index) => failureEntry(group, index, nightly, nightlyRuns, folder))}</section>`;
 }
@@ -249,7 +259,9 @@ const maxTestsPerReason = 5;
 
 /** Renders the section that lists the runs that were inconclusive, and why. These are not failures of the systems under test. */
 function inconclusiveSection({ inconclusive }: NightlyRecord): Content {
-  if (inconclusive.length === 0) return null;
+  if (inconclusive.length === 0) {
+    return null;
+  }
   const runs = inconclusive.reduce((sum, reason) => sum + reason.runs, 0);
   const rows = inconclusive.map(
     ({

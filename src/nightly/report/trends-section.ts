@@ -1,10 +1,10 @@
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
-import type { PastNightly, SuccessTally } from '../record.ts';
 import { verdictLabel } from '../../report/format.ts';
 import { type Html, html } from '../../report/html.ts';
 import type { TrendsData } from '../../report/page-data.ts';
 import { verdictClass, verdictSymbol } from '../../report/sections/header-section.ts';
+import type { PastNightly, SuccessTally } from '../record.ts';
 import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 
 /** Charts recent nightly runs, oldest first: verdicts, recovery times and the operation success rate during each kind of fault. */

@@ -109,7 +109,9 @@ function createStreamedMachine(
   const storedPosition = stored.position;
   return {
     apply: (message) => {
-      if (stored.error !== null) throw stored.error;
+      if (stored.error !== null) {
+        throw stored.error;
+      }
       const result = machine.apply(message);
       stored.add(message);
       return result;
@@ -123,7 +125,9 @@ function createStreamedMachine(
     },
     restoreFrom: async (chunks, position) => {
       const received: Uint8Array[] = [];
-      for await (const chunk of chunks) received.push(chunk);
+      for await (const chunk of chunks) {
+        received.push(chunk);
+      }
       const reader = new ByteReader(concatBytes(received));
       const key = reader.u8();
       reader.bytes();
@@ -136,7 +140,9 @@ function createStreamedMachine(
 
 async function* pagesOf(parts: readonly Uint8Array[], pageBytes: number): AsyncGenerator<Uint8Array> {
   for (const part of parts) {
-    for (let offset = 0; offset < part.length; offset += pageBytes) yield part.subarray(offset, offset + pageBytes);
+    for (let offset = 0; offset < part.length; offset += pageBytes) {
+      yield part.subarray(offset, offset + pageBytes);
+    }
   }
 }
 
@@ -146,7 +152,9 @@ async function* pagesOf(parts: readonly Uint8Array[], pageBytes: number): AsyncG
  */
 function scramble(bytes: Uint8Array, key: number): Uint8Array {
   const changed = bytes.slice();
-  for (let offset = 0; offset < bytes.length; offset += 16) changed[offset] = (bytes[offset] ?? 0) ^ key;
+  for (let offset = 0; offset < bytes.length; offset += 16) {
+    changed[offset] = (bytes[offset] ?? 0) ^ key;
+  }
   return changed;
 }
 
@@ -176,7 +184,9 @@ class SessionAccess implements StateAccess {
    * so it is sent unchanged.
    */
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: SessionStamp): Promise<number> {
-    if (stamp !== undefined) return this.#raft.broadcast(payload, timeoutMs, stamp);
+    if (stamp !== undefined) {
+      return this.#raft.broadcast(payload, timeoutMs, stamp);
+    }
     return this.#withSession((session) => session.broadcast(payload, timeoutMs));
   }
 
@@ -188,7 +198,9 @@ class SessionAccess implements StateAccess {
     this.#session ??= this.#raft.openSession();
     const opening = this.#session;
     const discardSession = (): void => {
-      if (this.#session === opening) this.#session = null;
+      if (this.#session === opening) {
+        this.#session = null;
+      }
     };
     const session = await opening.catch((error: RaftError) => {
       discardSession();
@@ -197,7 +209,9 @@ class SessionAccess implements StateAccess {
     try {
       return await send(session);
     } catch (error) {
-      if ((error as RaftError).code === 'session-expired') discardSession();
+      if ((error as RaftError).code === 'session-expired') {
+        discardSession();
+      }
       throw error;
     }
   }
@@ -233,12 +247,16 @@ class DeliveryConsumer implements StateAccess {
     try {
       for (;;) {
         await this.#applyAll().catch((error: RaftError) => {
-          if (error.code !== 'compacted') throw error;
+          if (error.code !== 'compacted') {
+            throw error;
+          }
         });
         await this.#copyFromPeer();
       }
     } catch (error) {
-      if (!(error instanceof RaftError) || error.code !== 'stopped') throw error;
+      if (!(error instanceof RaftError) || error.code !== 'stopped') {
+        throw error;
+      }
     }
   }
 
@@ -268,7 +286,9 @@ class DeliveryConsumer implements StateAccess {
     const position = await this.#raft.broadcast(payload, timeoutMs);
     await this.#waitUntilApplied(position, deadlineMs);
     const result = this.#results.get(position);
-    if (result === undefined) throw unknownResultError(position, missingResultReason);
+    if (result === undefined) {
+      throw unknownResultError(position, missingResultReason);
+    }
     return { position, result };
   }
 
@@ -298,7 +318,9 @@ class DeliveryConsumer implements StateAccess {
       for (const address of new Set(addresses)) {
         const response = await fetchState(clock, client, address);
         const copy = (response?.body ?? null) as { readonly position?: number; readonly state?: Snapshot } | null;
-        if (copy?.state === undefined || (copy.position ?? 0) <= state.position) continue;
+        if (copy?.state === undefined || (copy.position ?? 0) <= state.position) {
+          continue;
+        }
         state.restore(encodeSnapshot(copy.state));
         await this.#stored.replace();
         this.#waiters.check();

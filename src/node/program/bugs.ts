@@ -51,7 +51,9 @@ const blindRetry: ProcedureBug = {
       try {
         return await executeProcedure(context, call);
       } catch (error) {
-        if (!(error instanceof RaftError) || error.definite || attempt === 3) throw error;
+        if (!(error instanceof RaftError) || error.definite || attempt === 3) {
+          throw error;
+        }
       }
     }
   },
@@ -104,7 +106,9 @@ const earlyWrites: TransactionBug = {
   plan: (operations, lists) => {
     const localWrites = getOrCreate(uncommittedWrites, lists, () => new ListStore());
     const writes = operations.filter(([f]) => f !== 'r');
-    if (writes.length > 0) localWrites.apply(writes);
+    if (writes.length > 0) {
+      localWrites.apply(writes);
+    }
     const uncommittedValues = new Map(localWrites.entries());
     const results = lists.preview(operations).map((operation): MicroOperation => {
       const [f, key, value] = operation;
@@ -197,10 +201,15 @@ const wallClockLease: ClockBug = {
       }
       const next = step(state, event);
       const { role, commitIndex } = next.state;
-      if (role.name !== 'leader' || commitIndex < role.termStart) return next;
+      if (role.name !== 'leader' || commitIndex < role.termStart) {
+        return next;
+      }
       // A leader gives up its lease when it transfers leadership.
-      if (role.leaseUntilMs === null) untilWallMs = 0;
-      else untilWallMs = Math.max(untilWallMs, clock.wallMs() + role.leaseUntilMs - nowMs(clock));
+      if (role.leaseUntilMs === null) {
+        untilWallMs = 0;
+      } else {
+        untilWallMs = Math.max(untilWallMs, clock.wallMs() + role.leaseUntilMs - nowMs(clock));
+      }
       return next;
     };
   },
@@ -218,7 +227,9 @@ export const plantedBugs: readonly PlantedBug[] = [
 
 export function plantedBug(name: string): PlantedBug {
   const bug = plantedBugs.find((planted) => planted.name === name);
-  if (bug !== undefined) return bug;
+  if (bug !== undefined) {
+    return bug;
+  }
   const names = plantedBugs.map((planted) => planted.name);
   throw unknownNameError('unknown-bug', 'planted bug', name, names);
 }

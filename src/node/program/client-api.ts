@@ -52,15 +52,18 @@ async function handleRequest(
 ): Promise<ApiResponse> {
   const name = `${request.method} ${request.path.split('?', 1)[0]}`;
   const route = routes[name];
-  if (route === undefined)
+  if (route === undefined) {
     return rejection(404, 'not-found', `unknown route; expected one of ${Object.keys(routes).join(', ')}`);
+  }
   const onCallEnd = observer?.onCall(name);
   try {
     const response = await route(context, request);
     onCallEnd?.(null);
     return response;
   } catch (error) {
-    if (!(error instanceof RaftError)) throw error;
+    if (!(error instanceof RaftError)) {
+      throw error;
+    }
     onCallEnd?.(error);
     return errorResponse(error);
   }
@@ -112,7 +115,9 @@ const changeMembers: Route = async ({ raft }, { body }) => {
 /** `POST /transfer` responds once this node is following the new leader. */
 const transfer: Route = async ({ raft }, { body }) => {
   const to = (body as { to?: unknown } | null | undefined)?.to;
-  if (typeof to !== 'string') return rejection(400, 'bad-request', 'expected {"to":"n2"}');
+  if (typeof to !== 'string') {
+    return rejection(400, 'bad-request', 'expected {"to":"n2"}');
+  }
   await raft.transferLeadership(to, adminTimeoutMs);
   return okResponse({ to });
 };
@@ -175,7 +180,9 @@ const getState: Route = async ({ state }) =>
 /** `GET /read?key=KEY` is a linearizable read. */
 const read: Route = async (context, { path }) => {
   const key = queryOf(path).get('key');
-  if (key === null) return rejection(400, 'bad-request', 'expected /read?key=KEY');
+  if (key === null) {
+    return rejection(400, 'bad-request', 'expected /read?key=KEY');
+  }
   await readBarrier(context);
   return okResponse({ key, value: context.state.value(key) });
 };
@@ -245,7 +252,9 @@ function isTransaction(value: unknown): value is readonly MicroOperation[] {
 }
 
 function isMicroOperation(value: unknown): value is MicroOperation {
-  if (!Array.isArray(value) || value.length !== 3) return false;
+  if (!Array.isArray(value) || value.length !== 3) {
+    return false;
+  }
   const [f, key, argument] = value as readonly unknown[];
   return (
     typeof key === 'string' &&

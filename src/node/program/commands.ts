@@ -55,7 +55,9 @@ const writer = new ByteWriter(16 * 1024);
 /** Encodes a command as a message. The decoder ignores any bytes appended after the command. */
 export function encodeCommand(command: ReplicatedCommand): Uint8Array {
   const text = command.kind === 'message' ? command.text : JSON.stringify(command.change);
-  if (command.kind === 'change' && text === emptyChangeJson) return new Uint8Array();
+  if (command.kind === 'change' && text === emptyChangeJson) {
+    return new Uint8Array();
+  }
   return writer
     .clear()
     .u8(command.kind === 'message' ? messageTag : changeTag)
@@ -64,7 +66,9 @@ export function encodeCommand(command: ReplicatedCommand): Uint8Array {
 }
 
 export function decodeCommand(payload: Uint8Array): ReplicatedCommand {
-  if (payload.length === 0) return { kind: 'change', change: emptyChange };
+  if (payload.length === 0) {
+    return { kind: 'change', change: emptyChange };
+  }
   const reader = new ByteReader(payload);
   const tag = reader.u8();
   const text = reader.string();

@@ -10,7 +10,9 @@ export class ListStore {
     return operations.map((operation) => {
       const [f, key, value] = operation;
       const current = this.#entries.get(key) ?? [];
-      if (f === 'r') return ['r', key, current] as const;
+      if (f === 'r') {
+        return ['r', key, current] as const;
+      }
       this.#entries.set(key, f === 'w' ? value : [...(Array.isArray(current) ? current : [current]), value]);
       return operation;
     });

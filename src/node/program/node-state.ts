@@ -38,7 +38,9 @@ export class NodeState implements StateMachine<ChangeResult> {
   /** Returns the result and the changes that a call would produce, without applying them. A removed key has the value null. */
   preview(call: ProcedureCall): { readonly result: ProcedureResult; readonly changes: Entries } {
     const copy = new NodeState();
-    for (const [key, value] of this.#values) copy.#values.set(key, value);
+    for (const [key, value] of this.#values) {
+      copy.#values.set(key, value);
+    }
     const result = copy.call(call);
     const keys = new Set([...copy.#values.keys(), ...this.#values.keys()]);
     const changed = [...keys].filter((key) => copy.value(key) !== this.value(key));
@@ -83,7 +85,9 @@ export class NodeState implements StateMachine<ChangeResult> {
     this.#messages = [...messages];
     this.#encoded = emptyEncoding;
     this.#values.clear();
-    for (const [key, value] of values) this.#values.set(key, value);
+    for (const [key, value] of values) {
+      this.#values.set(key, value);
+    }
     this.lists.restore(lists);
   }
 
@@ -94,7 +98,9 @@ export class NodeState implements StateMachine<ChangeResult> {
         return { kind: 'done' };
       case 'cas': {
         const actual = this.value(change.key);
-        if (actual !== change.from) return { kind: 'mismatch', actual };
+        if (actual !== change.from) {
+          return { kind: 'mismatch', actual };
+        }
         this.#values.set(change.key, change.to);
         return { kind: 'done' };
       }

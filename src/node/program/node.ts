@@ -95,7 +95,9 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
 
 /** Pads each message with a random number of bytes. Empty messages stay empty. */
 function withPadding(messages: StateAccess, { paddingBytes, seed, node }: NodeSettings, boot: number): StateAccess {
-  if (paddingBytes === 0) return messages;
+  if (paddingBytes === 0) {
+    return messages;
+  }
   const random = seededRandom(seed).fork(`padding of ${node}, boot ${boot}`);
   const pad = (payload: Uint8Array): Uint8Array => {
     const padding = new Uint8Array(randomBytesUpTo(paddingBytes, random)).fill(random.integer(1, 255));

@@ -17,7 +17,9 @@ export interface Procedure {
 export const procedures: Readonly<Record<string, Procedure>> = {
   'set.add': mutation('an element', isScalar, (store, key, element) => {
     const elements = listAt(store, key);
-    if (!elements.includes(element)) store.set(key, [...elements, element]);
+    if (!elements.includes(element)) {
+      store.set(key, [...elements, element]);
+    }
     return valueResult(element);
   }),
   'set.read': query((store, key) => listAt(store, key)),
@@ -61,12 +63,16 @@ export const procedures: Readonly<Record<string, Procedure>> = {
 
   'lock.acquire': mutation("the lock owner's name", isText, (store, key, owner) => {
     const holder = store.get(key) ?? owner;
-    if (holder !== owner) return { kind: 'refusal', code: 'held', message: `${key} is held by ${holder}` };
+    if (holder !== owner) {
+      return { kind: 'refusal', code: 'held', message: `${key} is held by ${holder}` };
+    }
     store.set(key, owner);
     return valueResult(owner);
   }),
   'lock.release': mutation("the lock owner's name", isText, (store, key, owner) => {
-    if (store.get(key) === owner) store.delete(key);
+    if (store.get(key) === owner) {
+      store.delete(key);
+    }
     return valueResult(owner);
   }),
 };

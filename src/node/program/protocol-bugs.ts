@@ -23,13 +23,16 @@ const lostAck: ProtocolBug = {
   plant: (step) => (state, event) => {
     const next = step(state, event);
     const { role } = next.state;
-    if (role.name !== 'leader' || role.pending.length === 0) return next;
+    if (role.name !== 'leader' || role.pending.length === 0) {
+      return next;
+    }
     const earlyAcks: Effect[] = [];
     for (const { index, origin, requestId } of role.pending.slice(role.pending.first, role.pending.last)) {
       const reply = { ok: true, index, position: positionOf(next.state, index) } as const;
       const afterWrite = next.state.lastWrite;
-      if (origin === state.config.id) earlyAcks.push({ type: 'reply', requestId, reply, afterWrite });
-      else {
+      if (origin === state.config.id) {
+        earlyAcks.push({ type: 'reply', requestId, reply, afterWrite });
+      } else {
         const message = {
           kind: 'forward-responses',
           term: next.state.term,
@@ -58,7 +61,9 @@ const staleRead: ProtocolBug = {
   workload: 'register',
   nemeses: ['partition'],
   plant: (step) => (state, event) => {
-    if (event.type !== 'read') return step(state, event);
+    if (event.type !== 'read') {
+      return step(state, event);
+    }
     const reply = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
     return { state, effects: [{ type: 'reply', requestId: event.requestId, reply, afterWrite: 0 }] };
   },
@@ -75,7 +80,9 @@ const forgottenVote: ProtocolBug = {
   options: { 'election-timeout': '300ms..305ms' },
   plant: (step) => (state, event) => {
     const append = event.type === 'receive' && event.message.kind === 'append-entries' ? event.message : null;
-    if (append !== null && state.role.name === 'leader' && append.term === state.term) return { state, effects: [] };
+    if (append !== null && state.role.name === 'leader' && append.term === state.term) {
+      return { state, effects: [] };
+    }
     const next = step(state, event);
     const effects = next.effects.map((effect) =>
       effect.type === 'persist' ? { ...effect, write: { ...effect.write, votedFor: null } } : effect,
@@ -122,11 +129,15 @@ function skipJointConsensus({ state, effects }: Transition, joint: Configuration
       configurations: state.configurations.with(-1, { index: log.last, configuration: settled }),
     },
     effects: effects.flatMap((effect): Effect[] => {
-      if (effect.type === 'configure') return [{ ...effect, configuration: settled }];
+      if (effect.type === 'configure') {
+        return [{ ...effect, configuration: settled }];
+      }
       if (effect.type === 'persist') {
         return [{ ...effect, write: { ...effect.write, entries: replaceJoint(effect.write.entries) } }];
       }
-      if (effect.type !== 'send' || effect.message.kind !== 'append-entries') return [effect];
+      if (effect.type !== 'send' || effect.message.kind !== 'append-entries') {
+        return [effect];
+      }
       const message = { ...effect.message, entries: replaceJoint(effect.message.entries) };
       return isMember(effect.to) ? [{ ...effect, message }] : [];
     }),
@@ -144,10 +155,14 @@ const snapshotSessionLossBug: ProtocolBug = {
   plant: (step) => (state, event) => {
     const next = step(state, event);
     const { logStart, commitIndex } = state;
-    if (logStart.index === 0 || commitIndex !== logStart.index) return next;
+    if (logStart.index === 0 || commitIndex !== logStart.index) {
+      return next;
+    }
     let skipped = 0;
     const effects = next.effects.map((effect): Effect => {
-      if (effect.type !== 'deliver') return effect;
+      if (effect.type !== 'deliver') {
+        return effect;
+      }
       const remaining = effect.deliveries.filter(({ index }) => index > commitIndex + 1);
       skipped += effect.deliveries.length - remaining.length;
       return {
@@ -170,15 +185,21 @@ const forgottenSessions: ProtocolBug = {
   nemeses: ['kill:every=3:for=1', 'transfer:every=3:hops=10'],
   plant: (step) => (state, event) => {
     const { role } = state;
-    if (role.name !== 'leader') return step(state, event);
+    if (role.name !== 'leader') {
+      return step(state, event);
+    }
     const stripSessions = (requests: readonly ClientRequest[]): readonly ClientRequest[] =>
       requests.map((pending) =>
         pending.request.type === 'broadcast' && (pending.request.stamp?.session ?? role.termStart) < role.termStart
           ? { ...pending, request: { ...pending.request, stamp: null } }
           : pending,
       );
-    if (event.type === 'request') return step(state, { ...event, requests: stripSessions(event.requests) });
-    if (event.type !== 'receive' || event.message.kind !== 'forward') return step(state, event);
+    if (event.type === 'request') {
+      return step(state, { ...event, requests: stripSessions(event.requests) });
+    }
+    if (event.type !== 'receive' || event.message.kind !== 'forward') {
+      return step(state, event);
+    }
     return step(state, { ...event, message: { ...event.message, requests: stripSessions(event.message.requests) } });
   },
 };
@@ -238,7 +259,9 @@ type Candidate = State['role'] & { readonly name: 'candidate' | 'pre-candidate' 
 
 /** Returns the candidate role with the event's vote added, or null if the event carries no vote for this candidate. */
 function withVote({ role, term }: State, event: Event): Candidate | null {
-  if (event.type !== 'receive' || (role.name !== 'candidate' && role.name !== 'pre-candidate')) return null;
+  if (event.type !== 'receive' || (role.name !== 'candidate' && role.name !== 'pre-candidate')) {
+    return null;
+  }
   const { from, message } = event;
   const isVote =
     role.name === 'candidate'
@@ -250,13 +273,17 @@ function withVote({ role, term }: State, event: Event): Candidate | null {
 /** Modifies a leader's state so that all voters appear unresponsive if any one of them is. */
 function markAllUnresponsive(state: State, voters: readonly string[]): State {
   const { role, config } = state;
-  if (role.name !== 'leader') return state;
+  if (role.name !== 'leader') {
+    return state;
+  }
   const members = latestConfiguration(state).map(({ id }) => id);
   const isSilent = role.progress.some(({ missedQuorumChecks }, index) => {
     const member = members[index] ?? '';
     return missedQuorumChecks > 0 && member !== config.id && voters.includes(member);
   });
-  if (!isSilent) return state;
+  if (!isSilent) {
+    return state;
+  }
   const progress = role.progress.map((follower) => ({ ...follower, missedQuorumChecks: 1 }));
   return { ...state, role: { ...role, progress } };
 }

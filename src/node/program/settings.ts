@@ -87,7 +87,9 @@ export function limitsFromText(text: string): Partial<NodeLimits> {
     pairs.map((pair) => {
       const [, name = '', value = ''] = /^(\w+)=(\d+)$/.exec(pair) ?? [];
       const min = Object.hasOwn(minLimits, name) ? minLimits[name as keyof NodeLimits] : Number.NaN;
-      if (Number.isSafeInteger(Number(value)) && Number(value) >= min) return [name, Number(value)];
+      if (Number.isSafeInteger(Number(value)) && Number(value) >= min) {
+        return [name, Number(value)];
+      }
       const names = Object.entries(minLimits).map(([limitName, minimum]) => `${limitName} (at least ${minimum})`);
       throw new ChaosError('bad-settings', `invalid node limit: ${pair}`, {
         remedy: `Valid limits: ${names.join(', ')}.`,

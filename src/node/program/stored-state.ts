@@ -55,8 +55,11 @@ export class StoredState {
       return stored;
     }
     for (const { position, payload, end } of readRecords(bytes)) {
-      if (stored.#endOffset === 0) state.restore(payload);
-      else state.apply({ position, payload });
+      if (stored.#endOffset === 0) {
+        state.restore(payload);
+      } else {
+        state.apply({ position, payload });
+      }
       stored.position = position;
       stored.#endOffset = end;
     }
@@ -71,7 +74,9 @@ export class StoredState {
   add({ position, payload }: DeliveredMessage): void {
     this.#pending.push(encodeRecord(position, payload));
     this.#lastPendingPosition = position;
-    if (this.error === null) this.#writing ??= this.#write();
+    if (this.error === null) {
+      this.#writing ??= this.#write();
+    }
   }
 
   /** Replaces the file with a full copy of the current state. */
@@ -101,7 +106,9 @@ export class StoredState {
   async #open(): Promise<DiskFile> {
     const { clock, disk } = this.#options;
     const before = this.#file;
-    if (before !== null) await toPromise<void>(clock, (done) => before.close(done));
+    if (before !== null) {
+      await toPromise<void>(clock, (done) => before.close(done));
+    }
     const file = await toPromise<DiskFile>(clock, (done) => disk.open(this.#path, done));
     this.#file = file;
     return file;
@@ -143,7 +150,9 @@ function* readRecords(bytes: Uint8Array): Generator<DeliveredMessage & { readonl
     const position = reader.u53();
     const length = reader.u32();
     const end = start + headerBytes + length;
-    if (end > bytes.length || checksum(bytes, start + checksumBytes, end) !== sum) return;
+    if (end > bytes.length || checksum(bytes, start + checksumBytes, end) !== sum) {
+      return;
+    }
     yield { position, payload: bytes.subarray(end - length, end), end };
     start = end;
   }

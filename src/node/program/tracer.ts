@@ -35,7 +35,9 @@ export class Tracer implements DriverTrace {
   }
 
   onStep(before: State, after: State): void {
-    if (!this.#hasStepped) this.#traceRecovery(before);
+    if (!this.#hasStepped) {
+      this.#traceRecovery(before);
+    }
     this.#hasStepped = true;
     if (before.role !== after.role || before.term !== after.term) {
       const previous = roleOf(before);
@@ -51,8 +53,12 @@ export class Tracer implements DriverTrace {
       const installed = index > before.commitIndex && index <= after.commitIndex;
       this.#write({ event: 'snapshot', index, installed, term, members: toTracedMembers(configuration), position });
     }
-    if (before.log !== after.log) this.#traceLogChange(before, after);
-    if (before.durableIndex !== after.durableIndex) this.#write({ event: 'durable', index: after.durableIndex });
+    if (before.log !== after.log) {
+      this.#traceLogChange(before, after);
+    }
+    if (before.durableIndex !== after.durableIndex) {
+      this.#write({ event: 'durable', index: after.durableIndex });
+    }
     if (before.commitIndex !== after.commitIndex) {
       const { term, commitIndex, applied } = after;
       this.#write({ event: 'commit', term, commitIndex, position: applied.position });
@@ -73,7 +79,9 @@ export class Tracer implements DriverTrace {
     let lastTerm = logStart.term;
     for (let index = log.first; index <= log.last; index++) {
       const entryTerm = log.get(index).term;
-      if (entryTerm !== lastTerm) terms.push([index, entryTerm]);
+      if (entryTerm !== lastTerm) {
+        terms.push([index, entryTerm]);
+      }
       lastTerm = entryTerm;
     }
     this.#write({
@@ -100,18 +108,27 @@ export class Tracer implements DriverTrace {
     while (
       last >= log.first &&
       !(last >= previous.first && last <= previous.last && previous.get(last) === log.get(last))
-    )
+    ) {
       last--;
-    if (previous.last > last && log.first <= previous.last) this.#write({ event: 'truncate', index: last });
-    if (log.last === last) return;
+    }
+    if (previous.last > last && log.first <= previous.last) {
+      this.#write({ event: 'truncate', index: last });
+    }
+    if (log.last === last) {
+      return;
+    }
     const entries = log.slice(last + 1, log.last).map((entry) => this.#toTracedEntry(entry));
     this.#write({ event: 'append', index: last + 1, entries });
   }
 
   #toTracedEntry(entry: Entry): TracedEntry {
     const { kind, term } = entry;
-    if (kind === 'configuration') return { term, summary: kind, members: toTracedMembers(entry.configuration) };
-    if (kind === 'message') return { term, summary: this.#formatPayload(entry.payload) };
+    if (kind === 'configuration') {
+      return { term, summary: kind, members: toTracedMembers(entry.configuration) };
+    }
+    if (kind === 'message') {
+      return { term, summary: this.#formatPayload(entry.payload) };
+    }
     return { term, summary: kind === 'noop' || kind === 'log-id' ? 'no-op' : kind };
   }
 
@@ -126,7 +143,9 @@ function roleOf(state: State): { role: State['role']['name']; leader: string | n
 }
 
 function contentOf(message: Message): { readonly entries?: number; readonly granted?: boolean } {
-  if (message.kind === 'append-entries' && message.entries.length > 0) return { entries: message.entries.length };
+  if (message.kind === 'append-entries' && message.entries.length > 0) {
+    return { entries: message.entries.length };
+  }
   return message.kind === 'vote' || message.kind === 'prevote' ? { granted: message.granted } : {};
 }
 

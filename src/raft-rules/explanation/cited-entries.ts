@@ -86,8 +86,12 @@ export class CitedEntries {
 
   /** Called for each entry that a node appends. */
   onAppend(timeNs: number, index: number, { term, summary }: AppendTrace['entries'][number]): void {
-    if (this.#queries.length === 0 && index !== this.#index) return;
-    if (this.all.some((entry) => entry.index === index && entry.term === term)) return;
+    if (this.#queries.length === 0 && index !== this.#index) {
+      return;
+    }
+    if (this.all.some((entry) => entry.index === index && entry.term === term)) {
+      return;
+    }
     if (index === this.#index) {
       this.#add({ index, term, operation: null });
       return;
@@ -101,17 +105,23 @@ export class CitedEntries {
     );
     const [exact] = matching;
     const query = exact ?? inWindow.find(({ key }) => key !== null && entryValues.has(key));
-    if (query === undefined) return;
+    if (query === undefined) {
+      return;
+    }
     query.remainingMatches--;
     this.#add({ index, term, operation: query.operation });
     for (const { operation } of matching) {
-      if (operation !== null) addToList(this.#exact, operation, { index, term, operation });
+      if (operation !== null) {
+        addToList(this.#exact, operation, { index, term, operation });
+      }
     }
   }
 
   #add(entry: CitedEntry): void {
     this.all.push(entry);
-    if (entry.operation === null || this.#cited.has(entry.operation.invocation.index)) this.primary.push(entry);
+    if (entry.operation === null || this.#cited.has(entry.operation.invocation.index)) {
+      this.primary.push(entry);
+    }
   }
 
   /**
@@ -134,9 +144,15 @@ function keyOf({ invocation, completion }: Pair): string | null {
 
 /** The values that an operation wrote, one group for each write. Empty for reads. */
 function valuesWritten({ f, key, value }: Operation): string[][] {
-  if (f === 'read' || f === 'deliveries') return [];
-  if (typeof value === 'string') return [[JSON.stringify(value)]];
-  if (isRecord(value) && typeof value['message'] === 'string') return [[JSON.stringify(value['message'])]];
+  if (f === 'read' || f === 'deliveries') {
+    return [];
+  }
+  if (typeof value === 'string') {
+    return [[JSON.stringify(value)]];
+  }
+  if (isRecord(value) && typeof value['message'] === 'string') {
+    return [[JSON.stringify(value['message'])]];
+  }
   if (Array.isArray(value) && value.every(Array.isArray)) {
     return value.filter(([part]) => part !== 'r').map(([, ...written]) => scalarsIn(written));
   }
@@ -145,6 +161,8 @@ function valuesWritten({ f, key, value }: Operation): string[][] {
 }
 
 function scalarsIn(value: unknown): string[] {
-  if (Array.isArray(value) || isRecord(value)) return Object.values(value).flatMap(scalarsIn);
+  if (Array.isArray(value) || isRecord(value)) {
+    return Object.values(value).flatMap(scalarsIn);
+  }
   return value === undefined || value === null ? [] : [JSON.stringify(value)];
 }

@@ -66,7 +66,9 @@ export class ClusterView {
    */
   replicasOf(index: number, term: number): string[] {
     const hasEntry = ({ name, log, durable, commit }: NodeView): boolean => {
-      if (!this.isExact && (this.#accepted.get(name)?.index ?? 0) >= index) return true;
+      if (!this.isExact && (this.#accepted.get(name)?.index ?? 0) >= index) {
+        return true;
+      }
       const entry = log.get(index);
       return entry === undefined ? commit >= index : entry.term === term && (durable >= index || !this.isExact);
     };
@@ -86,12 +88,16 @@ export class ClusterView {
 
   apply(event: TraceEvent): void {
     const node = this.#nodes.get(event.node);
-    if (node === undefined) return;
+    if (node === undefined) {
+      return;
+    }
     switch (event.event) {
       case 'start':
         node.role = 'follower';
         node.pendingSnapshot = null;
-        for (const collection of [node.lastResponseNs, node.votesFor, node.prevotesFor]) collection.clear();
+        for (const collection of [node.lastResponseNs, node.votesFor, node.prevotesFor]) {
+          collection.clear();
+        }
         return;
       case 'recovered':
         this.#recover(node, event);
@@ -121,37 +127,56 @@ export class ClusterView {
         node.last = Math.max(node.last, event.index);
         if (event.installed) {
           // A snapshot from the leader replaces the node's own entries, because they may differ from the leader's.
-          for (const index of node.log.keys()) if (index <= event.index) node.log.delete(index);
+          for (const index of node.log.keys()) {
+            if (index <= event.index) {
+              node.log.delete(index);
+            }
+          }
           node.durable = Math.max(node.durable, event.index);
         }
         node.commit = Math.max(node.commit, event.index);
         return;
       case 'send':
       case 'drop':
-        if (event.kind === 'vote' && event.granted === true) node.votes.set(event.term, event.to);
-        if (event.kind === 'request-vote') node.votes.set(event.term, node.name);
-        if (event.kind === 'request-prevote') node.prevotesFor.clear();
-        if (event.kind === 'append-accepted' && (event.index ?? 0) > 0) node.pendingSnapshot = null;
+        if (event.kind === 'vote' && event.granted === true) {
+          node.votes.set(event.term, event.to);
+        }
+        if (event.kind === 'request-vote') {
+          node.votes.set(event.term, node.name);
+        }
+        if (event.kind === 'request-prevote') {
+          node.prevotesFor.clear();
+        }
+        if (event.kind === 'append-accepted' && (event.index ?? 0) > 0) {
+          node.pendingSnapshot = null;
+        }
         return;
       case 'receive':
-        if (followerResponseKinds.includes(event.kind) && event.term === node.term)
+        if (followerResponseKinds.includes(event.kind) && event.term === node.term) {
           node.lastResponseNs.set(event.from, event.time);
-        if (event.kind === 'append-accepted') this.#accept(event.from, event.term, event.index ?? 0);
+        }
+        if (event.kind === 'append-accepted') {
+          this.#accept(event.from, event.term, event.index ?? 0);
+        }
         if (event.kind === 'vote' && event.granted === true) {
           node.votesFor.set(event.term, (node.votesFor.get(event.term) ?? new Set()).add(event.from));
         }
         // Ignore late responses to earlier prevote requests, as the protocol does.
-        if (event.kind === 'prevote' && event.granted === true && event.term === node.term + 1)
+        if (event.kind === 'prevote' && event.granted === true && event.term === node.term + 1) {
           node.prevotesFor.add(event.from);
-        if (event.kind === 'install-snapshot' && event.term >= node.term)
+        }
+        if (event.kind === 'install-snapshot' && event.term >= node.term) {
           node.pendingSnapshot = { from: event.from, index: event.index ?? 0 };
+        }
         return;
     }
   }
 
   #accept(node: string, term: number, index: number): void {
     const before = this.#accepted.get(node);
-    if (before?.term !== term || before.index < index) this.#accepted.set(node, { term, index });
+    if (before?.term !== term || before.index < index) {
+      this.#accepted.set(node, { term, index });
+    }
   }
 
   /** Returns the first index up to `upTo` at which the node's log and the leader's log have different terms, or null if there is none. */
@@ -159,7 +184,9 @@ export class ClusterView {
     for (let index = Math.max(node.matchedIndex, upTo - maxEntries) + 1; index <= upTo; index++) {
       const nodeEntry = node.log.get(index);
       const leaderEntry = leader.log.get(index);
-      if (nodeEntry !== undefined && leaderEntry !== undefined && nodeEntry.term !== leaderEntry.term) return index;
+      if (nodeEntry !== undefined && leaderEntry !== undefined && nodeEntry.term !== leaderEntry.term) {
+        return index;
+      }
       node.matchedIndex = index;
     }
     return null;
@@ -172,11 +199,15 @@ export class ClusterView {
   #recover(node: NodeView, { term, votedFor, index: last, snapshot, terms }: RecoveredTrace): void {
     truncate(node, last);
     Object.assign(node, { term, last, durable: last, commit: snapshot, matchedIndex: 0 });
-    if (votedFor && !node.votes.has(term)) node.votes.set(term, votedFor);
+    if (votedFor && !node.votes.has(term)) {
+      node.votes.set(term, votedFor);
+    }
     for (const [offset, [from, entryTerm]] of terms.entries()) {
       const until = terms[offset + 1]?.[0] ?? last + 1;
       for (let index = Math.max(from, 1, last - maxEntries + 1); index < until; index++) {
-        if (node.log.get(index)?.term !== entryTerm) node.log.set(index, this.#entry(index, entryTerm));
+        if (node.log.get(index)?.term !== entryTerm) {
+          node.log.set(index, this.#entry(index, entryTerm));
+        }
       }
     }
   }
@@ -212,7 +243,9 @@ function append(node: NodeView, { index, entries }: AppendTrace): void {
 }
 
 function truncate(node: NodeView, after: number): void {
-  for (let index = node.last; index > after; index--) node.log.delete(index);
+  for (let index = node.last; index > after; index--) {
+    node.log.delete(index);
+  }
   node.last = Math.min(node.last, after);
   node.durable = Math.min(node.durable, after);
   node.matchedIndex = Math.min(node.matchedIndex, after);

@@ -24,7 +24,9 @@ export class ExplanationContext {
 
   /** Returns true only the first time it is called with a given string. This keeps the explanation from repeating itself. */
   isFirstMention(key: string): boolean {
-    if (this.#mentioned.has(key)) return false;
+    if (this.#mentioned.has(key)) {
+      return false;
+    }
     this.#mentioned.add(key);
     return true;
   }
@@ -35,8 +37,12 @@ export class ExplanationContext {
    */
   describeMissingQuorum(index: number, term: number): string {
     const replicas = this.view.replicasOf(index, term);
-    if (this.view.nodes.some((node) => this.view.isMajority(replicas, node))) this.#replicated.add(`${index} ${term}`);
-    if (this.#replicated.has(`${index} ${term}`)) return '';
+    if (this.view.nodes.some((node) => this.view.isMajority(replicas, node))) {
+      this.#replicated.add(`${index} ${term}`);
+    }
+    if (this.#replicated.has(`${index} ${term}`)) {
+      return '';
+    }
     const subject = replicas.length === 0 ? 'no node' : `only ${formatList(replicas)}`;
     return `, although ${subject} ${replicas.length > 1 ? 'have' : 'has'} entry ${index} on disk`;
   }
@@ -48,11 +54,15 @@ export class ExplanationContext {
   describeStaleRead(node: NodeView, sinceNs: number): string {
     // Do not call the read stale if the node has restarted since the read began. It may have responded before the restart, so its current commit
     // index proves nothing.
-    if ((this.startedNs.get(node.name) ?? 0) > sinceNs) return '';
+    if ((this.startedNs.get(node.name) ?? 0) > sinceNs) {
+      return '';
+    }
     const missing = this.cited.all.find(
       ({ index }) => index > node.commit && (this.committedNs.get(index) ?? Number.POSITIVE_INFINITY) < sinceNs,
     );
-    if (missing === undefined) return '';
+    if (missing === undefined) {
+      return '';
+    }
     const newest = this.view.nodes.reduce(
       (first, candidate) => (candidate.role === 'leader' && candidate.term > first.term ? candidate : first),
       node,

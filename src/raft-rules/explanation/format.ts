@@ -17,7 +17,9 @@ export function formatTracedEntry(index: number, { term, summary }: TracedEntry)
 /** Returns a clause saying that an entry holds some, but not all, of a client's transaction, which is then not atomic. Otherwise, returns an empty string. */
 export function describeSplit({ summary }: TracedEntry, operation: Pair | null): string {
   const { f, value, process } = operation?.invocation ?? {};
-  if (f !== 'txn' || !Array.isArray(value) || !value.every(Array.isArray)) return '';
+  if (f !== 'txn' || !Array.isArray(value) || !value.every(Array.isArray)) {
+    return '';
+  }
   const parts = value.map(([name, ...rest]) => [name, ...rest.map((item) => JSON.stringify(item))].join(' '));
   const stored = summary.replace(/^txn /, '').split(', ');
   const isSplit = stored.length < parts.length && stored.every((part) => parts.includes(part));

@@ -36,28 +36,40 @@ export class MessageTracker {
     const { event, id } = message;
     const sent = this.#inFlight.get(id);
     if (event === 'receive') {
-      if (sent === undefined) this.#receivedEarly.add(id);
+      if (sent === undefined) {
+        this.#receivedEarly.add(id);
+      }
       this.#inFlight.delete(id);
       return sent === undefined ? [] : [deliveredStep(timeNs, sent.sentNs, message, sent.description)];
     }
     const description = describeMessage(this.#context, node, message);
-    if (event === 'drop') return [lostStep(timeNs, message, description)];
-    if (this.#receivedEarly.delete(id)) return [deliveredStep(timeNs, timeNs, message, description)];
+    if (event === 'drop') {
+      return [lostStep(timeNs, message, description)];
+    }
+    if (this.#receivedEarly.delete(id)) {
+      return [deliveredStep(timeNs, timeNs, message, description)];
+    }
     const inFlight = { sentNs: timeNs, message, description };
     this.#inFlight.set(id, inFlight);
     const isAck = message.kind === 'append-accepted' && description.isViolation !== true;
-    if (isAck && this.#context.view.isExact) this.#uncheckedAcks.push(inFlight);
+    if (isAck && this.#context.view.isExact) {
+      this.#uncheckedAcks.push(inFlight);
+    }
     return [];
   }
 
   /** Checks the AppendEntries acknowledgements sent before `timeNs`. By now, all trace lines that share their timestamp have been seen. */
   advanceTo(timeNs: number): void {
     const [oldestAck] = this.#uncheckedAcks;
-    if (oldestAck === undefined || oldestAck.sentNs >= timeNs) return;
+    if (oldestAck === undefined || oldestAck.sentNs >= timeNs) {
+      return;
+    }
     for (const sent of this.#uncheckedAcks.splice(0)) {
       const { from, term, index } = sent.message;
       const sender = this.#context.view.node(from);
-      if (sender === undefined || sender.term !== term || sender.durable >= (index ?? 0)) continue;
+      if (sender === undefined || sender.term !== term || sender.durable >= (index ?? 0)) {
+        continue;
+      }
       sent.description = describeFalseAck(
         this.#context,
         sent.message,
@@ -159,7 +171,9 @@ function describeVote({ votes }: NodeView, { from, to, term, granted }: MessageT
     return { text: `${from} denies ${to} its vote in term ${term}`, priority: 3, groupKey: `refusal ${from} ${to}` };
   }
   const other = votes.get(term);
-  if (other === undefined || other === to) return { text: `${from} votes for ${to} in term ${term}`, priority: 2 };
+  if (other === undefined || other === to) {
+    return { text: `${from} votes for ${to} in term ${term}`, priority: 2 };
+  }
   const before = other === from ? 'itself' : other;
   const text = `${from} votes for ${to} in term ${term}, although it already voted for ${before} in that term`;
   return { text, priority: 1, isViolation: true };
@@ -170,8 +184,9 @@ function describeAppend(
   { from, to, index, entries = 0 }: MessageTrace,
 ): MessageDescription {
   const last = index ?? 0;
-  if (entries === 0)
+  if (entries === 0) {
     return { text: `${from} sends ${to} a heartbeat`, priority: 6, groupKey: `heartbeat ${from} ${to}` };
+  }
   const isCited = cited.primary.some((entry) => entry.index <= last && entry.index > last - entries);
   return { text: `${from} sends ${to} ${formatEntryRange(last - entries + 1, last)}`, priority: isCited ? 2 : 5 };
 }
@@ -187,11 +202,13 @@ function describeRejection(
   const followerTerm = log.get(prevIndex)?.term;
   const leaderTerm = leader?.log.get(prevIndex)?.term;
   let reason = `does not have entry ${prevIndex}`;
-  if (prevIndex === 0 || (leader !== undefined && (leader.term < term || leader.role !== 'leader')))
+  if (prevIndex === 0 || (leader !== undefined && (leader.term < term || leader.role !== 'leader'))) {
     reason = `is already in term ${term}`;
-  else if (prevIndex > last) reason += `, because its log ends at ${last}`;
-  else if (followerTerm !== undefined && leaderTerm !== undefined && followerTerm !== leaderTerm)
+  } else if (prevIndex > last) {
+    reason += `, because its log ends at ${last}`;
+  } else if (followerTerm !== undefined && leaderTerm !== undefined && followerTerm !== leaderTerm) {
     reason = `has entry ${prevIndex} of term ${followerTerm} instead of term ${leaderTerm}`;
+  }
   return { text: `${from} rejects entries from ${to}: it ${reason}`, priority: 3, groupKey: `refusal ${from} ${to}` };
 }
 
@@ -203,7 +220,9 @@ function describeAck(context: ExplanationContext, sender: NodeView, message: Mes
   const { log, pendingSnapshot } = sender;
   const { from, to, index, term } = message;
   const upTo = index ?? 0;
-  if (upTo === 0) return { text: `${from} responds to ${to} without acknowledging any entry`, priority: 6 };
+  if (upTo === 0) {
+    return { text: `${from} responds to ${to} without acknowledging any entry`, priority: 6 };
+  }
   const isFirstMention = context.cited.primary.some(
     (entry) =>
       entry.index <= upTo &&
@@ -236,12 +255,20 @@ function findAckDiscrepancy(
   { to, index, term }: MessageTrace,
 ): string | null {
   const upTo = index ?? 0;
-  if (sender.term !== term) return null;
-  if (upTo > sender.last) return `its log ends at ${sender.last}`;
+  if (sender.term !== term) {
+    return null;
+  }
+  if (upTo > sender.last) {
+    return `its log ends at ${sender.last}`;
+  }
   const leader = view.node(to);
-  if (leader?.role !== 'leader' || leader.term !== term) return null;
+  if (leader?.role !== 'leader' || leader.term !== term) {
+    return null;
+  }
   const conflictIndex = view.findConflict(sender, leader, upTo);
-  if (conflictIndex === null) return null;
+  if (conflictIndex === null) {
+    return null;
+  }
   return `it has entry ${conflictIndex} of term ${sender.log.get(conflictIndex)?.term} instead of term ${leader.log.get(conflictIndex)?.term}`;
 }
 
@@ -260,6 +287,8 @@ function describeFalseAck(
     .map((entry) => context.isFirstMention(`false ${from} ${term} ${entry?.index}`))
     .includes(true);
   const text = `${description.text}, although ${reason}`;
-  if (isFirstMention) return { text, priority: 1, isViolation: true };
+  if (isFirstMention) {
+    return { text, priority: 1, isViolation: true };
+  }
   return { text, priority: 3, isViolation: true, groupKey: `false ${from} ${to}` };
 }

@@ -52,7 +52,9 @@ export class RaftExplainer implements TraceExplainer {
 
   addEvent(timeNs: number, event: TraceEvent): void {
     const node = this.#context.view.node(event.node);
-    if (node === undefined) return;
+    if (node === undefined) {
+      return;
+    }
     this.#nowNs = timeNs;
     this.#messages.advanceTo(timeNs);
     if (event.event === 'start') {
@@ -63,14 +65,17 @@ export class RaftExplainer implements TraceExplainer {
       this.#checkElectionStarts(node);
     }
     if (event.event === 'append') {
-      for (const [offset, entry] of event.entries.entries())
+      for (const [offset, entry] of event.entries.entries()) {
         this.#context.cited.onAppend(timeNs, event.index + offset, entry);
+      }
     } else {
       this.#explainEvent(node, event);
     }
     this.#context.view.apply(event);
     this.#checkElectionStarts(node);
-    if (event.event === 'append') this.#explainAppend(node, event.index, event.index + event.entries.length - 1);
+    if (event.event === 'append') {
+      this.#explainAppend(node, event.index, event.index + event.entries.length - 1);
+    }
   }
 
   /**
@@ -83,18 +88,25 @@ export class RaftExplainer implements TraceExplainer {
     // A retry after a leader change can put one request in the log several times. Treat the copies that a majority holds as the ones acknowledged to
     // the client. If there is no such copy, use them all.
     const replicated = entries.filter(({ index, term }) => this.#context.describeMissingQuorum(index, term) === '');
-    for (const { index, term } of replicated.length > 0 ? replicated : entries)
+    for (const { index, term } of replicated.length > 0 ? replicated : entries) {
       this.#acknowledged.set(`${index} ${term}`, pair);
+    }
     const node = this.#context.view.node(completion?.node ?? invocation.node ?? '');
-    if (node === undefined || invocation.f === 'deliveries') return '';
-    if (isRead(invocation)) return this.#context.describeStaleRead(node, invocation.time ?? 0);
+    if (node === undefined || invocation.f === 'deliveries') {
+      return '';
+    }
+    if (isRead(invocation)) {
+      return this.#context.describeStaleRead(node, invocation.time ?? 0);
+    }
     const violations = entries.map(({ index, term }) => this.#context.describeMissingQuorum(index, term));
     return violations.includes('') ? '' : (violations[0] ?? '');
   }
 
   /** Reports the messages that never arrived. */
   finish(nowNs: number): void {
-    for (const step of this.#messages.lostMessages(nowNs)) this.#emit(step);
+    for (const step of this.#messages.lostMessages(nowNs)) {
+      this.#emit(step);
+    }
   }
 
   #explainEvent(node: NodeView, event: TraceEvent): void {
@@ -123,7 +135,9 @@ export class RaftExplainer implements TraceExplainer {
       case 'send':
       case 'receive':
       case 'drop':
-        for (const step of this.#messages.record(this.#nowNs, node, event)) this.#emit(step);
+        for (const step of this.#messages.record(this.#nowNs, node, event)) {
+          this.#emit(step);
+        }
         return;
       case 'append':
       case 'start':
@@ -132,7 +146,9 @@ export class RaftExplainer implements TraceExplainer {
   }
 
   #explainRestart({ name, durable }: NodeView, { boot, term, index, snapshot }: RecoveredTrace): void {
-    if (boot === 1) return;
+    if (boot === 1) {
+      return;
+    }
     const violation = durable > index ? `, although entry ${durable} was durable` : '';
     const from = snapshot > 0 ? `the snapshot up to entry ${snapshot} and ` : '';
     const text = `${name} restarts in term ${term}, from ${from}a log up to entry ${index}${violation}`;
@@ -170,9 +186,14 @@ export class RaftExplainer implements TraceExplainer {
       !isJoint &&
       prevotesFor.size > 0 &&
       this.#context.view.isMajority([name, ...prevotesFor], node);
-    if (!isElectable) this.#electable.delete(name);
-    else if (last === undefined) this.#electable.set(name, this.#nowNs);
-    else if (this.#nowNs - last > slowAfterNs && this.#context.isFirstMention(`${name} could lead term ${term + 1}`)) {
+    if (!isElectable) {
+      this.#electable.delete(name);
+    } else if (last === undefined) {
+      this.#electable.set(name, this.#nowNs);
+    } else if (
+      this.#nowNs - last > slowAfterNs &&
+      this.#context.isFirstMention(`${name} could lead term ${term + 1}`)
+    ) {
       const text = `${name} does not start an election in term ${term + 1}, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`;
       this.#emitEvent(name, 1, text, { isViolation: true });
     }
@@ -184,7 +205,9 @@ export class RaftExplainer implements TraceExplainer {
    */
   #describeVotes(node: NodeView, term: number): { readonly text: string; readonly violation: string } {
     const voters = node.voters ?? this.#context.view.nodes.map(({ name }) => name);
-    if (node.isJoint || !voters.includes(node.name)) return { text: '', violation: '' };
+    if (node.isJoint || !voters.includes(node.name)) {
+      return { text: '', violation: '' };
+    }
     const supporters = [node.name, ...(node.votesFor.get(term) ?? [])].filter((name) => voters.includes(name));
     const text = voters.length === 1 ? '' : ` with ${supporters.length} of ${voters.length} votes`;
     return {
@@ -199,12 +222,15 @@ export class RaftExplainer implements TraceExplainer {
     const other = view.nodes.find(
       (candidate) => candidate !== node && candidate.role === 'leader' && candidate.term === term,
     );
-    if (other !== undefined) return `, although ${other.name} is also leader of that term`;
+    if (other !== undefined) {
+      return `, although ${other.name} is also leader of that term`;
+    }
     for (const { index, term: entryTerm } of cited.all) {
       const committer = view.nodes.find(({ commit, log }) => commit >= index && log.get(index)?.term === entryTerm);
       const isMissing = node.commit < index && node.log.get(index)?.term !== entryTerm;
-      if (committer !== undefined && entryTerm < term && isMissing)
+      if (committer !== undefined && entryTerm < term && isMissing) {
         return `, although it is missing entry ${index}, which ${committer.name} has committed`;
+      }
     }
     return '';
   }
@@ -231,7 +257,9 @@ export class RaftExplainer implements TraceExplainer {
     for (const citedEntry of cited.all.filter(({ index }) => index >= from && index <= to)) {
       const { index, term } = citedEntry;
       const entry = node.log.get(index);
-      if (entry?.term !== term) continue;
+      if (entry?.term !== term) {
+        continue;
+      }
       const isLeader = node.role === 'leader';
       const violation =
         isLeader && cited.primary.includes(citedEntry) ? describeSplit(entry, citedEntry.operation) : '';
@@ -241,10 +269,13 @@ export class RaftExplainer implements TraceExplainer {
   }
 
   #explainDurable({ name, role, durable, log }: NodeView, upTo: number): void {
-    if (role !== 'leader') return;
+    if (role !== 'leader') {
+      return;
+    }
     for (const { index, term } of this.#context.cited.primary) {
-      if (index > durable && index <= upTo && log.get(index)?.term === term)
+      if (index > durable && index <= upTo && log.get(index)?.term === term) {
         this.#emitEvent(name, 3, `${name} syncs entry ${index} to disk`, { isCited: true });
+      }
     }
   }
 
@@ -253,9 +284,13 @@ export class RaftExplainer implements TraceExplainer {
     const committed = cited.all.filter(({ index }) => index > node.commit && index <= upTo);
     for (const index of new Set(committed.map((entry) => entry.index))) {
       const entry = node.log.get(index);
-      if (entry === undefined) continue;
+      if (entry === undefined) {
+        continue;
+      }
       const isFirst = !committedNs.has(index);
-      if (isFirst) committedNs.set(index, this.#nowNs);
+      if (isFirst) {
+        committedNs.set(index, this.#nowNs);
+      }
       // Flag the commit as a violation if the entry is not durable on a majority. Do so only when all timestamps come from a single clock. With clock
       // skew, a correct commit may appear to happen before the other nodes stored the entry.
       const missingQuorum = isFirst ? this.#context.describeMissingQuorum(index, entry.term) : '';

@@ -56,8 +56,11 @@ export class CallerMonitor {
    */
   started(node: NodeId, { log }: State, isNew: boolean): void {
     if (isNew) {
-      for (const entry of log.slice(log.first, log.last))
-        if (entry.kind === 'message') this.#adjustAllowedDeliveries(fingerprintOf(entry.payload), 1);
+      for (const entry of log.slice(log.first, log.last)) {
+        if (entry.kind === 'message') {
+          this.#adjustAllowedDeliveries(fingerprintOf(entry.payload), 1);
+        }
+      }
     }
     const highestId = this.#incarnations.get(node)?.highestId ?? -1;
     this.#incarnations.set(node, {
@@ -71,31 +74,41 @@ export class CallerMonitor {
 
   stepped(node: NodeId, before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void {
     const incarnation = this.#incarnations.get(node);
-    if (incarnation === undefined) return;
+    if (incarnation === undefined) {
+      return;
+    }
     this.#committedPosition = Math.max(this.#committedPosition, after.applied.position);
     this.#check(checkStopsAfterFailure(node, this.#applicationOf(node).hasFailed));
     const logicalTime = ++this.#logicalTime;
     for (const event of events) {
-      if (event.type === 'request')
-        for (const { requestId } of event.requests) this.#trackRequest(node, incarnation, requestId);
-      else if (event.type === 'snapshot-stored' && event.origin === 'local')
+      if (event.type === 'request') {
+        for (const { requestId } of event.requests) {
+          this.#trackRequest(node, incarnation, requestId);
+        }
+      } else if (event.type === 'snapshot-stored' && event.origin === 'local') {
         this.#check(checkCompaction(node, event.snapshot.position, this.#applicationOf(node).persistedPosition));
-      else if (event.type === 'give-up')
-        for (const requestId of event.requestIds) incarnation.waiting.delete(requestId);
-      else if (event.type === 'read') {
+      } else if (event.type === 'give-up') {
+        for (const requestId of event.requestIds) {
+          incarnation.waiting.delete(requestId);
+        }
+      } else if (event.type === 'read') {
         this.#trackRequest(node, incarnation, event.requestId);
-        if (before.role.name === 'leader')
+        if (before.role.name === 'leader') {
           incarnation.reads.set(`${node} ${event.requestId}`, { logicalTime, nowMs: event.nowMs });
-      } else if (event.type === 'receive' && event.message.kind === 'forward-read')
+        }
+      } else if (event.type === 'receive' && event.message.kind === 'forward-read') {
         incarnation.reads.set(`${event.from} ${event.message.requestId}`, { logicalTime, nowMs: event.nowMs });
+      }
     }
     for (const effect of effects) {
-      if (effect.type === 'deliver')
-        for (const delivery of effect.deliveries) this.#checkDelivery(node, delivery, after);
-      else if (effect.type === 'reply') {
+      if (effect.type === 'deliver') {
+        for (const delivery of effect.deliveries) {
+          this.#checkDelivery(node, delivery, after);
+        }
+      } else if (effect.type === 'reply') {
         incarnation.waiting.delete(effect.requestId);
         this.#checkReadCompletion(incarnation, `${node} ${effect.requestId}`, effect.reply.ok, before, after);
-      } else if (effect.type === 'send' && effect.message.kind === 'read-index')
+      } else if (effect.type === 'send' && effect.message.kind === 'read-index') {
         this.#checkReadCompletion(
           incarnation,
           `${effect.to} ${effect.message.requestId}`,
@@ -103,10 +116,13 @@ export class CallerMonitor {
           before,
           after,
         );
+      }
     }
     const reason =
       stuckReason(after) ?? (this.#hasDroppedRequest(incarnation, before, after) ? 'the node dropped it' : null);
-    if (reason !== null) this.#check(stuckRequestViolation(node, reason));
+    if (reason !== null) {
+      this.#check(stuckRequestViolation(node, reason));
+    }
   }
 
   #trackRequest(node: NodeId, incarnation: Incarnation, requestId: number): void {
@@ -116,8 +132,9 @@ export class CallerMonitor {
   }
 
   message(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, { kind, term }: Message): void {
-    if (event !== 'send' || !(kind === 'append-accepted' || kind === 'append-rejected' || kind === 'snapshot-ack'))
+    if (event !== 'send' || !(kind === 'append-accepted' || kind === 'append-rejected' || kind === 'snapshot-ack')) {
       return;
+    }
     getOrCreate(this.#responseTimes, `${to} ${term}`, () => new Map()).set(from, ++this.#logicalTime);
     this.#latestTerm = Math.max(this.#latestTerm, term);
   }
@@ -130,7 +147,9 @@ export class CallerMonitor {
     const committed = this.#committedPosition;
     if (request === null) {
       return (result, applied) => {
-        if (!result.ok) return;
+        if (!result.ok) {
+          return;
+        }
         this.#check(checkReadFreshness(node, result.position, committed));
         this.#check(checkReadApplied(node, result.position, applied));
       };
@@ -138,12 +157,13 @@ export class CallerMonitor {
     const message = fingerprintOf(request.payload);
     this.#adjustAllowedDeliveries(message, 1);
     return (result) => {
-      if (result.ok)
+      if (result.ok) {
         this.#check(
           checkAckDelivered(node, result.position, this.#isDeliveredAt(result.position, message, request.stamp)),
         );
-      else if (result.definite)
+      } else if (result.definite) {
         this.#check(checkRejectedNotDelivered(node, this.#adjustAllowedDeliveries(message, -1) < 0));
+      }
     };
   }
 
@@ -155,7 +175,9 @@ export class CallerMonitor {
   /** Whether the message was delivered at this position. Payloads are not compared for session messages, because they may differ between retries. */
   #isDeliveredAt(position: number, message: number, stamp: SessionStamp | null): boolean {
     const delivered = this.#delivered[position - 1];
-    if (stamp === null) return delivered === message;
+    if (stamp === null) {
+      return delivered === message;
+    }
     return delivered !== undefined && (this.#sessionPositions.get(sessionKey(stamp)) ?? position) === position;
   }
 
@@ -179,18 +201,25 @@ export class CallerMonitor {
   /** Adjusts how many more times a message may be delivered, and returns the new count. */
   #adjustAllowedDeliveries(message: number, delta: number): number {
     const allowed = (this.#allowedDeliveries.get(message) ?? 0) + delta;
-    if (allowed === 0) this.#allowedDeliveries.delete(message);
-    else this.#allowedDeliveries.set(message, allowed);
+    if (allowed === 0) {
+      this.#allowedDeliveries.delete(message);
+    } else {
+      this.#allowedDeliveries.set(message, allowed);
+    }
     return allowed;
   }
 
   #checkDelivery(node: NodeId, { position, index, payload }: Delivery, { log }: State): void {
-    if (this.#delivered[position - 1] !== undefined) return;
+    if (this.#delivered[position - 1] !== undefined) {
+      return;
+    }
     const message = fingerprintOf(payload);
     this.#delivered[position - 1] = message;
     this.#check(checkRejectedNotDelivered(node, this.#adjustAllowedDeliveries(message, -1) < 0));
     const entry = index >= log.first && index <= log.last ? log.get(index) : null;
-    if (entry?.kind !== 'message' || entry.stamp === null) return;
+    if (entry?.kind !== 'message' || entry.stamp === null) {
+      return;
+    }
     const stamp = sessionKey(entry.stamp);
     this.#check(checkDeliveredOnce(node, position, this.#sessionPositions.get(stamp)));
     this.#sessionPositions.set(stamp, position);
@@ -204,13 +233,19 @@ export class CallerMonitor {
     const arrival = incarnation.reads.get(read);
     incarnation.reads.delete(read);
     const { role, term, config } = before;
-    if (arrival === undefined || !isServed || role.name !== 'leader') return;
+    if (arrival === undefined || !isServed || role.name !== 'leader') {
+      return;
+    }
     const leases = [before, after].map((state) => (state.role.name === 'leader' ? (state.role.leaseUntilMs ?? 0) : 0));
     // A read that arrived during the leader's lease needs no confirmation, because no other node can have been leader at that time. This holds even
     // if the read was served after the lease expired.
-    if (arrival.nowMs < Math.max(...leases)) return;
+    if (arrival.nowMs < Math.max(...leases)) {
+      return;
+    }
     // If there is no newer leader, the read is correct even without confirmation.
-    if (this.#latestTerm <= term) return;
+    if (this.#latestTerm <= term) {
+      return;
+    }
     const responses = [...(this.#responseTimes.get(`${config.id} ${term}`) ?? [])];
     const responders = responses.filter(([, last]) => last > arrival.logicalTime).map(([other]) => other);
     this.#check(checkReadQuorum(config.id, term, [config.id, ...responders], [before, after].map(latestConfiguration)));
@@ -222,7 +257,9 @@ export class CallerMonitor {
    */
   #hasDroppedRequest(incarnation: Incarnation, before: State, after: State): boolean {
     const hasNewTermOrRole = before.term !== after.term || before.role.name !== after.role.name;
-    if (incarnation.waiting.size === 0 || !(hasNewTermOrRole || ++incarnation.steps % 16 === 0)) return false;
+    if (incarnation.waiting.size === 0 || !(hasNewTermOrRole || ++incarnation.steps % 16 === 0)) {
+      return false;
+    }
     const tracked = trackedRequests(after);
     return [...incarnation.waiting].some((requestId) => !tracked.has(requestId));
   }
@@ -230,11 +267,17 @@ export class CallerMonitor {
 
 /** Explains why a waiting caller will never get a response. Returns null if no caller is stuck. */
 function stuckReason({ role, waitingReads, commitIndex }: State): string | null {
-  for (const { index } of waitingReads)
-    if (index <= commitIndex) return `its read waits for entry ${index}, which is already committed`;
-  if (role.name === 'follower' && role.leader === null && role.forwarded.length > 0)
+  for (const { index } of waitingReads) {
+    if (index <= commitIndex) {
+      return `its read waits for entry ${index}, which is already committed`;
+    }
+  }
+  if (role.name === 'follower' && role.leader === null && role.forwarded.length > 0) {
     return 'the request was forwarded to a leader that the node no longer follows';
-  if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) return null;
+  }
+  if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) {
+    return null;
+  }
   return role.confirmedRound === role.round ? 'its read needs a quorum, but no heartbeat round is in progress' : null;
 }
 
@@ -256,12 +299,24 @@ interface Incarnation {
 /** Returns the requests from this node's callers that the protocol has yet to answer and is still tracking. */
 function trackedRequests({ role, waitingReads, draining, config }: State): ReadonlySet<number> {
   const tracked = new Set([...waitingReads.map(({ requestId }) => requestId), ...(draining?.requestIds ?? [])]);
-  if (role.name === 'follower') for (const requestId of role.forwarded) tracked.add(requestId);
-  if (role.name !== 'leader') return tracked;
+  if (role.name === 'follower') {
+    for (const requestId of role.forwarded) {
+      tracked.add(requestId);
+    }
+  }
+  if (role.name !== 'leader') {
+    return tracked;
+  }
   const { pending, reads, transfer, change } = role;
   const requesters = [...pending.slice(pending.first, pending.last), ...reads, ...(change?.requesters ?? [])];
-  if (transfer !== null) requesters.push(transfer);
-  for (const { origin, requestId } of requesters) if (origin === config.id) tracked.add(requestId);
+  if (transfer !== null) {
+    requesters.push(transfer);
+  }
+  for (const { origin, requestId } of requesters) {
+    if (origin === config.id) {
+      tracked.add(requestId);
+    }
+  }
   return tracked;
 }
 
@@ -274,7 +329,9 @@ function sessionKey({ session, sequence }: SessionStamp): number {
 function fingerprintOf(payload: Uint8Array): number {
   let hash = 0x811c9dc5 ^ payload.length;
   const add = (from: number, to: number): void => {
-    for (let index = from; index < to; index++) hash = Math.imul(hash ^ payload[index]!, 0x01000193);
+    for (let index = from; index < to; index++) {
+      hash = Math.imul(hash ^ payload[index]!, 0x01000193);
+    }
   };
   const prefixLength = Math.min(payload.length, 48);
   add(0, prefixLength);

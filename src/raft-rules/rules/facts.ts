@@ -62,30 +62,40 @@ export class ProtocolHistory<E extends { readonly term: number }> {
 
   /** Records a node's initial members. The list is empty for a node that joins later. */
   recordInitialMembers(members: readonly TracedMember[]): void {
-    if (members.length > 0 && !this.#configurations.has(0)) this.#configurations.set(0, members);
+    if (members.length > 0 && !this.#configurations.has(0)) {
+      this.#configurations.set(0, members);
+    }
   }
 
   /** Records that a node has voted for `candidate`. The node persists its vote before replying to the candidate. */
   recordVote(node: string, candidate: string, term: number): void {
     const key = `${node} ${term}`;
     const earlier = this.#votes.get(key);
-    if (earlier === undefined) this.#votes.set(key, candidate);
-    else this.check(checkSingleVote(node, term, candidate, earlier));
+    if (earlier === undefined) {
+      this.#votes.set(key, candidate);
+    } else {
+      this.check(checkSingleVote(node, term, candidate, earlier));
+    }
   }
 
   recordElection(node: string, term: number, log: LogView): void {
     this.check(checkElectionSafety(node, term, this.#leaders.get(term)));
     this.#leaders.set(term, node);
     const last = this.#committed.get(this.lastCommitted);
-    if (last !== undefined) this.check(checkLeaderCompleteness(node, term, log, this.lastCommitted, last, last.node));
+    if (last !== undefined) {
+      this.check(checkLeaderCompleteness(node, term, log, this.lastCommitted, last, last.node));
+    }
   }
 
   recordEntry(node: string, index: number, entry: E, previousTerm: number): void {
     const key = entryKey(index, entry.term);
     const logged = { node, entry, previousTerm };
     const existing = this.#entries.get(key);
-    if (existing === undefined) this.#entries.set(key, logged);
-    else this.check(checkLogMatching(index, logged, existing, this.#kind.isSame));
+    if (existing === undefined) {
+      this.#entries.set(key, logged);
+    } else {
+      this.check(checkLogMatching(index, logged, existing, this.#kind.isSame));
+    }
   }
 
   recordCommit(node: string, index: number, entry: E, term: number): void {
@@ -97,38 +107,62 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     this.#committed.set(index, { entry, term, node });
     this.lastCommitted = Math.max(this.lastCommitted, index);
     const members = this.#kind.membersOf(entry);
-    if (members !== null) this.#configurations.set(index, members);
-    while (this.#committed.has(this.#contiguousIndex + 1)) this.#contiguousIndex++;
+    if (members !== null) {
+      this.#configurations.set(index, members);
+    }
+    while (this.#committed.has(this.#contiguousIndex + 1)) {
+      this.#contiguousIndex++;
+    }
   }
 
   /** Records that a node has delivered `position` messages up to a log index, or has a snapshot that covers them. */
   recordDelivery(node: string, index: number, position: number): void {
     const existing = this.#positions.get(index);
-    if (existing === undefined) this.#positions.set(index, { position, node });
-    else this.check(checkDeliveryCount(node, index, position, existing.position, existing.node));
+    if (existing === undefined) {
+      this.#positions.set(index, { position, node });
+    } else {
+      this.check(checkDeliveryCount(node, index, position, existing.position, existing.node));
+    }
   }
 
   recordSnapshot(node: string, index: number, term: number, members: readonly TracedMember[]): void {
     const entry = this.#committed.get(index)?.entry;
-    if (entry === undefined) return;
+    if (entry === undefined) {
+      return;
+    }
     this.check(checkSnapshotTerm(node, index, term, entry.term));
     // Check the members only if all committed entries up to the snapshot are known, because an unknown entry could be a configuration.
-    if (this.#contiguousIndex < index || members.length === 0) return;
+    if (this.#contiguousIndex < index || members.length === 0) {
+      return;
+    }
     const latest = Math.max(...[...this.#configurations.keys()].filter((existing) => existing <= index));
     const committed = this.#configurations.get(latest);
-    if (committed !== undefined) this.check(checkSnapshotMembers(node, index, members, committed));
+    if (committed !== undefined) {
+      this.check(checkSnapshotMembers(node, index, members, committed));
+    }
   }
 
   /** Drops the entries before `minIndex`. Every node has compacted them into its snapshot, so they will never be compared again. */
   compact(minIndex: number): void {
-    for (const facts of [this.#committed, this.#positions])
-      for (const index of facts.keys()) if (index < minIndex) facts.delete(index);
-    for (const key of this.#entries.keys()) if (key < entryKey(minIndex, 0)) this.#entries.delete(key);
+    for (const facts of [this.#committed, this.#positions]) {
+      for (const index of facts.keys()) {
+        if (index < minIndex) {
+          facts.delete(index);
+        }
+      }
+    }
+    for (const key of this.#entries.keys()) {
+      if (key < entryKey(minIndex, 0)) {
+        this.#entries.delete(key);
+      }
+    }
   }
 
   /** Reports a violation unless it has already been reported. */
   check(violation: RuleViolation | null): void {
-    if (violation === null || this.#violated.has(violation.rule)) return;
+    if (violation === null || this.#violated.has(violation.rule)) {
+      return;
+    }
     this.#violated.add(violation.rule);
     this.#onViolation(violation);
   }

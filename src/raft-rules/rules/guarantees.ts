@@ -13,14 +13,18 @@ import { missingMajority } from './rules.ts';
  * message.
  */
 export function checkReadFreshness(node: string, position: number, committed: number): Verdict {
-  if (position >= committed) return null;
+  if (position >= committed) {
+    return null;
+  }
   const sentence = `${node} serves a read at position ${position}, although position ${committed} was committed before the read began`;
   return { rule: 'fresh-read', nodes: [node], sentence };
 }
 
 /** Checks that a node answers a read only after it has applied everything that the read must see. */
 export function checkReadApplied(node: string, position: number, applied: number): Verdict {
-  if (applied >= position) return null;
+  if (applied >= position) {
+    return null;
+  }
   const sentence = `${node} serves a read that must see position ${position}, but has applied only up to position ${applied}`;
   return { rule: 'fresh-read', nodes: [node], sentence };
 }
@@ -39,7 +43,9 @@ export function checkReadQuorum(
   configurations: readonly (readonly TracedMember[])[],
 ): Verdict {
   const missing = missingMajority(configurations, responders);
-  if (missing === null) return null;
+  if (missing === null) {
+    return null;
+  }
   const others = responders.filter((other) => other !== node);
   const subject =
     others.length === 0 ? 'no node has' : `only ${formatList(others.sort())} ${others.length > 1 ? 'have' : 'has'}`;
@@ -58,7 +64,9 @@ export function overlappingLeaseViolation(node: string, term: number, next: stri
  * any.
  */
 export function checkDeliveredOnce(node: string, position: number, earlier: number | undefined): Verdict {
-  if (earlier === undefined || earlier === position) return null;
+  if (earlier === undefined || earlier === position) {
+    return null;
+  }
   const sentence = `${node} delivers a session message at position ${position} that was already delivered at position ${earlier}`;
   return { rule: 'delivered-once', nodes: [node], sentence };
 }
@@ -68,21 +76,27 @@ export function checkDeliveredOnce(node: string, position: number, earlier: numb
  * rejected as duplicates, so lowering it could let one be delivered twice. `before` and `after` are its values before and after a step.
  */
 export function checkSessionAckMonotonic(node: string, session: number, before: number, after: number): Verdict {
-  if (after >= before) return null;
+  if (after >= before) {
+    return null;
+  }
   const sentence = `${node} lowers the acknowledged sequence number of session ${session} from ${before} to ${after}`;
   return { rule: 'delivered-once', nodes: [node], sentence };
 }
 
 /** Reports a session that has expired, although it is among the `maxSessions` most recently used ones. */
 export function checkSessionEviction(node: string, evicted: number | undefined, maxSessions: number): Verdict {
-  if (evicted === undefined) return null;
+  if (evicted === undefined) {
+    return null;
+  }
   const sentence = `${node} evicted session ${evicted}, although it is among the ${maxSessions} most recently used`;
   return { rule: 'spurious-error', nodes: [node], sentence };
 }
 
 /** Checks that an acknowledged message is delivered at the position reported to its caller. */
 export function checkAckDelivered(node: string, position: number, isDelivered: boolean): Verdict {
-  if (isDelivered) return null;
+  if (isDelivered) {
+    return null;
+  }
   const sentence = `${node} acknowledges a message at position ${position}, where no node has delivered it`;
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
@@ -92,28 +106,36 @@ export function checkAckDelivered(node: string, position: number, isDelivered: b
  * never be delivered.
  */
 export function checkRejectedNotDelivered(node: string, isRejected: boolean): Verdict {
-  if (!isRejected) return null;
+  if (!isRejected) {
+    return null;
+  }
   const sentence = `${node} reports a definite failure for a message that is delivered`;
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 
 /** Checks that a node discards messages only after its application has saved them, either in a complete snapshot or in its own database. */
 export function checkCompaction(node: string, position: number, persisted: number): Verdict {
-  if (position <= persisted) return null;
+  if (position <= persisted) {
+    return null;
+  }
   const sentence = `${node} compacts log entries that its application has not persisted: compacted up to position ${position}, persisted up to ${persisted}`;
   return { rule: 'application', nodes: [node], sentence };
 }
 
 /** Checks that a leader has no lease once it has sent TimeoutNow to another node. The others vote for that node without waiting for the lease. */
 export function checkNoLeaseAfterTransfer(node: string, term: number, hasLease: boolean): Verdict {
-  if (!hasLease) return null;
+  if (!hasLease) {
+    return null;
+  }
   const sentence = `${node} has a lease in term ${term}, although it has started a leadership transfer`;
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 
 /** Checks that a node does not vote while a lease that it may have granted is still running. `leaseMs` is null if the cluster has no leases. */
 export function checkLeaseExpired(node: string, term: number, waitedMs: number, leaseMs: number | null): Verdict {
-  if (leaseMs === null || waitedMs >= leaseMs) return null;
+  if (leaseMs === null || waitedMs >= leaseMs) {
+    return null;
+  }
   const subject = `${Math.round(waitedMs)} ms after it started or heard from a leader`;
   const sentence = `${node} votes in term ${term}, ${subject}, although a lease lasts ${Math.round(leaseMs)} ms`;
   return { rule: 'current-leader', nodes: [node], sentence, term };
@@ -121,14 +143,18 @@ export function checkLeaseExpired(node: string, term: number, waitedMs: number, 
 
 /** Checks that a restarted node does not reuse the ID of a request. A late response to the old request would be mistaken for the response to the new one. */
 export function checkRequestIdUnique(node: string, requestId: number, highestBefore: number): Verdict {
-  if (requestId > highestBefore) return null;
+  if (requestId > highestBefore) {
+    return null;
+  }
   const sentence = `${node} reuses request ID ${requestId}: its IDs had reached ${highestBefore} before the restart`;
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 
 /** Checks that a node neither applies a message nor takes a step after its state machine has failed. */
 export function checkStopsAfterFailure(node: string, hasFailed: boolean): Verdict {
-  if (!hasFailed) return null;
+  if (!hasFailed) {
+    return null;
+  }
   const sentence = `${node} keeps running, although its state machine has failed to apply a message`;
   return { rule: 'application', nodes: [node], sentence };
 }

@@ -34,36 +34,69 @@ export class LivenessMonitor {
 
   stepped(step: ObservedStep): void {
     const { before, after, events, effects } = step;
-    if (this.#lastLeaderContactMs === undefined) this.#lastLeaderContactMs = before.lastContactMs;
+    if (this.#lastLeaderContactMs === undefined) {
+      this.#lastLeaderContactMs = before.lastContactMs;
+    }
     const [firstEvent] = events;
     // With several events in one step, effects cannot be attributed to a single event.
-    if (firstEvent?.type === 'receive' && events.length === 1) this.#checkResponse(firstEvent, step);
-    if (firstEvent?.type === 'timeout' && firstEvent.timer === 'election' && events.length === 1)
+    if (firstEvent?.type === 'receive' && events.length === 1) {
+      this.#checkResponse(firstEvent, step);
+    }
+    if (firstEvent?.type === 'timeout' && firstEvent.timer === 'election' && events.length === 1) {
       this.#checkQuorumCheck(step);
-    if (after.term !== before.term) this.#votes.clear();
-    if (after.term !== before.term || after.configurations !== before.configurations) this.#failedQuorumChecks = 0;
-    for (const event of events) this.#record(event, step);
+    }
+    if (after.term !== before.term) {
+      this.#votes.clear();
+    }
+    if (after.term !== before.term || after.configurations !== before.configurations) {
+      this.#failedQuorumChecks = 0;
+    }
+    for (const event of events) {
+      this.#record(event, step);
+    }
     // If a step handled several events and changed the term, only the node knows when it last heard from a leader, so use its own value.
-    if (events.length > 1 && after.term !== before.term) this.#lastLeaderContactMs = after.lastContactMs;
-    if (after.role.name === 'leader' && after.configurations !== before.configurations)
+    if (events.length > 1 && after.term !== before.term) {
+      this.#lastLeaderContactMs = after.lastContactMs;
+    }
+    if (after.role.name === 'leader' && after.configurations !== before.configurations) {
       this.#checkPromotion(step, after.role);
-    if (after.role.name === 'leader') this.#checkLeader(after, after.role);
-    else if (after.role.name !== 'follower') this.#checkCandidate(step);
-    for (const effect of effects) for (const reply of responsesIn(effect)) this.#checkOutcome(reply, step);
+    }
+    if (after.role.name === 'leader') {
+      this.#checkLeader(after, after.role);
+    } else if (after.role.name !== 'follower') {
+      this.#checkCandidate(step);
+    }
+    for (const effect of effects) {
+      for (const reply of responsesIn(effect)) {
+        this.#checkOutcome(reply, step);
+      }
+    }
   }
 
   #record(event: Event, { before, after }: ObservedStep): void {
     if (event.type === 'timeout' && event.timer === 'election') {
-      if (before.role.name !== 'leader') this.#lastLeaderContactMs = null;
+      if (before.role.name !== 'leader') {
+        this.#lastLeaderContactMs = null;
+      }
       this.#prevotes.clear();
       this.#responders.clear();
     }
-    if (event.type !== 'receive') return;
+    if (event.type !== 'receive') {
+      return;
+    }
     const { from, message } = event;
-    if (message.kind === 'prevote' && message.granted && message.term === before.term + 1) this.#prevotes.add(from);
-    if (message.kind === 'vote' && message.granted && message.term === after.term) this.#votes.add(from);
-    if (leaderMessageKinds.has(message.kind) && message.term >= before.term) this.#lastLeaderContactMs = event.nowMs;
-    if (isResponse(message) && message.term === after.term && before.role.name === 'leader') this.#responders.add(from);
+    if (message.kind === 'prevote' && message.granted && message.term === before.term + 1) {
+      this.#prevotes.add(from);
+    }
+    if (message.kind === 'vote' && message.granted && message.term === after.term) {
+      this.#votes.add(from);
+    }
+    if (leaderMessageKinds.has(message.kind) && message.term >= before.term) {
+      this.#lastLeaderContactMs = event.nowMs;
+    }
+    if (isResponse(message) && message.term === after.term && before.role.name === 'leader') {
+      this.#responders.add(from);
+    }
   }
 
   /** Checks the reaction to a request for a vote or prevote, and to TimeoutNow. */
@@ -73,10 +106,13 @@ export class LivenessMonitor {
   ): void {
     const { config, term, role, votedFor } = before;
     if (message.kind === 'timeout-now' && message.term === term && role.name === 'follower') {
-      if (isVoter(before) && after.term === term)
+      if (isVoter(before) && after.term === term) {
         this.#report('stalled', after, `receives TimeoutNow from ${from}, but does not start an election`);
+      }
     }
-    if (message.kind !== 'request-prevote' && message.kind !== 'request-vote') return;
+    if (message.kind !== 'request-prevote' && message.kind !== 'request-vote') {
+      return;
+    }
     const lastContactMs = this.#lastLeaderContactMs ?? Number.NEGATIVE_INFINITY;
     const hasLeader =
       config.checkQuorum && (role.name === 'leader' || nowMs - lastContactMs < config.minElectionTimeoutMs);
@@ -85,32 +121,37 @@ export class LivenessMonitor {
       (effect) => effect.type === 'send' && 'granted' in effect.message && effect.message.granted,
     );
     const voteKind = message.kind === 'request-vote' ? 'vote' : 'prevote';
-    if (isGranted && isDisruptive)
+    if (isGranted && isDisruptive) {
       this.#report('spurious-election', after, `grants ${from} a ${voteKind}, although it has a leader`);
+    }
     const lastTerm = new StateLog(before).termAt(before.log.last) ?? 0;
     const isUpToDate =
       message.lastLogTerm > lastTerm || (message.lastLogTerm === lastTerm && message.lastLogIndex >= before.log.last);
     const isVoteAvailable =
       message.term > term || (voteKind === 'vote' && message.term === term && (votedFor ?? from) === from);
-    if (!isGranted && !isDisruptive && isUpToDate && isVoteAvailable)
+    if (!isGranted && !isDisruptive && isUpToDate && isVoteAvailable) {
       this.#report(
         'spurious-rejection',
         after,
         `denies ${from} a ${voteKind}, although it has neither a leader nor a more up-to-date log`,
       );
+    }
   }
 
   #checkQuorumCheck({ before, after }: ObservedStep): void {
-    if (before.role.name !== 'leader') return;
+    if (before.role.name !== 'leader') {
+      return;
+    }
     const hasQuorum = hasMajority(latestConfiguration(before), [this.#node, ...this.#responders]);
     this.#failedQuorumChecks = hasQuorum ? 0 : this.#failedQuorumChecks + 1;
     if (after.role.name !== 'leader') {
-      if (hasQuorum)
+      if (hasQuorum) {
         this.#report(
           'spurious-election',
           after,
           'steps down, although a majority has responded since its last quorum check',
         );
+      }
     } else if (after.role.transfer !== null) {
       this.#report('stalled', after, 'still blocks requests for a leadership transfer after an election timeout');
     } else if (this.#failedQuorumChecks > 2 && before.config.checkQuorum) {
@@ -126,14 +167,19 @@ export class LivenessMonitor {
     const { role, durableWrite, config } = after;
     const members = latestConfiguration(after);
     const hasPrevotes = hasMajority(members, [this.#node, ...this.#prevotes]);
-    if (role.name === 'pre-candidate' && hasPrevotes)
+    if (role.name === 'pre-candidate' && hasPrevotes) {
       this.#report('stalled', after, 'has a majority of pre-votes, but does not start an election');
-    if (role.name !== 'candidate') return;
-    if (hasMajority(members, [...(durableWrite >= role.selfVoteWrite ? [this.#node] : []), ...this.#votes]))
+    }
+    if (role.name !== 'candidate') {
+      return;
+    }
+    if (hasMajority(members, [...(durableWrite >= role.selfVoteWrite ? [this.#node] : []), ...this.#votes])) {
       this.#report('stalled', after, 'has a majority of votes, but does not become leader');
+    }
     const isTransfer = events.some((event) => event.type === 'receive' && event.message.kind === 'timeout-now');
-    if (after.term > before.term && config.preVote && !hasPrevotes && !isTransfer && events.length === 1)
+    if (after.term > before.term && config.preVote && !hasPrevotes && !isTransfer && events.length === 1) {
       this.#report('spurious-election', after, 'starts an election without a majority of pre-votes');
+    }
   }
 
   /** Checks that a leader never promotes a node to voter before it has acknowledged an entry. Commits would stall (dissertation, section 4.2.1). */
@@ -142,44 +188,53 @@ export class LivenessMonitor {
     const lagging = latestConfiguration(after).find(
       (member, index) => member.role === 'incoming' && member.id !== this.#node && role.progress[index]?.match === 0,
     );
-    if (isAppended && lagging !== undefined)
+    if (isAppended && lagging !== undefined) {
       this.#report('stalled', after, `promotes ${lagging.id} to voter before it has caught up`);
+    }
   }
 
   #checkLeader(state: State, role: Leader): void {
     const { commitIndex, log, configurations, durableIndex } = state;
     const members = latestConfiguration(state);
     const ahead = role.progress.findIndex(({ round }) => round > role.round);
-    if (ahead >= 0)
+    if (ahead >= 0) {
       this.#report(
         'current-term',
         state,
         `counts a response from ${members[ahead]?.id} for a heartbeat round that has not begun`,
       );
+    }
     const replicasAt = (index: number) =>
       members.flatMap(({ id }, i) =>
         (id === this.#node ? durableIndex : (role.progress[i]?.match ?? 0)) >= index ? [id] : [],
       );
     const next = Math.max(commitIndex + 1, role.termStart, configurations.at(-1)?.index ?? 0);
-    if (next <= log.last && hasMajority(members, replicasAt(next)))
+    if (next <= log.last && hasMajority(members, replicasAt(next))) {
       this.#report('stalled', state, `does not commit entry ${next}, although it knows that a majority has stored it`);
-    if (commitIndex < log.last) return;
-    if (role.uncommittedBytes !== 0)
+    }
+    if (commitIndex < log.last) {
+      return;
+    }
+    if (role.uncommittedBytes !== 0) {
       this.#report(
         'stalled',
         state,
         `counts ${role.uncommittedBytes} uncommitted bytes, although its whole log is committed`,
       );
-    if (members.some(({ role }) => role !== 'voter' && role !== 'learner'))
+    }
+    if (members.some(({ role }) => role !== 'voter' && role !== 'learner')) {
       this.#report('stalled', state, 'has committed a joint configuration, but does not leave it');
-    if (!isVoter(state))
+    }
+    if (!isVoter(state)) {
       this.#report('stalled', state, 'stays leader, although it has committed its own removal from the voters');
-    if (role.transfer?.timeoutNowSent === false && replicasAt(log.last).includes(role.transfer.to))
+    }
+    if (role.transfer?.timeoutNowSent === false && replicasAt(log.last).includes(role.transfer.to)) {
       this.#report(
         'stalled',
         state,
         `does not send TimeoutNow to ${role.transfer.to}, although that node has caught up`,
       );
+    }
   }
 
   /** Checks that a request fails with an indefinite error only if it may really have taken effect. */
@@ -188,19 +243,21 @@ export class LivenessMonitor {
       reply.ok ||
       reply.definite ||
       events.some((event) => event.type === 'receive' && event.message.kind === 'forward-responses')
-    )
+    ) {
       return;
+    }
     const hasSameLeader =
       before.term === after.term &&
       before.role.name === 'leader' &&
       after.role.name === 'leader' &&
       before.draining === null;
-    if (reply.code === 'leadership-lost' ? hasSameLeader : !indefiniteCodes.includes(reply.code))
+    if (reply.code === 'leadership-lost' ? hasSameLeader : !indefiniteCodes.includes(reply.code)) {
       this.#report(
         'spurious-error',
         after,
         `reports an unknown outcome (${reply.code}) for a request, although the outcome can be determined`,
       );
+    }
   }
 
   #report(rule: RuleViolation['rule'], { term }: State, problem: string): void {
@@ -212,7 +269,9 @@ const leaderMessageKinds: ReadonlySet<Message['kind']> = new Set(['append-entrie
 const indefiniteCodes = ['transfer-failed', 'session-expired', 'already-acknowledged'];
 
 function isResponse(message: Message): boolean {
-  if (message.kind === 'append-rejected') return message.prevLogIndex > 0;
+  if (message.kind === 'append-rejected') {
+    return message.prevLogIndex > 0;
+  }
   return message.kind === 'append-accepted' || message.kind === 'snapshot-ack';
 }
 
@@ -221,7 +280,9 @@ function isVoter(state: State): boolean {
 }
 
 function responsesIn(effect: Effect): readonly RequestReply[] {
-  if (effect.type === 'reply') return [effect.reply];
+  if (effect.type === 'reply') {
+    return [effect.reply];
+  }
   return effect.type === 'send' && effect.message.kind === 'forward-responses'
     ? effect.message.responses.map(({ reply }) => reply)
     : [];

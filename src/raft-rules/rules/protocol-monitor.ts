@@ -1,10 +1,10 @@
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
+import type { ProtocolObserver } from '../../node/program/node-observer.ts';
+import { StateCoverage } from '../../node/rare-states.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
 import type { Progress, State } from '../../raft/protocol/state.ts';
-import type { ProtocolObserver } from '../../node/program/node-observer.ts';
-import { StateCoverage } from '../../node/rare-states.ts';
 import { CallerMonitor } from './caller-monitor.ts';
 import { sameEntry } from './entries.ts';
 import { ProtocolHistory } from './facts.ts';
@@ -64,7 +64,9 @@ export class ProtocolMonitor {
     let latest: { readonly node: NodeId; readonly term: number } | null = null;
     for (const node of nodes) {
       const state = this.#starting.has(node) ? undefined : this.#states.get(node);
-      if (state?.role.name === 'leader' && state.term > (latest?.term ?? 0)) latest = { node, term: state.term };
+      if (state?.role.name === 'leader' && state.term > (latest?.term ?? 0)) {
+        latest = { node, term: state.term };
+      }
     }
     return latest?.node ?? null;
   }
@@ -84,8 +86,11 @@ export class ProtocolMonitor {
           this.#voteWrites.delete(node);
         }
         this.#checkStep(node, before, after);
-        for (const effect of effects)
-          if (effect.type === 'send') this.#checkRejection(node, before, after, events, effect);
+        for (const effect of effects) {
+          if (effect.type === 'send') {
+            this.#checkRejection(node, before, after, events, effect);
+          }
+        }
         steps.stepped({ before, after, events, effects });
         this.#callers.stepped(node, before, after, events, effects);
         liveness.stepped({ before, after, events, effects });
@@ -98,11 +103,15 @@ export class ProtocolMonitor {
       onPersisted: (position) => this.#callers.persistedPosition(node, position),
       onMessage: (event, from, to, message) => {
         this.#callers.message(event, from, to, message);
-        if (event !== 'send' || message.kind !== 'vote' || !message.granted) return;
+        if (event !== 'send' || message.kind !== 'vote' || !message.granted) {
+          return;
+        }
         const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
         // If the sender already has a vote in this term, record that vote first. It may be a candidate's vote for itself, which appears in no
         // message. Granting a second vote would otherwise go unnoticed.
-        if (term === message.term && votedFor !== null) this.#history.recordVote(from, votedFor, term);
+        if (term === message.term && votedFor !== null) {
+          this.#history.recordVote(from, votedFor, term);
+        }
         this.#history.recordVote(from, to, message.term);
       },
     };
@@ -119,42 +128,64 @@ export class ProtocolMonitor {
     }
     this.coverage.onRestart(node, last, recovered);
     const { term, votedFor, durableWrite, durableIndex } = last;
-    if (durableWrite >= last.termWrite)
+    if (durableWrite >= last.termWrite) {
       this.#history.check(checkDurableVote(node, { term, votedFor: null }, recovered));
-    if (votedFor !== null && recovered.term === term && this.#hasStoredVote(node, last))
+    }
+    if (votedFor !== null && recovered.term === term && this.#hasStoredVote(node, last)) {
       this.#history.check(checkDurableVote(node, last, recovered));
+    }
     // Compare the old and new logs only if the new one starts at or before the old commit index. A later start means that the node restarted from a
     // leader's snapshot, which it had stored but not yet installed. That snapshot legitimately replaces the log.
-    if (recovered.logStart.index <= last.commitIndex)
+    if (recovered.logStart.index <= last.commitIndex) {
       this.#history.check(checkDurableLog(node, durableIndex, new StateLog(last), new StateLog(recovered)));
+    }
   }
 
   #checkStep(node: NodeId, before: State, after: State): void {
     this.#states.set(node, after);
     const { term, votedFor, role } = after;
     const isNewTerm = term !== before.term;
-    if (votedFor !== before.votedFor || isNewTerm) this.#voteWrites.set(node, after.lastWrite);
-    if (votedFor !== before.votedFor) this.#checkVote(node, before, after);
+    if (votedFor !== before.votedFor || isNewTerm) {
+      this.#voteWrites.set(node, after.lastWrite);
+    }
+    if (votedFor !== before.votedFor) {
+      this.#checkVote(node, before, after);
+    }
     if (role !== before.role && role.name === 'leader') {
-      if (before.role.name !== 'leader' || isNewTerm) this.#checkElection(node, before, after);
+      if (before.role.name !== 'leader' || isNewTerm) {
+        this.#checkElection(node, before, after);
+      }
       this.#checkProgress(node, before, after);
     }
-    if (after.log !== before.log) this.#checkLog(node, before, after);
-    if (after.logStart.index > before.commitIndex) this.#checkSnapshotBoundary(node, after);
-    if (after.commitIndex !== before.commitIndex) this.#checkCommit(node, before, after);
-    if (after.applied.sessions !== before.applied.sessions) this.#checkSessions(node, before, after);
-    if (after.snapshot !== before.snapshot) this.#checkSnapshot(node, after);
+    if (after.log !== before.log) {
+      this.#checkLog(node, before, after);
+    }
+    if (after.logStart.index > before.commitIndex) {
+      this.#checkSnapshotBoundary(node, after);
+    }
+    if (after.commitIndex !== before.commitIndex) {
+      this.#checkCommit(node, before, after);
+    }
+    if (after.applied.sessions !== before.applied.sessions) {
+      this.#checkSessions(node, before, after);
+    }
+    if (after.snapshot !== before.snapshot) {
+      this.#checkSnapshot(node, after);
+    }
     this.coverage.onStep(node, before, after, this.#states);
   }
 
   #checkVote(voter: NodeId, before: State, after: State): void {
     const { term, votedFor, log } = after;
-    if (before.term === term) this.#history.check(checkSingleVote(voter, term, votedFor, before.votedFor));
+    if (before.term === term) {
+      this.#history.check(checkSingleVote(voter, term, votedFor, before.votedFor));
+    }
     const candidate = votedFor === null ? undefined : this.#states.get(votedFor);
     // Skip the check that the candidate's log is at least as up-to-date if this step also changed the voter's log. It is then unknown which version
     // of that log the vote was based on.
-    if (votedFor === null || candidate?.role.name !== 'candidate' || candidate.term !== term || log !== before.log)
+    if (votedFor === null || candidate?.role.name !== 'candidate' || candidate.term !== term || log !== before.log) {
       return;
+    }
     const voterLog = new StateLog(after);
     const candidateLog = new StateLog(candidate);
     this.#history.check(checkElectionRestriction(voter, voterLog, votedFor, candidateLog, term));
@@ -166,16 +197,21 @@ export class ProtocolMonitor {
     const voters = this.#nodesWhere((state, voter) => {
       // A node that has moved on to a later term no longer records its vote in this one. Assume that it voted for this leader, to avoid a false
       // alarm.
-      if (state.term !== term) return state.term > term;
+      if (state.term !== term) {
+        return state.term > term;
+      }
       return state.votedFor === node && this.#hasStoredVote(voter, state);
     });
     this.#history.check(checkVoteQuorum(node, term, voters, [before, after].map(latestConfiguration)));
     this.#history.recordElection(node, term, new StateLog(after));
     for (const [other, { role, term: earlier, commitIndex }] of this.#states) {
-      if (role.name !== 'leader' || earlier >= term || this.#starting.has(other) || commitIndex < role.termStart)
+      if (role.name !== 'leader' || earlier >= term || this.#starting.has(other) || commitIndex < role.termStart) {
         continue;
+      }
       const nowMs = this.#clocks.get(other)?.() ?? Number.POSITIVE_INFINITY;
-      if (nowMs < (role.leaseUntilMs ?? 0)) this.#history.check(overlappingLeaseViolation(other, earlier, node, term));
+      if (nowMs < (role.leaseUntilMs ?? 0)) {
+        this.#history.check(overlappingLeaseViolation(other, earlier, node, term));
+      }
     }
   }
 
@@ -192,14 +228,18 @@ export class ProtocolMonitor {
     const members = latestConfiguration(after);
     const previous = progressOf(before);
     const current = progressOf(after);
-    if (previous === current) return;
+    if (previous === current) {
+      return;
+    }
     // Whether the configuration is unchanged. A leader stores follower progress in an array in configuration order, so only then does an array index
     // refer to the same member before and after the step.
     const hasSameConfiguration = latestConfiguration(before) === members;
     for (const [index, { id }] of members.entries()) {
       const match = current[index]?.match ?? 0;
       const previousMatch = hasSameConfiguration ? (previous[index]?.match ?? 0) : matchIndexOf(before, id);
-      if (match > 0 && match !== previousMatch && id !== leader) this.#checkMatch(leader, after, id, match);
+      if (match > 0 && match !== previousMatch && id !== leader) {
+        this.#checkMatch(leader, after, id, match);
+      }
     }
   }
 
@@ -208,7 +248,9 @@ export class ProtocolMonitor {
     const { term } = state;
     // Skip a follower that has moved on to a later term, because it may legitimately have dropped entries that it had acknowledged. A follower in an
     // earlier term is still checked: it cannot have acknowledged anything to this leader.
-    if (other === undefined || other.term > term) return;
+    if (other === undefined || other.term > term) {
+      return;
+    }
     const progress = { match, stored: Math.max(other.durableIndex, other.logStart.index), term };
     this.#history.check(checkMatchIndex(leader, new StateLog(state), follower, new StateLog(other), progress));
   }
@@ -217,7 +259,9 @@ export class ProtocolMonitor {
     const { term } = after;
     const previous = new StateLog(before);
     const current = new StateLog(after);
-    if (before.term === term) this.#history.check(checkTruncation(node, term, previous, current));
+    if (before.term === term) {
+      this.#history.check(checkTruncation(node, term, previous, current));
+    }
     const isLeader = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
     this.#history.check(
       isLeader
@@ -237,20 +281,26 @@ export class ProtocolMonitor {
     for (let index = after.log.last; index >= after.log.first; index--) {
       const entry = after.log.get(index);
       const isOld = before !== null && index >= before.log.first && index <= before.log.last;
-      if (isOld && before.log.get(index) === entry) return;
+      if (isOld && before.log.get(index) === entry) {
+        return;
+      }
       this.#history.recordEntry(node, index, entry, log.termAt(index - 1) ?? 0);
     }
   }
 
   /** Checks that any entries retained after installing a leader's snapshot are a valid continuation of that snapshot. */
   #checkSnapshotBoundary(node: NodeId, { log, logStart }: State): void {
-    if (log.length > 0) this.#history.recordEntry(node, log.first, log.get(log.first), logStart.term);
+    if (log.length > 0) {
+      this.#history.recordEntry(node, log.first, log.get(log.first), logStart.term);
+    }
   }
 
   #checkSessions(node: NodeId, before: State, after: State): void {
     for (const [index, session] of after.applied.sessions.entries()) {
       const earlier = before.applied.sessions[index];
-      if (earlier === session || earlier?.id !== session.id) continue;
+      if (earlier === session || earlier?.id !== session.id) {
+        continue;
+      }
       this.#history.check(checkSessionAckMonotonic(node, session.id, earlier.acknowledged, session.acknowledged));
     }
   }
@@ -258,14 +308,20 @@ export class ProtocolMonitor {
   #checkAcknowledged(node: NodeId, before: State, { term, log }: State): void {
     const leader = this.#history.leaderOf(term);
     const state = leader === undefined ? undefined : this.#states.get(leader);
-    if (leader === undefined || leader === node || state?.term !== term) return;
+    if (leader === undefined || leader === node || state?.term !== term) {
+      return;
+    }
     const match = matchIndexOf(state, node);
-    if (log.last >= match) return;
+    if (log.last >= match) {
+      return;
+    }
     // The node's log is shorter than the leader's matchIndex for it. If the node had that entry earlier in this term, blame the node for dropping an
     // acknowledged entry. Otherwise, it cannot have acknowledged the entry, so blame the leader's matchIndex.
-    if (before.term === term && before.log.last >= match)
+    if (before.term === term && before.log.last >= match) {
       this.#history.check(checkAcknowledgedRetained(node, log.last, { leader, match, term }));
-    else this.#checkMatch(leader, state, node, match);
+    } else {
+      this.#checkMatch(leader, state, node, match);
+    }
   }
 
   /** Checks that a node has a valid reason to reject a vote request or entries. A needless rejection loses no data, but it can stall the cluster. */
@@ -277,15 +333,21 @@ export class ProtocolMonitor {
     { to, message }: Effect & { type: 'send' },
   ): void {
     const isVote = message.kind === 'vote' && !message.granted && after.votedFor === null && before.log === after.log;
-    if (!isVote && message.kind !== 'append-rejected') return;
+    if (!isVote && message.kind !== 'append-rejected') {
+      return;
+    }
     const { term } = message;
     const other = this.#states.get(to);
     // Whether the rejected message may be from an earlier term. Rejecting such a message is always correct, so the check is skipped.
     const isStale = events.some((event) => event.type === 'receive' && event.from === to && event.message.term < term);
-    if (other?.term !== term || after.term !== term || isStale) return;
+    if (other?.term !== term || after.term !== term || isStale) {
+      return;
+    }
     const log = new StateLog(other);
     if (message.kind === 'append-rejected') {
-      if (other.role.name !== 'leader' || before.term !== term) return;
+      if (other.role.name !== 'leader' || before.term !== term) {
+        return;
+      }
       const followerLogs = [before, after].map((state) => new StateLog(state));
       this.#history.check(checkAppendRejection(node, to, message.prevLogIndex, followerLogs, log));
     } else if (other.role.name === 'candidate') {
@@ -299,9 +361,12 @@ export class ProtocolMonitor {
     const isCounted = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
     // Verify that a majority stores the entry in two cases: this node committed it as leader, or no node has committed it before. Otherwise, the node
     // is a follower that merely learned of an earlier commit.
-    if (isCounted || commitIndex > this.#history.lastCommitted) this.#checkCommitQuorum(node, before, after, isCounted);
-    for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++)
+    if (isCounted || commitIndex > this.#history.lastCommitted) {
+      this.#checkCommitQuorum(node, before, after, isCounted);
+    }
+    for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++) {
       this.#history.recordCommit(node, index, log.get(index), term);
+    }
     this.#history.recordDelivery(node, commitIndex, after.applied.position);
     this.#checkOpenSessions(node, after);
   }
@@ -309,16 +374,27 @@ export class ProtocolMonitor {
   /** Checks that a session expires only when there are too many and it is the least recently used. */
   #checkOpenSessions(node: NodeId, { log, commitIndex, config, applied }: State): void {
     const { index: checkedIndex, open } = this.#sessions;
-    if (checkedIndex >= commitIndex || checkedIndex < log.first - 1) return;
+    if (checkedIndex >= commitIndex || checkedIndex < log.first - 1) {
+      return;
+    }
     for (let index = checkedIndex + 1; index <= commitIndex; index++) {
       const entry = log.get(index);
-      if (entry.kind === 'session') open.add(index);
-      if (entry.kind === 'message' && entry.stamp !== null && open.delete(entry.stamp.session))
+      if (entry.kind === 'session') {
+        open.add(index);
+      }
+      if (entry.kind === 'message' && entry.stamp !== null && open.delete(entry.stamp.session)) {
         open.add(entry.stamp.session);
-      for (const oldest of open.size > config.maxSessions ? open : []) if (open.delete(oldest)) break;
+      }
+      for (const oldest of open.size > config.maxSessions ? open : []) {
+        if (open.delete(oldest)) {
+          break;
+        }
+      }
     }
     this.#sessions.index = commitIndex;
-    if (open.size === 0) return;
+    if (open.size === 0) {
+      return;
+    }
     const openIds = new Set(applied.sessions.map(({ id }) => id));
     const evicted = [...open].find((id) => !openIds.has(id));
     this.#history.check(checkSessionEviction(node, evicted, config.maxSessions));
@@ -331,7 +407,9 @@ export class ProtocolMonitor {
   #checkCommitQuorum(node: NodeId, before: State, after: State, isCounted: boolean): void {
     const { commitIndex, term } = after;
     const entryTerm = new StateLog(after).termAt(commitIndex);
-    if (isCounted) this.#history.check(checkCommitTerm(node, term, commitIndex, entryTerm));
+    if (isCounted) {
+      this.#history.check(checkCommitTerm(node, term, commitIndex, entryTerm));
+    }
     const replicas = this.#nodesWhere(
       (state) =>
         commitIndex <= state.logStart.index ||
@@ -341,13 +419,16 @@ export class ProtocolMonitor {
     // A leader that commits a joint configuration switches to the final one in the same step, and may commit more entries under it. If that step also
     // deposes the leader, the final configuration may already be gone from its log. Reconstruct it, so that a majority of the new voters is accepted
     // too.
-    if (before.role.name === 'leader' && term > before.term)
+    if (before.role.name === 'leader' && term > before.term) {
       configurations.push(finalConfiguration(latestConfiguration(before)));
+    }
     this.#history.check(checkCommitQuorum(node, commitIndex, term, replicas, configurations));
   }
 
   #checkSnapshot(node: NodeId, { snapshot }: State): void {
-    if (snapshot === null) return;
+    if (snapshot === null) {
+      return;
+    }
     this.#history.recordSnapshot(node, snapshot.index, snapshot.term, snapshot.configuration);
     this.#history.recordDelivery(node, snapshot.index, snapshot.position);
     this.#history.compact(Math.min(...[...this.#states.values()].map(({ logStart }) => logStart.index)));
@@ -375,7 +456,9 @@ function matchIndexOf(leader: State, member: NodeId): number {
 /** The configuration that follows a joint one. */
 function finalConfiguration(members: Configuration): Configuration {
   return members.flatMap((member) => {
-    if (member.role === 'outgoing') return [];
+    if (member.role === 'outgoing') {
+      return [];
+    }
     const role = { incoming: 'voter', demoted: 'learner', voter: 'voter', learner: 'learner' } as const;
     return [{ ...member, role: role[member.role] }];
   });

@@ -37,7 +37,9 @@ export type SameEntry<E> = (a: E, b: E) => boolean;
 
 /** Checks that a node votes for at most one candidate per term. `earlier` is the candidate it previously voted for. */
 export function checkSingleVote(node: string, term: number, candidate: string | null, earlier: string | null): Verdict {
-  if (earlier === null || earlier === candidate) return null;
+  if (earlier === null || earlier === candidate) {
+    return null;
+  }
   const sentence = `${node} votes for ${candidate} in term ${term}, but already voted for ${earlier}`;
   return { rule: 'one-vote', nodes: [node], sentence, term };
 }
@@ -52,7 +54,9 @@ export function checkElectionRestriction(
 ): Verdict {
   const voterTerm = voterLog.termAt(voterLog.last) ?? 0;
   const candidateTerm = candidateLog.termAt(candidateLog.last) ?? 0;
-  if (candidateTerm > voterTerm || (candidateTerm === voterTerm && candidateLog.last >= voterLog.last)) return null;
+  if (candidateTerm > voterTerm || (candidateTerm === voterTerm && candidateLog.last >= voterLog.last)) {
+    return null;
+  }
   const comparison = `ends at entry ${candidateLog.last} of term ${candidateTerm}, but the voter has entry ${voterLog.last} of term ${voterTerm}`;
   const sentence = `${voter} votes for ${candidate} in term ${term}, whose log ${comparison}`;
   return { rule: 'election-restriction', nodes: [voter, candidate], sentence, term };
@@ -63,7 +67,9 @@ export function checkElectionRestriction(
  * applies.
  */
 export function checkVoteRejection(voter: string, candidate: string, term: number, mayVote: boolean): Verdict {
-  if (!mayVote) return null;
+  if (!mayVote) {
+    return null;
+  }
   const sentence = `${voter} denies ${candidate} its vote in term ${term}, although it has not voted and its log is not more up-to-date`;
   return { rule: 'spurious-rejection', nodes: [voter, candidate], sentence, term };
 }
@@ -80,7 +86,9 @@ export function checkAppendRejection(
   leaderLog: LogView,
 ): Verdict {
   const term = leaderLog.termAt(index);
-  if (term === null || !logs.every((log) => log.termAt(index) === term)) return null;
+  if (term === null || !logs.every((log) => log.termAt(index) === term)) {
+    return null;
+  }
   const sentence = `${node} rejects the entries after index ${index} from ${leader}, although both logs match at that index`;
   return { rule: 'spurious-rejection', nodes: [node, leader], sentence, entry: index };
 }
@@ -96,7 +104,9 @@ export function checkVoteQuorum(
   configurations: readonly (readonly TracedMember[])[],
 ): Verdict {
   const missing = missingMajority(configurations, voters);
-  if (missing === null) return null;
+  if (missing === null) {
+    return null;
+  }
   const sentence = `${node} is leader of term ${term}, but ${describeReplicas(voters)} a vote for it: no majority of ${missing}`;
   return { rule: 'vote-majority', nodes: [node], sentence, term };
 }
@@ -110,9 +120,13 @@ export function checkLeaderCompleteness<E extends { readonly term: number }>(
   committed: CommittedEntry<E>,
   otherNode: string,
 ): Verdict {
-  if (committed.term >= term || index < log.start) return null;
+  if (committed.term >= term || index < log.start) {
+    return null;
+  }
   const leaderTerm = log.termAt(index);
-  if (leaderTerm === committed.entry.term) return null;
+  if (leaderTerm === committed.entry.term) {
+    return null;
+  }
   const detail = leaderTerm === null ? `its log ends at ${log.last}` : 'it has a different entry at that index';
   const sentence = `${node} is leader of term ${term} without entry ${index}, which ${otherNode} had committed: ${detail}`;
   return { rule: 'leader-completeness', nodes: [node, otherNode], sentence, entry: index, term };
@@ -128,9 +142,13 @@ export function checkLogMatching<E extends { readonly term: number }>(
   expected: LoggedEntry<E>,
   isSame: SameEntry<E>,
 ): Verdict {
-  if (actual.entry.term !== expected.entry.term) return null;
+  if (actual.entry.term !== expected.entry.term) {
+    return null;
+  }
   const hasSamePreviousTerm = actual.previousTerm === expected.previousTerm;
-  if (hasSamePreviousTerm && isSame(expected.entry, actual.entry)) return null;
+  if (hasSamePreviousTerm && isSame(expected.entry, actual.entry)) {
+    return null;
+  }
   const { term } = actual.entry;
   const where = hasSamePreviousTerm ? 'at' : 'before';
   const sentence = `${actual.node} and ${expected.node} have different entries ${where} index ${index}, although both have term ${term} at that index`;
@@ -142,7 +160,9 @@ export function checkTruncation(node: string, term: number, before: LogView, aft
   const { last } = after;
   // Whether a snapshot has replaced the entire log, which is allowed even without a conflict.
   const isReplaced = after.start > before.start && last === after.start;
-  if (last >= before.last || isReplaced || differAt(before, after, last)) return null;
+  if (last >= before.last || isReplaced || differAt(before, after, last)) {
+    return null;
+  }
   const sentence = `${node} truncates its log after entry ${last} without a conflict`;
   return { rule: 'log-matching', nodes: [node], sentence, entry: last + 1, term };
 }
@@ -150,13 +170,17 @@ export function checkTruncation(node: string, term: number, before: LogView, aft
 /** Checks that a leader never truncates its own log. The node was leader of `term` both before and after the step. */
 export function checkLeaderAppendOnly(node: string, term: number, before: LogView, after: LogView): Verdict {
   const { last } = before;
-  if (isRetained(last, before, after)) return null;
+  if (isRetained(last, before, after)) {
+    return null;
+  }
   const sentence = `${node}, the leader of term ${term}, truncates entry ${last} from its own log`;
   return { rule: 'leader-append-only', nodes: [node], sentence, entry: last, term };
 }
 
 export function checkCommittedRetained(node: string, commitIndex: number, before: LogView, after: LogView): Verdict {
-  if (isRetained(commitIndex, before, after)) return null;
+  if (isRetained(commitIndex, before, after)) {
+    return null;
+  }
   const sentence = `${node} truncates committed entry ${commitIndex}`;
   return { rule: 'state-machine-safety', nodes: [node], sentence, entry: commitIndex };
 }
@@ -167,7 +191,9 @@ export function checkAcknowledgedRetained(
   last: number,
   { leader, match, term }: { readonly leader: string; readonly match: number; readonly term: number },
 ): Verdict {
-  if (last >= match) return null;
+  if (last >= match) {
+    return null;
+  }
   const sentence = `${node} truncates its log after entry ${last}, but had acknowledged entry ${match} to ${leader}`;
   return { rule: 'log-matching', nodes: [node, leader], sentence, entry: match, term };
 }
@@ -185,7 +211,9 @@ export function checkMatchIndex(
 ): Verdict {
   const { match, stored, term } = progress;
   const differs = differAt(leaderLog, followerLog, match);
-  if (match <= stored && !differs) return null;
+  if (match <= stored && !differs) {
+    return null;
+  }
   const problem = differs ? `${follower} has a different entry at that index` : `${follower} has not stored that entry`;
   const detail = match > followerLog.last ? `the log of ${follower} ends at ${followerLog.last}` : problem;
   const sentence = `${leader} has matchIndex ${match} for ${follower}, but ${detail}`;
@@ -194,7 +222,9 @@ export function checkMatchIndex(
 
 /** Checks that a follower acknowledges only entries that it has. */
 export function checkAckInLog(node: string, leader: string, match: number, last: number, term: number): Verdict {
-  if (match <= last) return null;
+  if (match <= last) {
+    return null;
+  }
   const sentence = `${node} acknowledges entry ${match} to ${leader}, but its log ends at ${last}`;
   return { rule: 'follower-progress', nodes: [node, leader], sentence, entry: match, term };
 }
@@ -208,7 +238,9 @@ export function checkStateMachineSafety<E>(
   otherNode: string,
   isSame: SameEntry<E>,
 ): Verdict {
-  if (isSame(expected, entry)) return null;
+  if (isSame(expected, entry)) {
+    return null;
+  }
   const sentence = `${node} and ${otherNode} committed different entries at index ${index}`;
   return { rule: 'state-machine-safety', nodes: [node, otherNode], sentence, entry: index };
 }
@@ -221,7 +253,9 @@ export function checkDeliveryCount(
   expected: number,
   otherNode: string,
 ): Verdict {
-  if (position === expected) return null;
+  if (position === expected) {
+    return null;
+  }
   const sentence = `${node} has delivered ${position} messages up to entry ${index}, but ${otherNode} has delivered ${expected}`;
   return { rule: 'same-delivery', nodes: [node, otherNode], sentence, entry: index };
 }
@@ -238,21 +272,27 @@ export function checkCommitQuorum(
   configurations: readonly (readonly TracedMember[])[],
 ): Verdict {
   const missing = missingMajority(configurations, replicas);
-  if (missing === null) return null;
+  if (missing === null) {
+    return null;
+  }
   const sentence = `${node} commits entry ${index}, which ${describeReplicas(replicas)}: no majority of ${missing}`;
   return { rule: 'commit-majority', nodes: [node], sentence, entry: index, term };
 }
 
 /** Checks that a leader never commits an entry from another term by counting replicas. */
 export function checkCommitTerm(node: string, term: number, index: number, entryTerm: number | null): Verdict {
-  if (entryTerm === null || entryTerm === term) return null;
+  if (entryTerm === null || entryTerm === term) {
+    return null;
+  }
   const sentence = `${node}, the leader of term ${term}, commits entry ${index} of term ${entryTerm} by counting replicas`;
   return { rule: 'commit-term', nodes: [node], sentence, entry: index, term };
 }
 
 /** Checks that a restarted node still has the entry that it had persisted at `index`. */
 export function checkDurableLog(node: string, index: number, stored: LogView, recovered: LogView): Verdict {
-  if (index <= recovered.last && !differAt(stored, recovered, index)) return null;
+  if (index <= recovered.last && !differAt(stored, recovered, index)) {
+    return null;
+  }
   const sentence = `${node} had persisted entry ${index}, but restarted without it: its log ends at ${recovered.last}`;
   return { rule: 'durable-log', nodes: [node], sentence, entry: index };
 }
@@ -264,7 +304,9 @@ export function checkDurableLog(node: string, index: number, stored: LogView, re
 export function checkLogOnDisk(node: string, inMemory: LogView, onDisk: LogView): Verdict {
   const { start, last } = inMemory;
   const entry = onDisk.last === last ? [start, last].find((index) => differAt(inMemory, onDisk, index)) : last;
-  if (entry === undefined) return null;
+  if (entry === undefined) {
+    return null;
+  }
   const detail = onDisk.last === last ? `differs at entry ${entry}` : `ends at entry ${onDisk.last}`;
   const sentence = `${node} considers its log durable up to entry ${last}, but the log on its disk ${detail}`;
   return { rule: 'durable-log', nodes: [node], sentence, entry };
@@ -272,7 +314,9 @@ export function checkLogOnDisk(node: string, inMemory: LogView, onDisk: LogView)
 
 /** Checks that a node counts an entry as durable only after a write or a snapshot has stored it. */
 export function checkDurableIndex(node: string, counted: number, stored: number): Verdict {
-  if (counted <= stored) return null;
+  if (counted <= stored) {
+    return null;
+  }
   const sentence = `${node} considers its log durable up to entry ${counted}, but its completed writes end at entry ${stored}`;
   return { rule: 'durable-log', nodes: [node], sentence, entry: counted };
 }
@@ -290,7 +334,9 @@ export function checkMessageIgnored(
   message: MessageHeader,
   hasEffect: boolean,
 ): Verdict {
-  if (!hasEffect) return null;
+  if (!hasEffect) {
+    return null;
+  }
   const sentence = `${node} is in term ${term}, but acts on a ${message.kind} message from ${from} for term ${message.term}`;
   return { rule: 'current-term', nodes: [node, from], sentence, term };
 }
@@ -308,21 +354,27 @@ export function electionTimerViolation(node: string, term: number, problem: stri
 
 /** Checks that a leader appends a configuration only after the one before is committed. `uncommitted` includes the new one. */
 export function checkSingleConfigChange(node: string, term: number, uncommitted: number): Verdict {
-  if (uncommitted <= 1) return null;
+  if (uncommitted <= 1) {
+    return null;
+  }
   const sentence = `${node}, the leader of term ${term}, appends a configuration before the previous one is committed`;
   return { rule: 'one-change', nodes: [node], sentence, term };
 }
 
 /** Checks that all chunks of a snapshot come from one node. Snapshots of the same state may differ in their bytes. */
 export function checkSingleSnapshotSender(node: string, index: number, first: string, sender: string): Verdict {
-  if (first === sender) return null;
+  if (first === sender) {
+    return null;
+  }
   const sentence = `${node} assembles its snapshot at entry ${index} from chunks sent by both ${first} and ${sender}`;
   return { rule: 'snapshot', nodes: [node, first, sender], sentence, entry: index };
 }
 
 /** Checks that a snapshot's term matches the term of the last entry it covers. */
 export function checkSnapshotTerm(node: string, index: number, term: number, committedTerm: number): Verdict {
-  if (term === committedTerm) return null;
+  if (term === committedTerm) {
+    return null;
+  }
   const sentence = `${node} has a snapshot at entry ${index} with term ${term}, but that entry has term ${committedTerm}`;
   return { rule: 'snapshot', nodes: [node], sentence, entry: index };
 }
@@ -334,7 +386,9 @@ export function checkSnapshotMembers(
   members: readonly TracedMember[],
   committed: readonly TracedMember[],
 ): Verdict {
-  if (formatTracedMembers(members) === formatTracedMembers(committed)) return null;
+  if (formatTracedMembers(members) === formatTracedMembers(committed)) {
+    return null;
+  }
   const detail = `${node} has a snapshot up to entry ${index} with the members ${formatTracedMembers(members)}`;
   return {
     rule: 'snapshot',
@@ -358,7 +412,9 @@ function isRetained(index: number, before: LogView, after: LogView): boolean {
 }
 
 function describeReplicas(nodes: readonly string[]): string {
-  if (nodes.length === 0) return 'no node has stored';
+  if (nodes.length === 0) {
+    return 'no node has stored';
+  }
   return `only ${formatList([...nodes].sort())} ${nodes.length > 1 ? 'have' : 'has'} stored`;
 }
 
@@ -376,7 +432,9 @@ export function missingMajority(
     const lacksMajority = (group: readonly TracedMember[]): boolean =>
       2 * group.filter(({ id }) => replicas.includes(id)).length <= group.length;
     const isJoint = configuration.some(({ role }) => role !== 'voter' && role !== 'learner');
-    if (lacksMajority(after)) return isJoint ? `the voters after the change (${formatIds(after)})` : formatIds(after);
+    if (lacksMajority(after)) {
+      return isJoint ? `the voters after the change (${formatIds(after)})` : formatIds(after);
+    }
     return lacksMajority(before) ? `the voters before the change (${formatIds(before)})` : null;
   });
   return missing.includes(null) ? null : (missing[0] ?? null);

@@ -19,7 +19,9 @@ export class StateLog implements LogView {
 
   termAt(index: number): number | null {
     const { log, logStart } = this.#state;
-    if (index === logStart.index) return logStart.term;
+    if (index === logStart.index) {
+      return logStart.term;
+    }
     return index >= log.first && index <= log.last ? log.get(index).term : null;
   }
 }

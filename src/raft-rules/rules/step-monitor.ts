@@ -63,29 +63,43 @@ export class StepMonitor {
     this.#checkDurableIndex(step);
     this.#checkDisk(step);
     for (const event of events) {
-      if (event.type === 'receive' && event.message.term > after.term && mustAdoptTerm(event.message))
+      if (event.type === 'receive' && event.message.term > after.term && mustAdoptTerm(event.message)) {
         this.#check(staleTermViolation(this.#node, after.term, event.from, event.message));
+      }
     }
     // With several events in one step, effects cannot be attributed to a single event.
     const [firstEvent] = events;
-    if (firstEvent !== undefined && events.length === 1) this.#checkEventHandling(firstEvent, step);
-    if (after.role.name !== 'leader') return;
-    if (after.term === this.#transferTerm)
+    if (firstEvent !== undefined && events.length === 1) {
+      this.#checkEventHandling(firstEvent, step);
+    }
+    if (after.role.name !== 'leader') {
+      return;
+    }
+    if (after.term === this.#transferTerm) {
       this.#check(checkNoLeaseAfterTransfer(this.#node, after.term, (after.role.leaseUntilMs ?? 0) > 0));
-    if (before.role.name === 'leader' && before.term === after.term && latestIndex(after) > latestIndex(before))
+    }
+    if (before.role.name === 'leader' && before.term === after.term && latestIndex(after) > latestIndex(before)) {
       this.#check(checkSingleConfigChange(this.#node, after.term, after.configurations.length - 1));
+    }
   }
 
   #trackEffects({ before, after, events, effects }: ObservedStep): void {
     this.#durableIndex ??= before.log.last;
     for (const effect of effects) {
-      if (effect.type === 'persist') this.#trackWrite(effect.write);
-      else if (effect.type === 'store-snapshot') this.#checkChunk(effect, events);
-      else if (effect.type === 'send' && effect.message.kind === 'timeout-now')
+      if (effect.type === 'persist') {
+        this.#trackWrite(effect.write);
+      } else if (effect.type === 'store-snapshot') {
+        this.#checkChunk(effect, events);
+      } else if (effect.type === 'send' && effect.message.kind === 'timeout-now') {
         this.#transferTerm = effect.message.term;
+      }
     }
-    if (after.logStart.index > before.commitIndex) this.#isDiskCheckDue = true;
-    if (after.snapshot !== before.snapshot && this.#snapshotsToCheck-- > 0) this.#isDiskCheckDue = true;
+    if (after.logStart.index > before.commitIndex) {
+      this.#isDiskCheckDue = true;
+    }
+    if (after.snapshot !== before.snapshot && this.#snapshotsToCheck-- > 0) {
+      this.#isDiskCheckDue = true;
+    }
   }
 
   #trackWrite({ write, restartAfter, truncateFrom, entries }: (Effect & { type: 'persist' })['write']): void {
@@ -97,7 +111,9 @@ export class StepMonitor {
     }
     if (retainedIndex < last) {
       this.#durableIndex = Math.min(this.#durableIndex ?? 0, retainedIndex);
-      for (const earlier of this.#unsynced) earlier.lastIndex = Math.min(earlier.lastIndex, retainedIndex);
+      for (const earlier of this.#unsynced) {
+        earlier.lastIndex = Math.min(earlier.lastIndex, retainedIndex);
+      }
     }
     this.#unsynced.push({ write, lastIndex: retainedIndex + entries.length });
   }
@@ -107,24 +123,33 @@ export class StepMonitor {
       this.#durableIndex = next.lastIndex;
       this.#unsynced.shift();
     }
-    if (after.durableIndex <= before.durableIndex) return;
+    if (after.durableIndex <= before.durableIndex) {
+      return;
+    }
     const stored = Math.max(this.#durableIndex ?? 0, after.snapshot?.index ?? 0);
     this.#check(checkDurableIndex(this.#node, after.durableIndex, stored));
   }
 
   /** Compares the log with the disk. Reading the disk is slow, so this is done only after a start, a truncation or a snapshot from the leader. */
   #checkDisk({ after }: ObservedStep): void {
-    if (!this.#isDiskCheckDue || after.unsynced.length > 0) return;
+    if (!this.#isDiskCheckDue || after.unsynced.length > 0) {
+      return;
+    }
     this.#isDiskCheckDue = false;
     const onDisk = this.#storedLog();
-    if (onDisk !== null) this.#check(checkLogOnDisk(this.#node, new StateLog(after), onDisk));
+    if (onDisk !== null) {
+      this.#check(checkLogOnDisk(this.#node, new StateLog(after), onDisk));
+    }
   }
 
   #checkChunk({ snapshot, offset, data }: Effect & { type: 'store-snapshot' }, events: readonly Event[]): void {
     for (const event of events) {
-      if (event.type !== 'receive' || event.message.kind !== 'install-snapshot' || event.message.data !== data)
+      if (event.type !== 'receive' || event.message.kind !== 'install-snapshot' || event.message.data !== data) {
         continue;
-      if (offset === 0) this.#snapshotSender = event.from;
+      }
+      if (offset === 0) {
+        this.#snapshotSender = event.from;
+      }
       this.#check(
         checkSingleSnapshotSender(this.#node, snapshot.index, this.#snapshotSender ?? event.from, event.from),
       );
@@ -136,28 +161,37 @@ export class StepMonitor {
     const restartsTimer = () => effects.some((effect) => effect.type === 'set-timer' && effect.timer === 'election');
     const reportTimer = (problem: string) => this.#check(electionTimerViolation(this.#node, after.term, problem));
     if (event.type === 'timeout' && event.timer === 'election' && before.role.name !== 'leader') {
-      if (!restartsTimer()) reportTimer('has no election timer after its timeout');
-      if (after.role.name === 'follower' && isVoter(before))
+      if (!restartsTimer()) {
+        reportTimer('has no election timer after its timeout');
+      }
+      if (after.role.name === 'follower' && isVoter(before)) {
         reportTimer('is a voter, but does not start an election after its timeout');
+      }
     }
-    if (event.type !== 'receive') return;
+    if (event.type !== 'receive') {
+      return;
+    }
     const { from, message } = event;
     if (message.kind === 'request-prevote' || (message.term < before.term && termBoundKinds.has(message.kind))) {
       const hasEffect = significantFields.some((part) => before[part] !== after[part]) || restartsTimer();
       this.#check(checkMessageIgnored(this.#node, before.term, from, message, hasEffect));
     } else if (message.kind === 'append-entries') {
       this.#leaseGrantedMs = event.nowMs;
-      if (!restartsTimer())
+      if (!restartsTimer()) {
         reportTimer(`receives AppendEntries from leader ${from}, but does not reset its election timer`);
+      }
     } else if (message.kind === 'request-vote' && before.role.name !== 'leader') {
       const rejectsVote = effects.some(
         (effect) => effect.type === 'send' && effect.message.kind === 'vote' && !effect.message.granted,
       );
-      if (after.votedFor === from && (before.votedFor !== from || after.term > before.term) && !message.transfer)
+      if (after.votedFor === from && (before.votedFor !== from || after.term > before.term) && !message.transfer) {
         this.#check(
           checkLeaseExpired(this.#node, after.term, event.nowMs - this.#leaseGrantedMs, after.config.leaseMs),
         );
-      if (rejectsVote && restartsTimer()) reportTimer(`denies ${from} its vote, but resets its election timer`);
+      }
+      if (rejectsVote && restartsTimer()) {
+        reportTimer(`denies ${from} its vote, but resets its election timer`);
+      }
     }
   }
 }
@@ -182,7 +216,9 @@ const termBoundKinds: ReadonlySet<Message['kind']> = new Set([
 
 /** Whether the receiver must adopt the message's term. It need not if that term has not begun, or if it may ignore the candidate. */
 function mustAdoptTerm(message: Message): boolean {
-  if (message.kind === 'prevote') return !message.granted;
+  if (message.kind === 'prevote') {
+    return !message.granted;
+  }
   return message.kind === 'request-vote' ? message.transfer : message.kind !== 'request-prevote';
 }
 

@@ -34,10 +34,15 @@ export class TraceMonitor {
   /** Checks the next line of a node's trace. */
   addEvent(event: TraceEvent): void {
     const node = this.#nodes.get(event.node);
-    if (event.event === 'recovered') this.#onRecovered(event, node);
+    if (event.event === 'recovered') {
+      this.#onRecovered(event, node);
+    }
     // Checking starts only after the `recovered` line, which describes what was on the node's disk at startup.
-    else if (node?.boot === event.boot) this.#checkEvent(node, event);
-    else if (event.event !== 'start') this.incompleteNodes.add(event.node);
+    else if (node?.boot === event.boot) {
+      this.#checkEvent(node, event);
+    } else if (event.event !== 'start') {
+      this.incompleteNodes.add(event.node);
+    }
   }
 
   /**
@@ -46,9 +51,13 @@ export class TraceMonitor {
    * line.
    */
   markGap(name: string, hasGap: boolean): void {
-    if (hasGap) this.incompleteNodes.add(name);
+    if (hasGap) {
+      this.incompleteNodes.add(name);
+    }
     const node = this.#nodes.get(name);
-    if (node !== undefined) node.boot = 0;
+    if (node !== undefined) {
+      node.boot = 0;
+    }
   }
 
   #checkEvent(node: TracedNode, event: TraceEvent): void {
@@ -79,8 +88,9 @@ export class TraceMonitor {
         this.#onSend(node, event);
         return;
       case 'receive':
-        if (event.kind === 'append-accepted' && event.term === node.term)
+        if (event.kind === 'append-accepted' && event.term === node.term) {
           node.accepted.set(event.from, Math.max(event.index ?? 0, node.accepted.get(event.from) ?? 0));
+        }
         return;
       case 'start':
       case 'recovered':
@@ -109,21 +119,31 @@ export class TraceMonitor {
     const node: TracedNode = { ...fresh, commit: log.start, accepted: new Map(), vote, acknowledged };
     this.#nodes.set(name, node);
     for (const { index: entryIndex, members: configured } of configurations) {
-      if (entryIndex === 0) this.#history.recordInitialMembers(configured);
-      else if (entryIndex > log.start)
+      if (entryIndex === 0) {
+        this.#history.recordInitialMembers(configured);
+      } else if (entryIndex > log.start) {
         log.setEntry(entryIndex, { term: log.termAt(entryIndex) ?? 0, summary: 'configuration', members: configured });
+      }
     }
-    for (let entryIndex = log.start + 1; entryIndex <= log.last; entryIndex++) this.#recordEntry(node, entryIndex);
-    if (before !== undefined) this.#checkRestart(before, node, votedFor);
+    for (let entryIndex = log.start + 1; entryIndex <= log.last; entryIndex++) {
+      this.#recordEntry(node, entryIndex);
+    }
+    if (before !== undefined) {
+      this.#checkRestart(before, node, votedFor);
+    }
   }
 
   #checkRestart(before: TracedNode, recovered: TracedNode, votedFor: string | null): void {
     const { name, term, log } = recovered;
     const { vote, acknowledged } = before;
-    if (vote !== null) this.#history.check(checkDurableVote(name, vote, { term, votedFor }));
+    if (vote !== null) {
+      this.#history.check(checkDurableVote(name, vote, { term, votedFor }));
+    }
     // Skip the log comparison if the recovered log starts after the old commit index. The node then restarted from a leader's snapshot, which it had
     // stored but not yet installed. That snapshot legitimately replaces the log.
-    if (log.start > before.commit) return;
+    if (log.start > before.commit) {
+      return;
+    }
     // Find the last entry that must have survived the restart. Entries that were durable and committed always must. Uncommitted entries count only if
     // the node acknowledged them, or stored them as leader, in the term in which it restarts. After a term change, a new leader may have replaced
     // them, and the trace lines showing this may be lost.
@@ -136,7 +156,9 @@ export class TraceMonitor {
   #onRoleChange(node: TracedNode, { role, term }: RoleTrace): void {
     const isLeader = role === 'leader';
     node.isElected = isLeader && (node.isElected || !node.isLeader || node.term !== term);
-    if (term !== node.term) node.accepted.clear();
+    if (term !== node.term) {
+      node.accepted.clear();
+    }
     Object.assign(node, { isLeader, term });
   }
 
@@ -153,7 +175,9 @@ export class TraceMonitor {
     }
     // Check an election here, at the new leader's first append, rather than at its `role` line. Both lines come from the same step, but only now does
     // the trace show the leader's complete log.
-    if (!node.isElected) return;
+    if (!node.isElected) {
+      return;
+    }
     node.isElected = false;
     this.#history.recordElection(name, term, log);
   }
@@ -161,12 +185,15 @@ export class TraceMonitor {
   #recordEntry({ name, log }: TracedNode, index: number): void {
     const entry = log.get(index);
     const previousTerm = log.termAt(index - 1);
-    if (entry !== undefined && previousTerm !== null) this.#history.recordEntry(name, index, entry, previousTerm);
+    if (entry !== undefined && previousTerm !== null) {
+      this.#history.recordEntry(name, index, entry, previousTerm);
+    }
   }
 
   #onTruncate({ name, log, term, acknowledged }: TracedNode, index: number): void {
-    if (acknowledged?.term === term && index < log.last)
+    if (acknowledged?.term === term && index < log.last) {
       this.#history.check(checkAcknowledgedRetained(name, index, acknowledged));
+    }
     log.truncate(index);
   }
 
@@ -176,12 +203,16 @@ export class TraceMonitor {
     // entry is older, the node committed it as a follower and was elected later in the same step.
     if (node.isLeader && log.termAt(commitIndex) === term && newMembers.length > 0) {
       const replicas = [...accepted].filter(([, match]) => match >= commitIndex).map(([id]) => id);
-      if (durable >= commitIndex) replicas.push(name);
+      if (durable >= commitIndex) {
+        replicas.push(name);
+      }
       this.#history.check(checkCommitQuorum(name, commitIndex, term, replicas, [members, newMembers]));
     }
     for (let index = Math.max(node.commit, log.start) + 1; index <= commitIndex; index++) {
       const entry = log.get(index);
-      if (entry !== undefined) this.#history.recordCommit(name, index, entry, term);
+      if (entry !== undefined) {
+        this.#history.recordCommit(name, index, entry, term);
+      }
     }
     node.commit = commitIndex;
     this.#history.recordDelivery(name, commitIndex, position);
@@ -195,7 +226,9 @@ export class TraceMonitor {
     }
     this.#history.recordSnapshot(name, index, term, members);
     this.#history.recordDelivery(name, index, position);
-    if (index <= node.commit) log.compact(index);
+    if (index <= node.commit) {
+      log.compact(index);
+    }
     this.#history.compact(Math.min(...[...this.#nodes.values()].map(({ log: { start } }) => start)));
   }
 
@@ -205,11 +238,14 @@ export class TraceMonitor {
       this.#history.recordVote(name, to, term);
       node.vote = { votedFor: to, term };
     }
-    if (kind !== 'append-accepted' || term !== node.term) return;
+    if (kind !== 'append-accepted' || term !== node.term) {
+      return;
+    }
     const match = index ?? 0;
     this.#history.check(checkAckInLog(name, to, match, log.last, term));
-    if (node.acknowledged?.term !== term || match > node.acknowledged.match)
+    if (node.acknowledged?.term !== term || match > node.acknowledged.match) {
       node.acknowledged = { leader: to, match, term };
+    }
   }
 }
 

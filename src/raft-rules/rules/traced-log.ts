@@ -23,7 +23,9 @@ export class TracedLog implements LogView {
     const log = new TracedLog(start, startTerm);
     let term = startTerm;
     for (let index = start + 1; index <= last; index++) {
-      if (changes[0]?.[0] === index) term = changes.shift()?.[1] ?? term;
+      if (changes[0]?.[0] === index) {
+        term = changes.shift()?.[1] ?? term;
+      }
       const previous = before?.get(index);
       log.append(previous?.term === term ? previous : { term, summary: '' });
     }
@@ -49,7 +51,9 @@ export class TracedLog implements LogView {
   }
 
   truncate(last: number): void {
-    for (let index = this.last; index > last; index--) this.#entries.delete(index);
+    for (let index = this.last; index > last; index--) {
+      this.#entries.delete(index);
+    }
     this.last = Math.min(this.last, last);
   }
 
@@ -67,8 +71,12 @@ export class TracedLog implements LogView {
   /** Drops the entries up to `index`, which a snapshot covers. */
   compact(index: number): void {
     const term = this.termAt(index);
-    if (term === null || index <= this.start) return;
-    for (let covered = this.start + 1; covered <= index; covered++) this.#entries.delete(covered);
+    if (term === null || index <= this.start) {
+      return;
+    }
+    for (let covered = this.start + 1; covered <= index; covered++) {
+      this.#entries.delete(covered);
+    }
     this.start = index;
     this.#startTerm = term;
   }

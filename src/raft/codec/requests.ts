@@ -41,8 +41,11 @@ const reply: Codec<RequestReply> = {
   minBytes: 1 + failure.minBytes,
   write: (writer, value) => {
     flag.write(writer, value.ok);
-    if (value.ok) success.write(writer, value);
-    else failure.write(writer, value);
+    if (value.ok) {
+      success.write(writer, value);
+    } else {
+      failure.write(writer, value);
+    }
   },
   read: (reader) => (flag.read(reader) ? success : failure).read(reader),
 };

@@ -32,7 +32,9 @@ export const flag: Codec<boolean> = {
   write: (writer, value) => void writer.u8(value ? 1 : 0),
   read: (reader) => {
     const byte = reader.u8();
-    if (byte > 1) throw new ChaosError('malformed', `invalid boolean ${byte}, expected 0 or 1`);
+    if (byte > 1) {
+      throw new ChaosError('malformed', `invalid boolean ${byte}, expected 0 or 1`);
+    }
     return byte === 1;
   },
 };
@@ -55,7 +57,9 @@ export function optional<T>(codec: Codec<T>): Codec<T | null> {
     minBytes: 1,
     write: (writer, value) => {
       flag.write(writer, value !== null);
-      if (value !== null) codec.write(writer, value);
+      if (value !== null) {
+        codec.write(writer, value);
+      }
     },
     read: (reader) => (flag.read(reader) ? codec.read(reader) : null),
   };
@@ -73,8 +77,9 @@ export function enumOf<W extends string>(values: readonly W[]): Codec<W> {
 function readVariant<T>(variants: readonly T[], reader: ByteReader): T {
   const code = reader.u8();
   const variant = variants[code];
-  if (variant === undefined)
+  if (variant === undefined) {
     throw new ChaosError('malformed', `invalid variant tag ${code}, expected less than ${variants.length}`);
+  }
   return variant;
 }
 
@@ -83,7 +88,9 @@ export function list<T>(item: Codec<T>): Codec<readonly T[]> {
     minBytes: 4,
     write: (writer, items) => {
       writer.u32(items.length);
-      for (const value of items) item.write(writer, value);
+      for (const value of items) {
+        item.write(writer, value);
+      }
     },
     read: (reader) => {
       const count = reader.u32();
@@ -95,7 +102,9 @@ export function list<T>(item: Codec<T>): Codec<readonly T[]> {
         );
       }
       const items: T[] = [];
-      while (items.length < count) items.push(item.read(reader));
+      while (items.length < count) {
+        items.push(item.read(reader));
+      }
       return items;
     },
   };
@@ -119,7 +128,9 @@ export function record<T extends object>(build: RecordBuilder<T>): Codec<T> {
   return {
     minBytes: fields.reduce((bytes, [, codec]) => bytes + codec.minBytes, 0),
     write: (writer, value) => {
-      for (const [name, codec] of fields) codec.write(writer, value[name]);
+      for (const [name, codec] of fields) {
+        codec.write(writer, value[name]);
+      }
     },
     read: (reader) => build((codec) => codec.read(reader)),
   };

@@ -60,7 +60,9 @@ export class ApplicationQueue {
       reading.then(
         (data) =>
           end(() => {
-            if (data !== null) this.#application.restore(data, position);
+            if (data !== null) {
+              this.#application.restore(data, position);
+            }
           }),
         (error: unknown) =>
           end(() => {
@@ -72,8 +74,11 @@ export class ApplicationQueue {
 
   /** Calls `task` once the application has received all earlier messages and snapshots. */
   enqueue(task: () => void): void {
-    if (this.paused) this.#queued.push(task);
-    else task();
+    if (this.paused) {
+      this.#queued.push(task);
+    } else {
+      task();
+    }
   }
 
   #deliverFrom(deliveries: readonly Delivery[], start: number): void {
@@ -92,7 +97,9 @@ export class ApplicationQueue {
       });
     }
     if (next >= deliveries.length) {
-      if (this.paused) this.#resume();
+      if (this.paused) {
+        this.#resume();
+      }
       return;
     }
     this.paused = true;
@@ -103,13 +110,17 @@ export class ApplicationQueue {
     this.paused = false;
     const queued = this.#queued;
     this.#queued = [];
-    for (const task of queued) this.enqueue(task);
+    for (const task of queued) {
+      this.enqueue(task);
+    }
   }
 }
 
 async function readAll(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) parts.push(chunk);
+  for await (const chunk of chunks) {
+    parts.push(chunk);
+  }
   return concatBytes(parts);
 }
 

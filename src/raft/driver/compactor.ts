@@ -44,19 +44,29 @@ export class Compactor {
   /** Takes a snapshot if one is due. Calls `onStored` once the snapshot is durable. */
   maybeCompact(state: State, onStored: (snapshot: SnapshotMeta) => void): void {
     const { snapshotEvery, snapshotBytes } = this.#settings;
-    if (snapshotEvery === null || this.#application.paused || this.#snapshots.saving) return;
+    if (snapshotEvery === null || this.#application.paused || this.#snapshots.saving) {
+      return;
+    }
     const entries = state.commitIndex - (state.snapshot?.index ?? 0);
     const growth = Math.max(entries / snapshotEvery, this.#bytesSinceSnapshot / snapshotBytes);
     // This node's snapshot threshold, as a fraction of the configured log length.
     const threshold = state.role.name === 'leader' ? 1 : this.#followerThreshold;
-    if (growth < threshold) return;
+    if (growth < threshold) {
+      return;
+    }
     // Postpone the snapshot while a follower needs or is receiving the current one. A new snapshot would compact away the entries that the follower
     // needs next, forcing it to start over. The postponement ends once the log reaches `maxLogGrowth` times the threshold.
-    if (growth < maxLogGrowth && (isCatchingUp(state) || this.#snapshots.isSending)) return;
+    if (growth < maxLogGrowth && (isCatchingUp(state) || this.#snapshots.isSending)) {
+      return;
+    }
     const snapshot = snapshotOf(state);
-    if (snapshot === null) return;
+    if (snapshot === null) {
+      return;
+    }
     const data = this.#application.snapshot();
-    if (data === null) return;
+    if (data === null) {
+      return;
+    }
     this.#bytesSinceSnapshot = 0;
     this.#followerThreshold = this.#randomThreshold();
     this.#snapshots.save(snapshot, data, () => onStored(snapshot));

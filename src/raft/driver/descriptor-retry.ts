@@ -21,13 +21,19 @@ export function withDescriptorRetry(
     attempt((outcome) => {
       const remedy = outcome.ok ? undefined : descriptorRemedies[outcome.error.code];
       if (outcome.ok || remedy === undefined) {
-        if (isRetry && --waitingCalls === 0) notify('file descriptors are available again', 'file-descriptors-free', 1);
+        if (isRetry && --waitingCalls === 0) {
+          notify('file descriptors are available again', 'file-descriptors-free', 1);
+        }
         return done(outcome);
       }
       const error = stopError();
-      if (error !== null) return done(failure(error));
+      if (error !== null) {
+        return done(failure(error));
+      }
       clock.setTimer(retryMs, () => call(attempt, done, true));
-      if (isRetry || waitingCalls++ > 0) return;
+      if (isRetry || waitingCalls++ > 0) {
+        return;
+      }
       notify(`waiting for a free file descriptor: ${outcome.error.message}. ${remedy}`, 'no-file-descriptors', 1);
     });
   return {

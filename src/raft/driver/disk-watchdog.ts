@@ -55,7 +55,9 @@ export class DiskWatchdog {
   /** The oldest call in progress if the disk is hung, otherwise null. */
   get stalledCall(): StalledDiskCall | null {
     const [oldest] = this.#pending;
-    if (oldest === undefined) return null;
+    if (oldest === undefined) {
+      return null;
+    }
     const { operation, path } = oldest;
     const elapsedMs = this.oldestCallAgeMs;
     return elapsedMs < stallThresholdMs ? null : { operation, path, elapsedMs };
@@ -77,7 +79,9 @@ export class DiskWatchdog {
   #track<T>(operation: string, path: string, done: Callback<T>): Callback<T> {
     const call: PendingCall = { operation, path, startedMs: nowMs(this.#clock) };
     this.#pending.add(call);
-    if (this.#timer === null) this.#scheduleCheck(stallThresholdMs);
+    if (this.#timer === null) {
+      this.#scheduleCheck(stallThresholdMs);
+    }
     return (outcome) => {
       this.#pending.delete(call);
       // Exclude writes to the `durable` marker file. They are never synced, so counting them would understate the disk's latency.
@@ -117,14 +121,22 @@ export class DiskWatchdog {
 
   #checkForStall(): void {
     const [oldest] = this.#pending;
-    if (oldest === undefined) return;
+    if (oldest === undefined) {
+      return;
+    }
     const ageMs = this.#ageMs(oldest);
     if (ageMs >= (this.#reported?.nextReportMs ?? stallThresholdMs)) {
       this.#reported = { call: oldest, nextReportMs: 2 * ageMs };
       this.#notify(`disk stalled: ${formatCall(oldest)} has taken ${formatSeconds(ageMs)} so far`, 'hanging-disk');
     }
-    if (ageMs >= stallThresholdMs) for (const reject of this.#stallListeners) reject(stalledDiskError(oldest));
-    if (this.#timer === null) this.#scheduleCheck((this.#reported?.nextReportMs ?? stallThresholdMs) - ageMs);
+    if (ageMs >= stallThresholdMs) {
+      for (const reject of this.#stallListeners) {
+        reject(stalledDiskError(oldest));
+      }
+    }
+    if (this.#timer === null) {
+      this.#scheduleCheck((this.#reported?.nextReportMs ?? stallThresholdMs) - ageMs);
+    }
   }
 }
 
@@ -160,7 +172,9 @@ function instrumentDisk(disk: Disk, track: TrackCall): Disk {
     syncDirectory: (path, done) => disk.syncDirectory(path, track('sync directory', path, done)),
     lock: (directory, done) => {
       const onLocked = track<DirectoryLock>('lock', directory, (outcome) => {
-        if (!outcome.ok) return done(outcome);
+        if (!outcome.ok) {
+          return done(outcome);
+        }
         const { release } = outcome.value;
         done(success({ release: (onReleased) => release(track('unlock', directory, onReleased)) }));
       });

@@ -76,14 +76,22 @@ export class RaftDriver {
       onFailure: (error: ChaosError) => this.fail(withDiskRemedy(error)),
     };
     const started = (outcome: Outcome<void>): void => {
-      if (outcome.ok && this.#stopped) done(failure(stoppedError(null, false)));
-      else if (outcome.ok) done(outcome);
+      if (outcome.ok && this.#stopped) {
+        done(failure(stoppedError(null, false)));
+      } else if (outcome.ok) {
+        done(outcome);
+      }
       // Close the storage and transport before reporting the failure.
-      else this.stop(() => done(outcome));
+      else {
+        this.stop(() => done(outcome));
+      }
     };
     this.#ports.storage.open(storageEvents, (opened) => {
-      if (opened.ok && !this.#stopped) this.#recover(opened.value, started);
-      else started(opened.ok ? success(undefined) : opened);
+      if (opened.ok && !this.#stopped) {
+        this.#recover(opened.value, started);
+      } else {
+        started(opened.ok ? success(undefined) : opened);
+      }
     });
   }
 
@@ -146,8 +154,12 @@ export class RaftDriver {
 
   #reportClosed(): void {
     const outcome = this.#closeResult;
-    if (outcome === null) return;
-    for (const done of this.#closeCallbacks.splice(0)) done(outcome);
+    if (outcome === null) {
+      return;
+    }
+    for (const done of this.#closeCallbacks.splice(0)) {
+      done(outcome);
+    }
   }
 
   #recover({ durable, tornBytes }: RecoveredState, done: Callback<void>): void {
@@ -157,7 +169,9 @@ export class RaftDriver {
     }
     const { transport, clock } = this.#ports;
     transport.start(this.#transportEvents(), (started) => {
-      if (started.ok && !this.#stopped) this.#startProtocol(recover(this.#settings.config, durable, nowMs(clock)));
+      if (started.ok && !this.#stopped) {
+        this.#startProtocol(recover(this.#settings.config, durable, nowMs(clock)));
+      }
       done(started);
     });
   }
@@ -179,7 +193,9 @@ export class RaftDriver {
       onDropped: (to: NodeId, message: Message, messageId: string) => {
         trace?.onMessage('drop', id, to, message, messageId);
         const requestIds = forwardedRequestIds(message);
-        if (requestIds.length > 0) this.#dispatch({ type: 'unsent', requestIds });
+        if (requestIds.length > 0) {
+          this.#dispatch({ type: 'unsent', requestIds });
+        }
       },
       onNotice: this.#events.onNotice,
     };
@@ -199,7 +215,9 @@ export class RaftDriver {
    */
   #onTimeout(timer: TimerName): void {
     this.#inbox.unshift({ type: 'timeout', timer, nowMs: nowMs(this.#ports.clock) });
-    if (timer === 'heartbeat') this.#inbox.push(...this.#backlogEvents());
+    if (timer === 'heartbeat') {
+      this.#inbox.push(...this.#backlogEvents());
+    }
     this.#scheduleStep();
   }
 
@@ -215,7 +233,9 @@ export class RaftDriver {
 
   /** Schedules a single step for all events in this event loop turn. Batching takes fewer writes and messages than handling each event separately. */
   #scheduleStep(): void {
-    if (this.#isStepScheduled || this.#state === null || this.#stopped) return;
+    if (this.#isStepScheduled || this.#state === null || this.#stopped) {
+      return;
+    }
     this.#isStepScheduled = true;
     this.#ports.clock.soon(() => this.#runStep());
   }
@@ -225,30 +245,46 @@ export class RaftDriver {
     const events = this.#inbox.splice(0);
     const drainDeadlineMs = this.#state?.draining?.untilMs;
     const marginMs = this.#settings.config.minElectionTimeoutMs * 0.9;
-    if (drainDeadlineMs !== undefined && nowMs(this.#ports.clock) > drainDeadlineMs - marginMs)
+    if (drainDeadlineMs !== undefined && nowMs(this.#ports.clock) > drainDeadlineMs - marginMs) {
       events.unshift(...this.#backlogEvents());
+    }
     const requests = this.#throttle.take(this.#state?.role.name === 'leader', (requestId) =>
       this.#pendingCalls.has(requestId),
     );
-    if (requests.length > 0) events.push({ type: 'request', requests });
+    if (requests.length > 0) {
+      events.push({ type: 'request', requests });
+    }
     const readId = this.#pendingCalls.takeReads();
-    if (readId !== null) events.push({ type: 'read', requestId: readId, nowMs: nowMs(this.#ports.clock) });
+    if (readId !== null) {
+      events.push({ type: 'read', requestId: readId, nowMs: nowMs(this.#ports.clock) });
+    }
     const requestIds = this.#abandonedIds.splice(0);
-    if (requestIds.length > 0) events.push({ type: 'give-up', requestIds });
+    if (requestIds.length > 0) {
+      events.push({ type: 'give-up', requestIds });
+    }
     this.#runGuarded(() => {
       const before = present(this.#state, 'the node must have started');
       const { state, effects } = this.#step(before, events);
       this.#state = state;
       this.#backoff?.onStep(state, events);
       // Determine the log ID first, because the observers of the step that delivers the first message need it.
-      if (!this.#hasLog && state.commitIndex > 0) this.#joinLog(state);
+      if (!this.#hasLog && state.commitIndex > 0) {
+        this.#joinLog(state);
+      }
       this.#events.trace?.onStep(before, state, events, effects);
       this.#effects.submit(effects);
       // If the step committed a membership change, disconnect the removed members. Their responses have already been sent.
-      if (state.configurations.length < before.configurations.length) this.#updatePeers(state);
-      for (const event of events)
-        if (event.type === 'snapshot-stored' && event.origin === 'leader') this.#snapshots.release();
-      if (!this.#stopped) this.#compactor.maybeCompact(state, (snapshot) => this.#onSnapshotStored(snapshot, 'local'));
+      if (state.configurations.length < before.configurations.length) {
+        this.#updatePeers(state);
+      }
+      for (const event of events) {
+        if (event.type === 'snapshot-stored' && event.origin === 'leader') {
+          this.#snapshots.release();
+        }
+      }
+      if (!this.#stopped) {
+        this.#compactor.maybeCompact(state, (snapshot) => this.#onSnapshotStored(snapshot, 'local'));
+      }
     });
   }
 
@@ -260,7 +296,9 @@ export class RaftDriver {
 
   /** Calls `task`, and stops the node if it throws. */
   #runGuarded(task: () => void): void {
-    if (this.#stopped) return;
+    if (this.#stopped) {
+      return;
+    }
     try {
       task();
     } catch (error) {
@@ -274,25 +312,36 @@ export class RaftDriver {
   }
 
   #perform(effect: Effect): void {
-    if (this.#stopped) return;
+    if (this.#stopped) {
+      return;
+    }
     switch (effect.type) {
       case 'persist':
-        if (this.#hasLog && effect.write.truncateFrom === 1) throw logMismatchError();
+        if (this.#hasLog && effect.write.truncateFrom === 1) {
+          throw logMismatchError();
+        }
         this.#ports.storage.append(effect.write);
         return;
       case 'send':
         // A `snapshot-ack` response asks the leader for the next snapshot chunk. Delay it while more than 4 MiB of received chunks are waiting to
         // be written, so that the leader cannot outpace this node's disk.
-        if (effect.message.kind !== 'snapshot-ack') this.#ports.transport.send(effect.to, effect.message);
-        else this.#snapshots.whenDrained(() => this.#ports.transport.send(effect.to, effect.message));
+        if (effect.message.kind !== 'snapshot-ack') {
+          this.#ports.transport.send(effect.to, effect.message);
+        } else {
+          this.#snapshots.whenDrained(() => this.#ports.transport.send(effect.to, effect.message));
+        }
         return;
       case 'reply':
         this.#throttle.end(effect.requestId);
-        if (!this.#throttle.isEmpty) this.#scheduleStep();
+        if (!this.#throttle.isEmpty) {
+          this.#scheduleStep();
+        }
         this.#application.enqueue(() => this.#pendingCalls.complete(effect.requestId, effect.reply));
         return;
       case 'deliver':
-        for (const { payload } of effect.deliveries) this.#compactor.onDelivered(payload.length);
+        for (const { payload } of effect.deliveries) {
+          this.#compactor.onDelivered(payload.length);
+        }
         this.#application.deliver(effect.deliveries);
         return;
       case 'restore':
@@ -326,9 +375,13 @@ export class RaftDriver {
   #setTimer(name: TimerName): void {
     const state = present(this.#state, 'the node must have started');
     const factor = this.#backoff?.multiplier(state) ?? 1;
-    if (name === 'election') this.#timers.set(name, factor);
+    if (name === 'election') {
+      this.#timers.set(name, factor);
+    }
     if (state.role.name !== 'candidate') {
-      if (name === 'heartbeat') this.#timers.set(name);
+      if (name === 'heartbeat') {
+        this.#timers.set(name);
+      }
     } else if (factor > 1) {
       // Resend dropped vote requests on a timer. With backoff, waiting for the next election could take up to 16 election timeouts.
       this.#timers.setVoteResend();
@@ -354,22 +407,31 @@ export class RaftDriver {
     const { config, maxChunkBytes } = this.#settings;
     const lengths = [config.chunkBytes, maxChunkBytes] as const;
     this.#snapshots.readChunkFor(to, snapshot.index, offset, lengths, (chunk) => {
-      if (this.#stopped) return;
-      if (chunk === null) this.#dispatch({ type: 'snapshot-deleted', to });
-      else this.#ports.transport.send(to, { kind: 'install-snapshot', term, snapshot, offset, ...chunk, round });
+      if (this.#stopped) {
+        return;
+      }
+      if (chunk === null) {
+        this.#dispatch({ type: 'snapshot-deleted', to });
+      } else {
+        this.#ports.transport.send(to, { kind: 'install-snapshot', term, snapshot, offset, ...chunk, round });
+      }
     });
   }
 
   /** Stops the node and reports the cause to the user. */
   fail(error: ChaosError): void {
-    if (this.#stopped) return;
+    if (this.#stopped) {
+      return;
+    }
     this.#shutDown(error);
     this.#events.onFailure(error);
   }
 }
 
 function forwardedRequestIds(message: Message): readonly number[] {
-  if (message.kind === 'forward') return message.requests.map(({ requestId }) => requestId);
+  if (message.kind === 'forward') {
+    return message.requests.map(({ requestId }) => requestId);
+  }
   return message.kind === 'forward-read' ? [message.requestId] : [];
 }
 

@@ -50,10 +50,15 @@ export class ElectionBackoff {
 
   /** Adjusts the election timeouts after a protocol step. `state` is the resulting state, and `events` are the events that the step handled. */
   onStep(state: State, events: readonly Event[]): void {
-    if (state.term > this.#term) this.#onNewTerm(state.term);
-    else if (state.role.name !== 'leader' && events.some(isElectionTimeout)) this.#hasTimedOut = true;
+    if (state.term > this.#term) {
+      this.#onNewTerm(state.term);
+    } else if (state.role.name !== 'leader' && events.some(isElectionTimeout)) {
+      this.#hasTimedOut = true;
+    }
     this.#observeLeader(state);
-    if (termAt(state, state.commitIndex) !== state.term) return;
+    if (termAt(state, state.commitIndex) !== state.term) {
+      return;
+    }
     if (this.#leaderStatus !== 'committed') {
       // This term's leader has committed its first entry, so undo one doubling. Do not reset the backoff entirely: an election that succeeded with
       // long timeouts might still fail with the original ones.
@@ -77,7 +82,9 @@ export class ElectionBackoff {
   /** Records the start of a new term and thus a new election. Doubles the election timeouts if the previous election failed. */
   #onNewTerm(term: number): void {
     const hasFailed = this.#leaderStatus === 'none' || this.#leaderStatus === 'late';
-    if (hasFailed) this.#doublings = Math.min(maxDoublings, this.#doublings + 1);
+    if (hasFailed) {
+      this.#doublings = Math.min(maxDoublings, this.#doublings + 1);
+    }
     this.#term = term;
     this.#leaderStatus = 'none';
     this.#hasTimedOut = false;
@@ -85,9 +92,14 @@ export class ElectionBackoff {
 
   #observeLeader({ role }: State): void {
     const hasLeader = role.name === 'leader' || (role.name === 'follower' && role.leader !== null);
-    if (!hasLeader || this.#leaderStatus === 'committed') return;
-    if (this.#hasTimedOut) this.#leaderStatus = 'late';
-    else if (this.#leaderStatus === 'none') this.#leaderStatus = 'heard';
+    if (!hasLeader || this.#leaderStatus === 'committed') {
+      return;
+    }
+    if (this.#hasTimedOut) {
+      this.#leaderStatus = 'late';
+    } else if (this.#leaderStatus === 'none') {
+      this.#leaderStatus = 'heard';
+    }
   }
 }
 

@@ -22,11 +22,15 @@ export class GuardedStateMachine<Result> {
   /** Returns the position of the last message that the state machine has persisted in its own storage, or position 0 if there is none. */
   storedPosition(): StoredPosition {
     const machine = this.#machine;
-    if (!('restoreFrom' in machine) || machine.storedPosition === undefined) return { position: 0, logId: null };
+    if (!('restoreFrom' in machine) || machine.storedPosition === undefined) {
+      return { position: 0, logId: null };
+    }
     const action = () => 'report its stored position';
     const stored: unknown = guardSync(action, () => machine.storedPosition?.());
     const { position, logId = null } = (isRecord(stored) ? stored : { position: stored }) as Partial<StoredPosition>;
-    if (isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))) return { position, logId };
+    if (isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))) {
+      return { position, logId };
+    }
     throw stateMachineError(
       action(),
       new Error('it must return a position or 0, or an object with `position` and `logId`'),
@@ -43,8 +47,12 @@ export class GuardedStateMachine<Result> {
   snapshot(position: number): Uint8Array | AsyncIterable<Uint8Array> {
     const action = () => `take a snapshot after the message at position ${position}`;
     const bytes: unknown = guardSync(action, () => this.#machine.snapshot());
-    if (bytes instanceof Uint8Array) return bytes;
-    if (isAsyncIterable(bytes)) return validateChunks(action, bytes);
+    if (bytes instanceof Uint8Array) {
+      return bytes;
+    }
+    if (isAsyncIterable(bytes)) {
+      return validateChunks(action, bytes);
+    }
     throw stateMachineError(action(), new Error('it must return a Uint8Array or an async iterable of them'));
   }
 
@@ -72,7 +80,9 @@ async function* validateChunks(action: () => string, chunks: AsyncIterable<unkno
   try {
     for (;;) {
       const next = await guardAsync(action, async () => await iterator.next());
-      if (next.done === true) return;
+      if (next.done === true) {
+        return;
+      }
       if (!(next.value instanceof Uint8Array)) {
         throw stateMachineError(action(), new Error('each chunk must be a Uint8Array'));
       }
@@ -96,7 +106,9 @@ async function guardAsync<T>(action: () => string, call: () => Promise<T>): Prom
  * too early.
  */
 function rejectPromiseResult(action: () => string, result: unknown): void {
-  if (!(result instanceof Promise)) return;
+  if (!(result instanceof Promise)) {
+    return;
+  }
   result.catch(() => {});
   throw stateMachineError(action(), new Error('it must not return a promise'));
 }

@@ -36,7 +36,9 @@ export class LeaderRetryGate implements RetryGate {
 
   onStep(before: State, after: State): void {
     this.#hasLeader = leaderOf(after) !== null;
-    if (!hasLeaderStatusChanged(before, after)) return;
+    if (!hasLeaderStatusChanged(before, after)) {
+      return;
+    }
     this.#generation++;
     this.#wakeWaiters();
   }
@@ -48,7 +50,9 @@ export class LeaderRetryGate implements RetryGate {
   async waitForChange(generation: number, timeoutMs: number): Promise<void> {
     const poll = () => this.#mayRetry || generation !== this.#generation || null;
     const waiting = this.#waiters.until(poll, { timeoutMs, onTimeout: () => true });
-    if (this.#waiters.count > 0) this.#scheduleProbe();
+    if (this.#waiters.count > 0) {
+      this.#scheduleProbe();
+    }
     await waiting;
   }
 
@@ -72,8 +76,12 @@ export class LeaderRetryGate implements RetryGate {
   #scheduleProbe(): void {
     this.#nextProbe ??= this.#clock.setTimer(probeIntervalMs, () => {
       this.#nextProbe = null;
-      if (this.#hasLeader) this.#wakeWaiters(probeBatchSize);
-      if (this.#waiters.count > 0) this.#scheduleProbe();
+      if (this.#hasLeader) {
+        this.#wakeWaiters(probeBatchSize);
+      }
+      if (this.#waiters.count > 0) {
+        this.#scheduleProbe();
+      }
     });
   }
 }
@@ -83,7 +91,9 @@ export class LeaderRetryGate implements RetryGate {
  */
 function hasLeaderStatusChanged(before: State, after: State): boolean {
   const leader = leaderOf(after);
-  if (leader === null) return false;
+  if (leader === null) {
+    return false;
+  }
   return leader !== leaderOf(before) || after.term !== before.term || (isReady(after) && !isReady(before));
 }
 

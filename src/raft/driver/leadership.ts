@@ -86,15 +86,21 @@ export class LeaderTaskRunner {
       const current = await this.#waiters.until(() =>
         this.#hasEnded ? 'ended' : this.#current === last ? null : this.#current,
       );
-      if (current === 'ended') return;
+      if (current === 'ended') {
+        return;
+      }
       last = current;
       const { term, controller } = current;
       const { signal } = controller;
       this.#running++;
       try {
-        if (await this.#waitUntilCaughtUp(catchUp, signal)) await work(term, signal);
+        if (await this.#waitUntilCaughtUp(catchUp, signal)) {
+          await work(term, signal);
+        }
       } catch (error) {
-        if (!signal.aborted) throw error;
+        if (!signal.aborted) {
+          throw error;
+        }
       } finally {
         this.#running--;
         this.#waiters.check();
@@ -109,7 +115,9 @@ export class LeaderTaskRunner {
         () => true,
         () => false,
       );
-      if (isDone) return !signal.aborted;
+      if (isDone) {
+        return !signal.aborted;
+      }
       await sleep(this.#clock, catchUpRetryMs);
     }
     return false;

@@ -55,7 +55,9 @@ export class PendingCalls {
   /** Closes the current read group, so that later reads join a new one. Returns the group's request id, or null if the group is empty. */
   takeReads(): number | null {
     const group = this.#nextReads;
-    if (group.waiters.size === 0) return null;
+    if (group.waiters.size === 0) {
+      return null;
+    }
     this.#nextReads = newGroup();
     return this.#register(group);
   }
@@ -68,7 +70,9 @@ export class PendingCalls {
     const outcome: Outcome<LogPosition> = reply.ok ? success(reply) : failure(errorFromReply(reply));
     const group = this.#groups.get(requestId);
     this.#groups.delete(requestId);
-    if (group !== undefined) settleGroup(group, outcome);
+    if (group !== undefined) {
+      settleGroup(group, outcome);
+    }
   }
 
   /** Fails all pending requests with `error`. */
@@ -76,7 +80,9 @@ export class PendingCalls {
     const groups = [...this.#groups.values(), this.#nextReads];
     this.#groups.clear();
     this.#nextReads = newGroup();
-    for (const group of groups) settleGroup(group, failure(error));
+    for (const group of groups) {
+      settleGroup(group, failure(error));
+    }
   }
 
   #addWaiter(group: WaiterGroup, timeoutMs: number, done: Callback<LogPosition>): void {

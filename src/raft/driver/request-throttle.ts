@@ -36,9 +36,13 @@ export class RequestThrottle {
     for (const clientRequest of this.#queued) {
       const { requestId, request } = clientRequest;
       const bytes = request.type === 'broadcast' ? request.payload.length : 0;
-      if (!isLeader && this.#bytes > 0 && this.#bytes + bytes > maxForwardedBytes) break;
+      if (!isLeader && this.#bytes > 0 && this.#bytes + bytes > maxForwardedBytes) {
+        break;
+      }
       consumed++;
-      if (!isAwaited(requestId)) continue;
+      if (!isAwaited(requestId)) {
+        continue;
+      }
       admitted.push(clientRequest);
       this.#inFlight.set(requestId, bytes);
       this.#bytes += bytes;

@@ -112,7 +112,9 @@ export class SnapshotStore {
   /** Stores the next chunk of a leader's snapshot. Calls `onStored` once the snapshot is complete and durable. */
   receive(chunk: SnapshotChunkWrite, onStored: () => void): void {
     this.#received.push({ chunk, onStored });
-    if (!this.#receiving) this.#receiveNext();
+    if (!this.#receiving) {
+      this.#receiveNext();
+    }
   }
 
   /** Calls `callback` as soon as no more than 4 MiB of received chunks are waiting to be stored, which is usually immediately. */
@@ -123,7 +125,11 @@ export class SnapshotStore {
 
   #notifyIfDrained(): void {
     const waitingBytes = this.#received.reduce((bytes, { chunk }) => bytes + chunk.data.length, 0);
-    if (waitingBytes <= 4 * chunkBytes) for (const callback of this.#drainCallbacks.splice(0)) callback();
+    if (waitingBytes <= 4 * chunkBytes) {
+      for (const callback of this.#drainCallbacks.splice(0)) {
+        callback();
+      }
+    }
   }
 
   #receiveNext(): void {
@@ -132,7 +138,9 @@ export class SnapshotStore {
     // (see `hold`).
     const isReady = next !== undefined && !(next.chunk.last && this.#holdCount > 0);
     this.#receiving = isReady;
-    if (!isReady) return;
+    if (!isReady) {
+      return;
+    }
     this.#received.shift();
     this.#notifyIfDrained();
     this.#storage.receiveSnapshot(next.chunk, (outcome) => {
@@ -140,7 +148,9 @@ export class SnapshotStore {
         this.#onFailure(outcome.error);
         return;
       }
-      if (next.chunk.last) next.onStored();
+      if (next.chunk.last) {
+        next.onStored();
+      }
       this.#receiveNext();
     });
   }
@@ -187,7 +197,9 @@ export class SnapshotStore {
 
   release(): void {
     this.#holdCount--;
-    if (!this.#receiving) this.#receiveNext();
+    if (!this.#receiving) {
+      this.#receiveNext();
+    }
   }
 
   /** Like `readChunks`, but the node fails if the snapshot cannot be read. The disk is then reported as the cause, and not the state machine. */
@@ -206,7 +218,9 @@ export class SnapshotStore {
       const chunk = await toPromise<SnapshotChunk | null>(this.#clock, (done) =>
         this.#storage.readSnapshot(index, offset, chunkBytes, done),
       );
-      if (chunk === null) throw new ChaosError('no-snapshot', `the snapshot at index ${index} no longer exists`);
+      if (chunk === null) {
+        throw new ChaosError('no-snapshot', `the snapshot at index ${index} no longer exists`);
+      }
       yield chunk.data;
       offset += chunk.data.length;
       isLast = chunk.last;

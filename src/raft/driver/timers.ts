@@ -72,8 +72,11 @@ export class Timers {
     const deadlineMs = nowMs(this.#clock) + delayMs;
     this.#running[name] = this.#clock.setTimer(delayMs, () => {
       this.#running[name] = null;
-      if (!wasLate && nowMs(this.#clock) > deadlineMs + lateThresholdMs) this.#start(name, 1, true);
-      else this.#onTimeout(name);
+      if (!wasLate && nowMs(this.#clock) > deadlineMs + lateThresholdMs) {
+        this.#start(name, 1, true);
+      } else {
+        this.#onTimeout(name);
+      }
     });
   }
 }

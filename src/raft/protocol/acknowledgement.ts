@@ -27,14 +27,22 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
   if (response.kind === 'snapshot-ack' && state.role.name !== 'leader' && response.term === state.term) {
     continueSnapshotTransfer(context, from, response);
   }
-  if (state.role.name !== 'leader' || response.term !== state.term || !isTrackedPeer(state, from)) return;
-  if (response.kind === 'append-rejected' && response.prevLogIndex === 0) return;
+  if (state.role.name !== 'leader' || response.term !== state.term || !isTrackedPeer(state, from)) {
+    return;
+  }
+  if (response.kind === 'append-rejected' && response.prevLogIndex === 0) {
+    return;
+  }
   const progress = progressOf(state, from);
   const round = Math.max(progress.round, response.round);
   setProgress(context, from, { round, missedQuorumChecks: 0 });
-  if (response.kind === 'append-accepted') onAccepted(context, from, response.matchIndex);
-  else if (response.kind === 'append-rejected') onRejected(context, from, response);
-  else onSnapshotAck(context, from, response);
+  if (response.kind === 'append-accepted') {
+    onAccepted(context, from, response.matchIndex);
+  } else if (response.kind === 'append-rejected') {
+    onRejected(context, from, response);
+  } else {
+    onSnapshotAck(context, from, response);
+  }
   context.shouldReplicate = true;
   confirmReads(context);
 }
@@ -45,18 +53,26 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   const { mode } = progress;
   // Ignore heartbeat responses while a snapshot is being sent to this follower. Those heartbeats refer to index 0, so their responses say nothing
   // about its log. Only an acknowledgement that covers the snapshot's last index ends the transfer.
-  if (mode.name === 'snapshot' && matchIndex < mode.snapshot.index) return;
+  if (mode.name === 'snapshot' && matchIndex < mode.snapshot.index) {
+    return;
+  }
   // Ignore the response to a heartbeat that overtook the AppendEntries probe. It does not show where the two logs match.
-  if (mode.name === 'probe' && matchIndex === 0 && progress.next > 1) return;
+  if (mode.name === 'probe' && matchIndex === 0 && progress.next > 1) {
+    return;
+  }
   const match = Math.max(progress.match, matchIndex);
   const next = Math.max(progress.next, match + 1);
   let inflight = 0;
   // Count one in-flight message as acknowledged only if the response advances `match`. A response that does not, such as one to a heartbeat, leaves
   // the count unchanged.
-  if (mode.name === 'replicate' && match < next - 1) inflight = mode.inflight - (match > progress.match ? 1 : 0);
+  if (mode.name === 'replicate' && match < next - 1) {
+    inflight = mode.inflight - (match > progress.match ? 1 : 0);
+  }
   const replicate = { name: 'replicate', inflight: Math.max(0, inflight) } as const;
   setProgress(context, from, { match, next, mode: replicate });
-  if (match > context.state.commitIndex) advanceCommitIndex(context);
+  if (match > context.state.commitIndex) {
+    advanceCommitIndex(context);
+  }
   if (match > progress.match) {
     advanceChange(context);
     maybeSendTimeoutNow(context);
@@ -69,7 +85,9 @@ function onRejected(context: StepContext, from: NodeId, response: MessageOf<'app
   const { prevLogIndex, hintIndex, hintTerm } = response;
   const { name } = progress.mode;
   const isStale = prevLogIndex <= progress.match || (name === 'probe' && prevLogIndex !== progress.next - 1);
-  if (isStale || name === 'snapshot') return;
+  if (isStale || name === 'snapshot') {
+    return;
+  }
   const { state } = context;
   const possibleMatch = lastPossibleMatch(state, Math.min(hintIndex, prevLogIndex - 1), hintTerm, state.logStart.index);
   const next = Math.max(progress.match, possibleMatch) + 1;
@@ -79,11 +97,15 @@ function onRejected(context: StepContext, from: NodeId, response: MessageOf<'app
 function onSnapshotAck(context: StepContext, from: NodeId, ack: MessageOf<'snapshot-ack'>): void {
   const progress = progressOf(context.state, from);
   const { mode } = progress;
-  if (mode.name !== 'snapshot' || mode.snapshot.index !== ack.index) return;
+  if (mode.name !== 'snapshot' || mode.snapshot.index !== ack.index) {
+    return;
+  }
   const hasProgressed = ack.received !== mode.offset;
   const updated = { ...mode, offset: ack.received, idleHeartbeats: 0 };
   setProgress(context, from, { mode: updated });
-  if (hasProgressed && !ack.complete) sendSnapshotChunk(context, from);
+  if (hasProgressed && !ack.complete) {
+    sendSnapshotChunk(context, from);
+  }
 }
 
 /** Increments each follower's `missedQuorumChecks`, the number of quorum checks since its last response. The count is capped at 2. */
@@ -108,12 +130,16 @@ export function onLeaderTimeout(context: StepContext): void {
     becomeFollower(context, null);
     return;
   }
-  if (hadTransfer) advanceChange(context);
+  if (hadTransfer) {
+    advanceChange(context);
+  }
   abortStalledChange(context);
   countQuorumCheck(context);
   const { role } = context.state;
   const needsNextCheck = config.checkQuorum || (role.name === 'leader' && role.change !== null);
-  if (needsNextCheck) context.emit({ type: 'set-timer', timer: 'election' });
+  if (needsNextCheck) {
+    context.emit({ type: 'set-timer', timer: 'election' });
+  }
 }
 
 function isQuorumActive(state: State): boolean {

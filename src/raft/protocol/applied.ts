@@ -37,14 +37,20 @@ function applySessionMessage(
 ): AppliedEntry {
   const sessionIndex = applied.sessions.findIndex(({ id }) => id === stamp.session);
   const session = applied.sessions[sessionIndex];
-  if (session === undefined) return failureResult(applied, 'session-expired');
+  if (session === undefined) {
+    return failureResult(applied, 'session-expired');
+  }
   const duplicate = session.delivered.find(({ sequence }) => sequence === stamp.sequence);
   const isNew = duplicate === undefined && stamp.sequence > session.acknowledged;
   const next = touchSession(session, index, stamp, isNew ? applied.position + 1 : null);
   const sessions = applied.sessions.with(sessionIndex, next);
   const after = { position: applied.position, sessions };
-  if (isNew) return deliver(after, index, payload);
-  if (duplicate === undefined) return failureResult(after, 'already-acknowledged');
+  if (isNew) {
+    return deliver(after, index, payload);
+  }
+  if (duplicate === undefined) {
+    return failureResult(after, 'already-acknowledged');
+  }
   return successResult(after, index, duplicate.position);
 }
 
@@ -62,7 +68,9 @@ function touchSession(
 ): SessionRecord {
   const acknowledged = Math.max(session.acknowledged, stamp.acknowledged, stamp.sequence - dedupWindowSize);
   const delivered = session.delivered.filter(({ sequence }) => sequence > acknowledged);
-  if (position !== null) delivered.push({ sequence: stamp.sequence, position });
+  if (position !== null) {
+    delivered.push({ sequence: stamp.sequence, position });
+  }
   return { id: session.id, lastUsed, acknowledged, delivered };
 }
 
@@ -74,7 +82,9 @@ export const dedupWindowSize = 100;
 
 function addSession(sessions: readonly SessionRecord[], index: number, maxSessions: number): readonly SessionRecord[] {
   const session: SessionRecord = { id: index, lastUsed: index, acknowledged: 0, delivered: [] };
-  if (sessions.length < maxSessions) return [...sessions, session];
+  if (sessions.length < maxSessions) {
+    return [...sessions, session];
+  }
   const oldest = sessions.reduce((lru, other) => (other.lastUsed < lru.lastUsed ? other : lru));
   return [...sessions.filter((other) => other !== oldest), session];
 }

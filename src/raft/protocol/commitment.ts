@@ -18,11 +18,15 @@ import { replyToAll, type StepContext, serveWaitingReads, termAt } from './step-
  */
 export function advanceCommitIndex(context: StepContext): void {
   const { state } = context;
-  if (state.role.name !== 'leader') return;
+  if (state.role.name !== 'leader') {
+    return;
+  }
   const quorumIndex = quorumValue(latestConfiguration(state), (id) =>
     id === state.config.id ? state.durableIndex : progressOf(state, id).match,
   );
-  if (quorumIndex <= state.commitIndex || termAt(state, quorumIndex) !== state.term) return;
+  if (quorumIndex <= state.commitIndex || termAt(state, quorumIndex) !== state.term) {
+    return;
+  }
   const replies = commitTo(context, quorumIndex);
   replyToCommitted(context, state.commitIndex + 1, replies);
   reduceUncommittedBytes(context, state);
@@ -36,7 +40,9 @@ export function advanceCommitIndex(context: StepContext): void {
 /** Subtracts the size of the entries committed since `before` from the leader's `uncommittedBytes`. */
 function reduceUncommittedBytes(context: StepContext, before: State): void {
   const { role, commitIndex, log } = context.state;
-  if (role.name !== 'leader') return;
+  if (role.name !== 'leader') {
+    return;
+  }
   const committed = log.slice(before.commitIndex + 1, commitIndex).reduce((bytes, entry) => bytes + bytesOf(entry), 0);
   context.updateLeader({ uncommittedBytes: role.uncommittedBytes - committed });
 }
@@ -54,11 +60,15 @@ export function commitTo(context: StepContext, index: number): RequestReply[] {
   for (let entryIndex = commitIndex + 1; entryIndex <= index; entryIndex++) {
     const result = applyEntry(applied, entryIndex, log.get(entryIndex), config.maxSessions);
     applied = result.applied;
-    if (result.delivery !== null) deliveries.push(result.delivery);
+    if (result.delivery !== null) {
+      deliveries.push(result.delivery);
+    }
     replies.push(result.reply);
   }
   context.update({ commitIndex: index, applied, configurations: activeConfigurations(context.state, index) });
-  if (deliveries.length > 0) context.emit({ type: 'deliver', deliveries });
+  if (deliveries.length > 0) {
+    context.emit({ type: 'deliver', deliveries });
+  }
   serveWaitingReads(context);
   return replies;
 }
@@ -71,7 +81,9 @@ function activeConfigurations({ configurations }: State, commitIndex: number): S
 
 function replyToCommitted(context: StepContext, first: number, replies: readonly RequestReply[]): void {
   const { role, commitIndex } = context.state;
-  if (role.name !== 'leader') return;
+  if (role.name !== 'leader') {
+    return;
+  }
   const responses = [];
   let { pending } = role;
   while (pending.length > 0 && pending.get(pending.first).index <= commitIndex) {

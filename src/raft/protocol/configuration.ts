@@ -25,7 +25,9 @@ export function leavingMembers({ configurations }: State): Configuration {
   const leaving = new Map<NodeId, Member>();
   for (const { configuration } of configurations.slice(0, -1)) {
     for (const member of configuration) {
-      if (!latest.some(({ id }) => id === member.id)) leaving.set(member.id, member);
+      if (!latest.some(({ id }) => id === member.id)) {
+        leaving.set(member.id, member);
+      }
     }
   }
   return [...leaving.values()];
@@ -60,7 +62,9 @@ export function hasQuorum(configuration: Configuration, agrees: (id: NodeId) => 
  */
 export function quorumValue(configuration: Configuration, valueFor: (id: NodeId) => number): number {
   const byNewVoters = majorityValue(configuration, ['voter', 'incoming'], valueFor);
-  if (!isJoint(configuration)) return byNewVoters;
+  if (!isJoint(configuration)) {
+    return byNewVoters;
+  }
   return Math.min(byNewVoters, majorityValue(configuration, ['voter', 'outgoing', 'demoted'], valueFor));
 }
 
@@ -70,7 +74,11 @@ export function quorumValue(configuration: Configuration, valueFor: (id: NodeId)
  */
 function majorityValue(members: Configuration, roles: readonly MemberRole[], valueFor: (id: NodeId) => number): number {
   const values: number[] = [];
-  for (const { id, role } of members) if (roles.includes(role)) values.push(valueFor(id));
+  for (const { id, role } of members) {
+    if (roles.includes(role)) {
+      values.push(valueFor(id));
+    }
+  }
   return values.sort((a, b) => b - a)[values.length >> 1] ?? 0;
 }
 
@@ -79,12 +87,17 @@ export function jointConfiguration(current: Configuration, target: Configuration
   const members: Member[] = [];
   for (const member of target) {
     const wasVoter = isVoter(current, member.id);
-    if (member.role === 'voter') members.push(withRole(member, wasVoter ? 'voter' : 'incoming'));
-    else members.push(withRole(member, wasVoter ? 'demoted' : 'learner'));
+    if (member.role === 'voter') {
+      members.push(withRole(member, wasVoter ? 'voter' : 'incoming'));
+    } else {
+      members.push(withRole(member, wasVoter ? 'demoted' : 'learner'));
+    }
   }
   for (const member of current) {
     const isInTarget = target.some(({ id }) => id === member.id);
-    if (!isInTarget && member.role === 'voter') members.push(withRole(member, 'outgoing'));
+    if (!isInTarget && member.role === 'voter') {
+      members.push(withRole(member, 'outgoing'));
+    }
   }
   return sortById(members);
 }

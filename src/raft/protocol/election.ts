@@ -33,7 +33,9 @@ function isPromotable({ configurations, config }: State): boolean {
 
 function becomePreCandidate(context: StepContext): void {
   const { role, config, term } = context.state;
-  if (role.name === 'follower') abandonForwarded(context, role.forwarded);
+  if (role.name === 'follower') {
+    abandonForwarded(context, role.forwarded);
+  }
   const receiving = role.name === 'follower' || role.name === 'pre-candidate' ? role.receiving : null;
   context.update({ role: { name: 'pre-candidate', votes: [], receiving } });
   context.emit({ type: 'set-timer', timer: 'election' });
@@ -51,16 +53,23 @@ export function onRequestPreVote(context: StepContext, from: NodeId, request: Me
 }
 
 export function onPreVote(context: StepContext, from: NodeId, vote: MessageOf<'prevote'>): void {
-  if (!vote.granted && vote.term > context.state.term) adoptTerm(context, vote.term, from);
-  else if (vote.granted && vote.term === context.state.term + 1) countPreVote(context, from);
+  if (!vote.granted && vote.term > context.state.term) {
+    adoptTerm(context, vote.term, from);
+  } else if (vote.granted && vote.term === context.state.term + 1) {
+    countPreVote(context, from);
+  }
 }
 
 function countPreVote(context: StepContext, voter: NodeId): void {
   const { role } = context.state;
-  if (role.name !== 'pre-candidate' || role.votes.includes(voter)) return;
+  if (role.name !== 'pre-candidate' || role.votes.includes(voter)) {
+    return;
+  }
   const votes = [...role.votes, voter];
   context.update({ role: { ...role, votes } });
-  if (winsElection(context.state, votes)) becomeCandidate(context, false);
+  if (winsElection(context.state, votes)) {
+    becomeCandidate(context, false);
+  }
 }
 
 /**
@@ -69,7 +78,9 @@ function countPreVote(context: StepContext, voter: NodeId): void {
  */
 export function becomeCandidate(context: StepContext, transfer: boolean): void {
   const { role, term, config } = context.state;
-  if (role.name === 'follower') abandonForwarded(context, role.forwarded);
+  if (role.name === 'follower') {
+    abandonForwarded(context, role.forwarded);
+  }
   context.persistTermAndVote(term + 1, config.id);
   context.update({ role: { name: 'candidate', votes: [], selfVoteWrite: context.state.lastWrite } });
   context.emit({ type: 'set-timer', timer: 'election' });
@@ -95,8 +106,12 @@ export function onRequestVote(context: StepContext, from: NodeId, request: Messa
   const { state } = context;
   const canVote = state.votedFor === null || state.votedFor === from;
   const granted = request.term === state.term && canVote && isLogUpToDate(state, request);
-  if (granted && state.votedFor === null) context.persistTermAndVote(state.term, from);
-  if (granted) context.emit({ type: 'set-timer', timer: 'election' });
+  if (granted && state.votedFor === null) {
+    context.persistTermAndVote(state.term, from);
+  }
+  if (granted) {
+    context.emit({ type: 'set-timer', timer: 'election' });
+  }
   context.sendWhenDurable(from, { kind: 'vote', term: context.state.term, granted });
 }
 
@@ -106,7 +121,9 @@ export function onRequestVote(context: StepContext, from: NodeId, request: Messa
  */
 export function hasActiveLeader({ state, nowMs }: StepContext): boolean {
   const { config, lastContactMs, role } = state;
-  if (!config.checkQuorum) return false;
+  if (!config.checkQuorum) {
+    return false;
+  }
   return role.name === 'leader' || (lastContactMs !== null && nowMs - lastContactMs < config.minElectionTimeoutMs);
 }
 
@@ -133,7 +150,9 @@ function winsElection(state: State, votes: readonly NodeId[]): boolean {
 }
 
 export function onVote(context: StepContext, from: NodeId, vote: MessageOf<'vote'>): void {
-  if (vote.granted && vote.term === context.state.term) countVote(context, from);
+  if (vote.granted && vote.term === context.state.term) {
+    countVote(context, from);
+  }
 }
 
 /**
@@ -142,15 +161,21 @@ export function onVote(context: StepContext, from: NodeId, vote: MessageOf<'vote
  */
 export function countSelfVoteIfDurable(context: StepContext): void {
   const { role, durableWrite, config } = context.state;
-  if (role.name === 'candidate' && durableWrite >= role.selfVoteWrite) countVote(context, config.id);
+  if (role.name === 'candidate' && durableWrite >= role.selfVoteWrite) {
+    countVote(context, config.id);
+  }
 }
 
 function countVote(context: StepContext, voter: NodeId): void {
   const { role } = context.state;
-  if (role.name !== 'candidate' || role.votes.includes(voter)) return;
+  if (role.name !== 'candidate' || role.votes.includes(voter)) {
+    return;
+  }
   const votes = [...role.votes, voter];
   context.update({ role: { ...role, votes } });
-  if (winsElection(context.state, votes)) becomeLeader(context);
+  if (winsElection(context.state, votes)) {
+    becomeLeader(context);
+  }
 }
 
 /** Becomes the leader and appends a no-op entry. Committing that entry also commits all entries from earlier terms (sections 5.4.2 and 8). */

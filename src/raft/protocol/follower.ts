@@ -23,19 +23,25 @@ export function onAppendEntries(context: StepContext, from: NodeId, append: Mess
   accept(context, from, append, matchIndex);
   // Entries after matchIndex may differ from the leader's, so do not commit them yet.
   const commitIndex = Math.min(append.leaderCommit, matchIndex);
-  if (commitIndex > context.state.commitIndex) commitTo(context, commitIndex);
+  if (commitIndex > context.state.commitIndex) {
+    commitTo(context, commitIndex);
+  }
 }
 
 /** Handles a new commit index from the leader. The leader sends it only if it knows that this node has the committed entries. */
 export function onCommit(context: StepContext, from: NodeId, { term, commitIndex }: MessageOf<'commit'>): void {
-  if (term < context.state.term) return;
+  if (term < context.state.term) {
+    return;
+  }
   followLeader(context, from);
   const { last } = context.state.log;
   assert(
     commitIndex <= last,
     () => `this node has acknowledged entry ${commitIndex}, but its log ends at ${last}: the entry was lost`,
   );
-  if (commitIndex > context.state.commitIndex) commitTo(context, commitIndex);
+  if (commitIndex > context.state.commitIndex) {
+    commitTo(context, commitIndex);
+  }
 }
 
 /** Follows the leader and resets the election timer. Called for every message from the current term's leader. */
@@ -49,8 +55,12 @@ export function followLeader(context: StepContext, from: NodeId): void {
 
 /** Whether this log contains the entry that precedes the new entries. Compacted entries are committed, so they always match. */
 function logMatchesAt(state: State, prevLogIndex: number, prevLogTerm: number): boolean {
-  if (prevLogIndex > state.log.last) return false;
-  if (prevLogIndex < state.logStart.index) return true;
+  if (prevLogIndex > state.log.last) {
+    return false;
+  }
+  if (prevLogIndex < state.logStart.index) {
+    return true;
+  }
   const matches = termAt(state, prevLogIndex) === prevLogTerm;
   assert(
     matches || prevLogIndex > state.commitIndex,
@@ -64,10 +74,14 @@ function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf
   const { log, logStart } = context.state;
   let matched = Math.min(entries.length, Math.max(0, logStart.index - prevLogIndex));
   while (matched < entries.length && prevLogIndex + matched + 1 <= log.last) {
-    if (log.get(prevLogIndex + matched + 1).term !== entries[matched]?.term) break;
+    if (log.get(prevLogIndex + matched + 1).term !== entries[matched]?.term) {
+      break;
+    }
     matched++;
   }
-  if (matched === entries.length) return;
+  if (matched === entries.length) {
+    return;
+  }
   const firstNew = prevLogIndex + matched + 1;
   context.persistLog(firstNew <= log.last ? firstNew : null, entries.slice(matched));
 }

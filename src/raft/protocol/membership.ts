@@ -26,7 +26,9 @@ import { abandonChange, becomeFollower } from './step-down.ts';
  */
 export function startChange(context: StepContext, requester: Requester, members: Configuration): void {
   const { state } = context;
-  if (state.role.name !== 'leader') return;
+  if (state.role.name !== 'leader') {
+    return;
+  }
   const target = sortById(members);
   if (!isValidTarget(target)) {
     reply(context, requester, definiteFailure('bad-membership'));
@@ -60,10 +62,14 @@ export function startChange(context: StepContext, requester: Requester, members:
       unresponsiveChecks: 0,
     },
   });
-  if (!state.config.checkQuorum) context.emit({ type: 'set-timer', timer: 'election' });
+  if (!state.config.checkQuorum) {
+    context.emit({ type: 'set-timer', timer: 'election' });
+  }
   const current = latestConfiguration(state);
   const prepared = withLearners(current, target);
-  if (!sameConfiguration(prepared, current)) appendConfiguration(context, prepared);
+  if (!sameConfiguration(prepared, current)) {
+    appendConfiguration(context, prepared);
+  }
   advanceChange(context);
 }
 
@@ -71,7 +77,9 @@ export function startChange(context: StepContext, requester: Requester, members:
 export function advanceChange(context: StepContext): void {
   const { state } = context;
   const { role } = state;
-  if (role.name !== 'leader' || !isConfigurationCommitted(state)) return;
+  if (role.name !== 'leader' || !isConfigurationCommitted(state)) {
+    return;
+  }
   const current = latestConfiguration(state);
   if (isJoint(current)) {
     // The joint configuration encodes the target membership, so any leader can complete the change, even if a different leader started it.
@@ -80,8 +88,12 @@ export function advanceChange(context: StepContext): void {
   } else if (role.change?.finalIndex === null && role.transfer === null && haveCaughtUp(context, role.change)) {
     // Pause the membership change during a leadership transfer. A new entry would leave the target's log behind, and it would lose the election.
     const next = jointConfiguration(current, role.change.target);
-    if (!sameConfiguration(next, current)) appendConfiguration(context, next);
-    if (!isJoint(next)) enterFinalStage(context);
+    if (!sameConfiguration(next, current)) {
+      appendConfiguration(context, next);
+    }
+    if (!isJoint(next)) {
+      enterFinalStage(context);
+    }
   }
   replyIfChangeCommitted(context);
 }
@@ -89,19 +101,26 @@ export function advanceChange(context: StepContext): void {
 /** Records that the membership change will be complete once the latest configuration is committed. */
 function enterFinalStage(context: StepContext): void {
   const { role, configurations } = context.state;
-  if (role.name !== 'leader' || role.change === null) return;
+  if (role.name !== 'leader' || role.change === null) {
+    return;
+  }
   const { index } = present(configurations.at(-1), 'a node must always have a cluster configuration');
   context.updateLeader({ change: { ...role.change, finalIndex: index } });
 }
 
 function replyIfChangeCommitted(context: StepContext): void {
   const { role, commitIndex, applied } = context.state;
-  if (role.name !== 'leader' || role.change === null) return;
+  if (role.name !== 'leader' || role.change === null) {
+    return;
+  }
   const { requesters, finalIndex } = role.change;
-  if (finalIndex === null || finalIndex > commitIndex) return;
+  if (finalIndex === null || finalIndex > commitIndex) {
+    return;
+  }
   context.updateLeader({ change: null });
-  for (const requester of requesters)
+  for (const requester of requesters) {
     reply(context, requester, { ok: true, index: finalIndex, position: applied.position });
+  }
 }
 
 /**
@@ -114,11 +133,17 @@ function replyIfChangeCommitted(context: StepContext): void {
 function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
   const { state } = context;
   const behind = laggingVoters(state, change);
-  if (behind.length === 0) return true;
+  if (behind.length === 0) {
+    return true;
+  }
   const isRoundComplete = behind.every((id) => progressOf(state, id).match > change.roundEnd);
-  if (!isRoundComplete) return false;
+  if (!isRoundComplete) {
+    return false;
+  }
   if (change.rounds === maxCatchUpRounds) {
-    if (change.checksInRound <= 1) return true;
+    if (change.checksInRound <= 1) {
+      return true;
+    }
     abandonChange(context, 'not-caught-up');
   } else {
     context.updateLeader({
@@ -134,7 +159,9 @@ const maxCatchUpRounds = 10;
 function laggingVoters(state: State, change: MembershipChange): NodeId[] {
   const current = latestConfiguration(state);
   return votersOf(change.target).filter((id) => {
-    if (isVoter(current, id)) return false;
+    if (isVoter(current, id)) {
+      return false;
+    }
     const { match } = progressOf(state, id);
     return match === 0 || match + state.config.maxEntriesPerMessage < state.log.last;
   });
@@ -144,15 +171,22 @@ function laggingVoters(state: State, change: MembershipChange): NodeId[] {
 export function abortStalledChange(context: StepContext): void {
   const { state } = context;
   const { role } = state;
-  if (role.name !== 'leader' || role.change === null || role.change.finalIndex !== null) return;
-  if (isJoint(latestConfiguration(state))) return;
+  if (role.name !== 'leader' || role.change === null || role.change.finalIndex !== null) {
+    return;
+  }
+  if (isJoint(latestConfiguration(state))) {
+    return;
+  }
   const isSilent = laggingVoters(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
   const unresponsiveChecks = isSilent ? role.change.unresponsiveChecks + 1 : 0;
   // Count the quorum checks during the current catch-up round, as a measure of its duration. Stop at 2, because it only matters whether there was
   // more than one.
   const checksInRound = Math.min(2, role.change.checksInRound + 1);
-  if (unresponsiveChecks > maxUnresponsiveChecks) abandonChange(context, 'not-caught-up');
-  else context.updateLeader({ change: { ...role.change, unresponsiveChecks, checksInRound } });
+  if (unresponsiveChecks > maxUnresponsiveChecks) {
+    abandonChange(context, 'not-caught-up');
+  } else {
+    context.updateLeader({ change: { ...role.change, unresponsiveChecks, checksInRound } });
+  }
 }
 
 /** The number of consecutive quorum checks that new voters may miss before the change is aborted. There is one check per election timeout. */
@@ -162,8 +196,12 @@ const maxUnresponsiveChecks = 10;
 export function stepDownIfRemoved(context: StepContext): void {
   const { state } = context;
   const latest = latestConfiguration(state);
-  if (state.role.name !== 'leader' || !isConfigurationCommitted(state) || isJoint(latest)) return;
-  if (isVoter(latest, state.config.id)) return;
+  if (state.role.name !== 'leader' || !isConfigurationCommitted(state) || isJoint(latest)) {
+    return;
+  }
+  if (isVoter(latest, state.config.id)) {
+    return;
+  }
   replicateToAll(context);
   // If a transfer has already named a successor, a second one would split the vote.
   const transferee = votersOf(latest).find((id) => progressOf(state, id).match === state.log.last);

@@ -10,7 +10,9 @@ const maxTermOrIndexJump = 0x1_0000_0000_0000;
 
 /** Whether a message's terms and indices are plausible for this node's cluster. */
 export function isPlausible({ term, log }: State, message: Message): boolean {
-  if (message.term > term + maxTermOrIndexJump) return false;
+  if (message.term > term + maxTermOrIndexJump) {
+    return false;
+  }
   const maxIndex = log.last + maxTermOrIndexJump;
   switch (message.kind) {
     case 'request-prevote':

@@ -26,19 +26,29 @@ export function onRead(context: StepContext, requestId: number): void {
 }
 
 export function onForwardRead(context: StepContext, origin: NodeId, requestId: number): void {
-  if (context.state.role.name === 'leader') registerRead(context, origin, requestId);
-  else sendReadIndex(context, origin, requestId, null);
+  if (context.state.role.name === 'leader') {
+    registerRead(context, origin, requestId);
+  } else {
+    sendReadIndex(context, origin, requestId, null);
+  }
 }
 
 export function onReadIndex(context: StepContext, requestId: number, index: number | null): void {
-  if (takeForwarded(context, [requestId]).size === 0) return;
-  if (index !== null) serveRead(context, requestId, index);
-  else reply(context, { origin: context.state.config.id, requestId }, definiteFailure('not-leader'));
+  if (takeForwarded(context, [requestId]).size === 0) {
+    return;
+  }
+  if (index !== null) {
+    serveRead(context, requestId, index);
+  } else {
+    reply(context, { origin: context.state.config.id, requestId }, definiteFailure('not-leader'));
+  }
 }
 
 function registerRead(context: StepContext, origin: NodeId, requestId: number): void {
   const { role, commitIndex } = context.state;
-  if (role.name !== 'leader') return;
+  if (role.name !== 'leader') {
+    return;
+  }
   // A new leader does not know which entries earlier leaders committed until its own no-op is committed, so the read must wait for that no-op.
   const index = Math.max(commitIndex, role.termStart);
   if (role.leaseUntilMs !== null && context.nowMs < role.leaseUntilMs && commitIndex >= role.termStart) {
@@ -51,14 +61,19 @@ function registerRead(context: StepContext, origin: NodeId, requestId: number): 
 }
 
 function releaseRead(context: StepContext, origin: NodeId, requestId: number, index: number): void {
-  if (origin === context.state.config.id) serveRead(context, requestId, index);
-  else sendReadIndex(context, origin, requestId, index);
+  if (origin === context.state.config.id) {
+    serveRead(context, requestId, index);
+  } else {
+    sendReadIndex(context, origin, requestId, index);
+  }
 }
 
 /** Starts a heartbeat round if any reads are waiting for one. Does nothing while a round is in progress or before the leader's no-op is committed. */
 export function advanceReads(context: StepContext): void {
   const { role, commitIndex } = context.state;
-  if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) return;
+  if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) {
+    return;
+  }
   if (role.confirmedRound === role.round) {
     beginRound(context);
     broadcastHeartbeat(context);
@@ -70,16 +85,22 @@ export function advanceReads(context: StepContext): void {
 export function confirmReads(context: StepContext): void {
   const { state } = context;
   const { role, config } = state;
-  if (role.name !== 'leader' || role.confirmedRound === role.round) return;
+  if (role.name !== 'leader' || role.confirmedRound === role.round) {
+    return;
+  }
   const confirmedRound = quorumValue(latestConfiguration(state), (id) =>
     id === config.id ? role.round : progressOf(state, id).round,
   );
-  if (confirmedRound <= role.confirmedRound) return;
+  if (confirmedRound <= role.confirmedRound) {
+    return;
+  }
   const isConfirmed = (read: PendingRead) => read.round <= confirmedRound && read.index <= state.commitIndex;
   const confirmed = role.reads.filter(isConfirmed);
   const reads = role.reads.filter((read) => !isConfirmed(read));
   context.updateLeader({ confirmedRound, reads, ...renewedLease(context, confirmedRound) });
-  for (const { origin, requestId, index } of confirmed) releaseRead(context, origin, requestId, index);
+  for (const { origin, requestId, index } of confirmed) {
+    releaseRead(context, origin, requestId, index);
+  }
   advanceReads(context);
 }
 
@@ -89,6 +110,8 @@ export function confirmReads(context: StepContext): void {
  */
 function renewedLease({ state }: StepContext, confirmedRound: number): { leaseUntilMs?: number } {
   const { role, config } = state;
-  if (role.name !== 'leader' || config.leaseMs === null || role.leaseUntilMs === null) return {};
+  if (role.name !== 'leader' || config.leaseMs === null || role.leaseUntilMs === null) {
+    return {};
+  }
   return confirmedRound === role.round ? { leaseUntilMs: role.roundStartMs + config.leaseMs } : {};
 }

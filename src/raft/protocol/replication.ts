@@ -44,7 +44,9 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
     'a leader must append only entries of its own term',
   );
   const after = latestConfiguration(context.state);
-  if (after === before) return;
+  if (after === before) {
+    return;
+  }
   const progress = after.map(({ id }) => {
     const index = before.findIndex((member) => member.id === id);
     return leader.progress[index] ?? initialProgress(first);
@@ -57,25 +59,35 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
  * acknowledged the round. Later heartbeats carry the same number until a new round begins.
  */
 export function broadcastHeartbeat(context: StepContext): void {
-  for (const peer of peersOf(context.state)) sendHeartbeat(context, peer);
+  for (const peer of peersOf(context.state)) {
+    sendHeartbeat(context, peer);
+  }
 }
 
 /** Sends new entries, or a new commit index, to all followers. Called at the end of a step. */
 export function replicateToAll(context: StepContext): void {
-  if (context.state.role.name !== 'leader') return;
-  for (const peer of peersOf(context.state)) replicate(context, peer);
+  if (context.state.role.name !== 'leader') {
+    return;
+  }
+  for (const peer of peersOf(context.state)) {
+    replicate(context, peer);
+  }
 }
 
 /** Sends new entries to a follower, up to the limit on in-flight messages. If there are no new entries, sends any new commit index instead. */
 function replicate(context: StepContext, peer: NodeId): void {
   let { next, mode } = progressOf(context.state, peer);
-  if (mode.name === 'snapshot') return;
+  if (mode.name === 'snapshot') {
+    return;
+  }
   if (next <= context.state.logStart.index) {
     beginSnapshot(context, peer);
     return;
   }
   if (mode.name === 'probe') {
-    if (mode.awaitsResponse) return;
+    if (mode.awaitsResponse) {
+      return;
+    }
     // An AppendEntries probe may be rejected or resent, so send it without entries if the next entry is oversized.
     const batch = batchFrom(context.state, next);
     sendEntries(context, peer, inflightCost(context.state, batch) > 1 ? [] : batch);
@@ -86,7 +98,9 @@ function replicate(context: StepContext, peer: NodeId): void {
     sendEntries(context, peer, batchFrom(context.state, next));
     ({ next, mode } = progressOf(context.state, peer));
   }
-  if (mode.name === 'replicate' && mode.inflight === 0) sendCommitIndex(context, peer);
+  if (mode.name === 'replicate' && mode.inflight === 0) {
+    sendCommitIndex(context, peer);
+  }
 }
 
 /**
@@ -97,7 +111,9 @@ function sendCommitIndex(context: StepContext, peer: NodeId): void {
   const { term, commitIndex } = context.state;
   const progress = progressOf(context.state, peer);
   const sentCommitIndex = Math.min(commitIndex, progress.match);
-  if (sentCommitIndex <= progress.sentCommitIndex) return;
+  if (sentCommitIndex <= progress.sentCommitIndex) {
+    return;
+  }
   context.send(peer, { kind: 'commit', term, commitIndex: sentCommitIndex });
   setProgress(context, peer, { sentCommitIndex });
 }
@@ -147,7 +163,9 @@ function batchFrom(state: State, from: number): Entry[] {
   while (to < maxIndex) {
     const entry = state.log.get(to + 1);
     bytes += payloadBytesOf(entry);
-    if (bytes > maxBytesPerMessage && to >= from) break;
+    if (bytes > maxBytesPerMessage && to >= from) {
+      break;
+    }
     to++;
   }
   return state.log.slice(from, to);
@@ -159,9 +177,13 @@ function batchFrom(state: State, from: number): Entry[] {
  */
 export function onHeartbeatTimeout(context: StepContext): void {
   const { role, config } = context.state;
-  if (role.name !== 'leader') return;
+  if (role.name !== 'leader') {
+    return;
+  }
   context.emit({ type: 'set-timer', timer: 'heartbeat' });
-  if (config.leaseMs !== null && role.confirmedRound === role.round) beginRound(context);
+  if (config.leaseMs !== null && role.confirmedRound === role.round) {
+    beginRound(context);
+  }
   for (const peer of peersOf(context.state)) {
     sendHeartbeat(context, peer);
     resendLostChunk(context, peer);
@@ -184,7 +206,9 @@ function sendHeartbeat(context: StepContext, peer: NodeId): void {
     sendEntries(context, peer, []);
     return;
   }
-  if (mode.name !== 'snapshot') beginSnapshot(context, peer);
+  if (mode.name !== 'snapshot') {
+    beginSnapshot(context, peer);
+  }
   sendBareHeartbeat(context, peer);
 }
 
@@ -201,7 +225,9 @@ function sendBareHeartbeat(context: StepContext, peer: NodeId): void {
  */
 export function onBacklog(context: StepContext, peer: NodeId): void {
   const { role, term, commitIndex } = context.state;
-  if (role.name !== 'leader' || !isTrackedPeer(context.state, peer)) return;
+  if (role.name !== 'leader' || !isTrackedPeer(context.state, peer)) {
+    return;
+  }
   const { mode, match } = progressOf(context.state, peer);
   if (mode.name === 'snapshot') {
     setProgress(context, peer, { mode: { ...mode, idleHeartbeats: 0 } });
@@ -232,10 +258,14 @@ function resendLostChunk(context: StepContext, peer: NodeId): void {
   const progress = progressOf(context.state, peer);
   const { mode } = progress;
   // Chunks for an unresponsive follower would only pile up in the send queue.
-  if (mode.name !== 'snapshot' || progress.missedQuorumChecks > 1) return;
+  if (mode.name !== 'snapshot' || progress.missedQuorumChecks > 1) {
+    return;
+  }
   const isLost = mode.idleHeartbeats >= chunkTimeoutHeartbeats;
   setProgress(context, peer, { mode: { ...mode, idleHeartbeats: isLost ? 0 : mode.idleHeartbeats + 1 } });
-  if (isLost) sendSnapshotChunk(context, peer);
+  if (isLost) {
+    sendSnapshotChunk(context, peer);
+  }
 }
 
 /** The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. Heartbeats while it is still queued do not count. */
@@ -244,9 +274,13 @@ const chunkTimeoutHeartbeats = 8;
 /** Switches a follower to the latest snapshot, because the one being sent has been deleted. */
 export function onSnapshotDeleted(context: StepContext, peer: NodeId): void {
   const { role } = context.state;
-  if (role.name !== 'leader' || !isTrackedPeer(context.state, peer)) return;
+  if (role.name !== 'leader' || !isTrackedPeer(context.state, peer)) {
+    return;
+  }
   const progress = progressOf(context.state, peer);
-  if (progress.mode.name !== 'snapshot') return;
+  if (progress.mode.name !== 'snapshot') {
+    return;
+  }
   setProgress(context, peer, { mode: readyToProbe });
   context.shouldReplicate = true;
 }

@@ -14,9 +14,13 @@ export function onRequests(context: StepContext, requests: readonly ClientReques
     return;
   }
   const termBound = requests.filter(isTermBound);
-  if (termBound.length > 0) rejectRequests(context, config.id, termBound, 'deposed');
+  if (termBound.length > 0) {
+    rejectRequests(context, config.id, termBound, 'deposed');
+  }
   const others = termBound.length === 0 ? requests : requests.filter((item) => !isTermBound(item));
-  if (others.length === 0) return;
+  if (others.length === 0) {
+    return;
+  }
   if (role.name === 'follower' && role.leader !== null && !isLeaving(context.state, role.leader)) {
     forward(context, role.leader, others);
   } else {
@@ -34,8 +38,11 @@ function isTermBound({ request }: ClientRequest): boolean {
 
 /** Handles forwarded requests. Requests are never forwarded twice, so a node that is not the leader rejects them. */
 export function onForward(context: StepContext, origin: NodeId, requests: readonly ClientRequest[]): void {
-  if (context.state.role.name === 'leader') handleAsLeader(context, origin, requests);
-  else rejectRequests(context, origin, requests, 'not-leader');
+  if (context.state.role.name === 'leader') {
+    handleAsLeader(context, origin, requests);
+  } else {
+    rejectRequests(context, origin, requests, 'not-leader');
+  }
 }
 
 /** Relays the leader's responses to the clients. Responses are ignored if the client has stopped waiting. */
@@ -46,14 +53,18 @@ export function onForwardResponses(context: StepContext, responses: readonly Cli
     responses.map(({ requestId }) => requestId),
   );
   for (const { requestId, reply: leaderReply } of responses) {
-    if (awaited.has(requestId)) reply(context, { origin, requestId }, leaderReply);
+    if (awaited.has(requestId)) {
+      reply(context, { origin, requestId }, leaderReply);
+    }
   }
 }
 
 /** Fails forwarded requests that the transport dropped. They cannot have taken effect, so the errors are definite. */
 export function onForwardDropped(context: StepContext, requestIds: readonly number[]): void {
   const { role, config } = context.state;
-  if (role.name !== 'follower') return;
+  if (role.name !== 'follower') {
+    return;
+  }
   const awaited = [...takeForwarded(context, requestIds)];
   // Choose the error code from the reason for the drop. If the leader is still a member, its send queue was full (`overloaded`). Otherwise, it has
   // been removed from the cluster (`no-leader`).
@@ -68,7 +79,9 @@ export function onForwardDropped(context: StepContext, requestIds: readonly numb
 
 function forward(context: StepContext, leader: NodeId, requests: readonly ClientRequest[]): void {
   const { role, term, config } = context.state;
-  if (role.name !== 'follower') return;
+  if (role.name !== 'follower') {
+    return;
+  }
   context.updateFollower({ forwarded: [...role.forwarded, ...requests.map(({ requestId }) => requestId)] });
   let batch: ClientRequest[] = [];
   let bytes = 0;
@@ -143,18 +156,28 @@ function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly
   if (entries.length > 0) {
     appendAsLeader(context, entries);
     const { role } = context.state;
-    if (role.name === 'leader') context.updateLeader({ pending: role.pending.append(pending) });
+    if (role.name === 'leader') {
+      context.updateLeader({ pending: role.pending.append(pending) });
+    }
     context.shouldReplicate = true;
   }
-  for (const item of requests) handleAdminRequest(context, origin, item);
+  for (const item of requests) {
+    handleAdminRequest(context, origin, item);
+  }
 }
 
 function handleAdminRequest(context: StepContext, origin: NodeId, { requestId, request }: ClientRequest): void {
-  if (request.type === 'broadcast' || request.type === 'open-session') return;
+  if (request.type === 'broadcast' || request.type === 'open-session') {
+    return;
+  }
   const requester = { origin, requestId };
-  if (isSteppingDown(context)) reply(context, requester, definiteFailure('transferring'));
-  else if (request.type === 'transfer-leadership') startTransfer(context, requester, request.to);
-  else startChange(context, requester, request.members);
+  if (isSteppingDown(context)) {
+    reply(context, requester, definiteFailure('transferring'));
+  } else if (request.type === 'transfer-leadership') {
+    startTransfer(context, requester, request.to);
+  } else {
+    startChange(context, requester, request.members);
+  }
 }
 
 /** Whether this leader is rejecting requests because it is transferring leadership or being removed. */
@@ -169,7 +192,9 @@ function isSteppingDown({ state }: StepContext): boolean {
  */
 function startTransfer(context: StepContext, requester: Requester, to: NodeId): void {
   const { role, config, commitIndex, applied } = context.state;
-  if (role.name !== 'leader') return;
+  if (role.name !== 'leader') {
+    return;
+  }
   if (to === config.id) {
     reply(context, requester, { ok: true, index: commitIndex, position: applied.position });
   } else if (!isVoter(latestConfiguration(context.state), to)) {
@@ -190,10 +215,13 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
  */
 export function maybeSendTimeoutNow(context: StepContext): void {
   const { role, log, term, commitIndex } = context.state;
-  if (role.name !== 'leader' || role.transfer === null || role.transfer.timeoutNowSent || commitIndex < log.last)
+  if (role.name !== 'leader' || role.transfer === null || role.transfer.timeoutNowSent || commitIndex < log.last) {
     return;
+  }
   const { to } = role.transfer;
-  if (!isTrackedPeer(context.state, to) || progressOf(context.state, to).match < log.last) return;
+  if (!isTrackedPeer(context.state, to) || progressOf(context.state, to).match < log.last) {
+    return;
+  }
   context.updateLeader({ transfer: { ...role.transfer, timeoutNowSent: true }, leaseUntilMs: null });
   context.send(to, { kind: 'timeout-now', term });
 }
@@ -201,5 +229,7 @@ export function maybeSendTimeoutNow(context: StepContext): void {
 export function onTimeoutNow(context: StepContext, term: number): void {
   const { state } = context;
   const canVote = isVoter(latestConfiguration(state), state.config.id);
-  if (term === state.term && state.role.name === 'follower' && canVote) becomeCandidate(context, true);
+  if (term === state.term && state.role.name === 'follower' && canVote) {
+    becomeCandidate(context, true);
+  }
 }

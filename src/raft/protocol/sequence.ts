@@ -36,10 +36,14 @@ export class Sequence<T> {
   }
 
   append(items: readonly T[]): Sequence<T> {
-    if (items.length === 0) return this;
+    if (items.length === 0) {
+      return this;
+    }
     const isNewest = this.#offset + this.length === this.#shared.length;
     const shared = isNewest ? this.#shared : this.#shared.slice(this.#offset, this.#offset + this.length);
-    for (const item of items) shared.push(item);
+    for (const item of items) {
+      shared.push(item);
+    }
     return new Sequence(shared, isNewest ? this.#offset : 0, this.first, this.length + items.length);
   }
 
@@ -57,17 +61,23 @@ export class Sequence<T> {
    * ones.
    */
   dropBefore(index: number): Sequence<T> {
-    if (index <= this.first) return this;
+    if (index <= this.first) {
+      return this;
+    }
     assert(index <= this.last + 1, () => `cannot drop before ${index}: the range is ${this.first}..${this.last}`);
     const start = this.#offset + index - this.first;
     const length = this.last + 1 - index;
-    if (start <= length) return new Sequence(this.#shared, start, index, length);
+    if (start <= length) {
+      return new Sequence(this.#shared, start, index, length);
+    }
     return new Sequence(this.#shared.slice(start, start + length), 0, index, length);
   }
 
   /** The items from `from` to `to`, inclusive. */
   slice(from: number, to: number): T[] {
-    if (to < from) return [];
+    if (to < from) {
+      return [];
+    }
     assert(
       from >= this.first && to <= this.last,
       () => `slice ${from}..${to} is out of range ${this.first}..${this.last}`,

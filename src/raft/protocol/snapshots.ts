@@ -10,7 +10,9 @@ import { configurationsIn, type StepContext, serveWaitingReads, termAt } from '.
 export function snapshotOf(state: State): SnapshotMeta | null {
   const { commitIndex, applied, configurations } = state;
   const { configuration } = present(configurations[0], 'the oldest configuration must be committed');
-  if (configuration.length === 0) return null;
+  if (configuration.length === 0) {
+    return null;
+  }
   return {
     index: commitIndex,
     term: termAt(state, commitIndex),
@@ -32,7 +34,9 @@ export function isCatchingUp(state: State): boolean {
 
 /** The followers that have responded within roughly the last election timeout. */
 function activeFollowers({ role, config, configurations }: State): Progress[] {
-  if (role.name !== 'leader') return [];
+  if (role.name !== 'leader') {
+    return [];
+  }
   const members = configurations.at(-1)?.configuration ?? [];
   return role.progress.filter(
     ({ missedQuorumChecks }, index) => members[index]?.id !== config.id && missedQuorumChecks < 2,
@@ -45,8 +49,11 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
   const { snapshot, round } = install;
   if (install.term < term) {
     // Reset the heartbeat round to 0: the response carries this node's term, in which the former leader's round numbers mean nothing.
-    if (isFromFormerLeader(context.state, from, install)) receiveChunk(context, from, { ...install, round: 0 });
-    else if (install.term !== formerLeaderTerm) rejectStaleTerm(context, from);
+    if (isFromFormerLeader(context.state, from, install)) {
+      receiveChunk(context, from, { ...install, round: 0 });
+    } else if (install.term !== formerLeaderTerm) {
+      rejectStaleTerm(context, from);
+    }
     return;
   }
   followLeader(context, from);
@@ -54,7 +61,9 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
     context.sendWhenDurable(from, { kind: 'append-accepted', term, matchIndex: snapshot.index, round });
     return;
   }
-  if (!resumeFromFormerLeader(context, from, snapshot)) receiveChunk(context, from, install);
+  if (!resumeFromFormerLeader(context, from, snapshot)) {
+    receiveChunk(context, from, install);
+  }
 }
 
 /**
@@ -81,9 +90,13 @@ function isFromFormerLeader(
 function resumeFromFormerLeader(context: StepContext, leader: NodeId, offered: SnapshotMeta): boolean {
   const { role, term } = context.state;
   const transfer = role.name === 'follower' ? role.receiving : null;
-  if (role.name !== 'follower' || transfer === null || transfer.from === leader) return false;
+  if (role.name !== 'follower' || transfer === null || transfer.from === leader) {
+    return false;
+  }
   const { from, snapshot, received, complete } = transfer;
-  if (snapshot.index < offered.index || complete || received <= transfer.receivedAtLastOffer) return false;
+  if (snapshot.index < offered.index || complete || received <= transfer.receivedAtLastOffer) {
+    return false;
+  }
   context.updateFollower({ receiving: { ...transfer, receivedAtLastOffer: received } });
   context.send(from, { kind: 'snapshot-ack', term, index: snapshot.index, received, complete, round: 0 });
   return true;
@@ -92,7 +105,9 @@ function resumeFromFormerLeader(context: StepContext, leader: NodeId, offered: S
 /** Lets a former leader keep sending its snapshot if the follower asks for more. */
 export function continueSnapshotTransfer(context: StepContext, to: NodeId, ack: MessageOf<'snapshot-ack'>): void {
   const { snapshot } = context.state;
-  if (ack.complete || ack.received === 0 || snapshot?.index !== ack.index) return;
+  if (ack.complete || ack.received === 0 || snapshot?.index !== ack.index) {
+    return;
+  }
   context.emit({ type: 'send-snapshot', to, term: formerLeaderTerm, snapshot, offset: ack.received, round: 0 });
 }
 
@@ -125,9 +140,13 @@ function isSameTransfer(transfer: SnapshotReceiving | null, from: NodeId, { inde
 /** Compacts the log after a local snapshot becomes durable. The most recent entries covered by the snapshot are retained. */
 export function onLocalSnapshot(context: StepContext, snapshot: SnapshotMeta): void {
   const { state } = context;
-  if (isNewer(state, snapshot)) context.update({ snapshot });
+  if (isNewer(state, snapshot)) {
+    context.update({ snapshot });
+  }
   const last = compactionIndex(state, snapshot.index);
-  if (last <= state.logStart.index) return;
+  if (last <= state.logStart.index) {
+    return;
+  }
   context.update({ logStart: { index: last, term: termAt(state, last) }, log: state.log.dropBefore(last + 1) });
 }
 
@@ -144,7 +163,9 @@ function compactionIndex(state: State, index: number): number {
     const entry = log.get(last);
     bytes += payloadBytesOf(entry);
     const keptEntries = last > minMatch ? Math.max(config.maxCatchUpEntries, config.keptEntries) : config.keptEntries;
-    if (index - last >= keptEntries || bytes > config.keptBytes) break;
+    if (index - last >= keptEntries || bytes > config.keptBytes) {
+      break;
+    }
     last--;
   }
   return last;
@@ -159,15 +180,25 @@ function minMatchIndex(state: State): number {
 /** Replaces a prefix of the log with a leader's snapshot once that snapshot is durable (figure 13, steps 6 to 8). */
 export function onSnapshotReceived(context: StepContext, snapshot: SnapshotMeta): void {
   const { state } = context;
-  if (isNewer(state, snapshot)) context.update({ snapshot });
+  if (isNewer(state, snapshot)) {
+    context.update({ snapshot });
+  }
   // This node may have become a candidate or leader while the snapshot was being stored. If so, it does not install the snapshot, and its log and
   // commit index stay as they are.
-  if (state.role.name !== 'follower' && state.role.name !== 'pre-candidate') return;
+  if (state.role.name !== 'follower' && state.role.name !== 'pre-candidate') {
+    return;
+  }
   const { receiving } = state.role;
-  if (receiving?.snapshot.index === snapshot.index) context.update({ role: { ...state.role, receiving: null } });
-  if (snapshot.index > state.commitIndex) install(context, snapshot);
+  if (receiving?.snapshot.index === snapshot.index) {
+    context.update({ role: { ...state.role, receiving: null } });
+  }
+  if (snapshot.index > state.commitIndex) {
+    install(context, snapshot);
+  }
   const leader = state.role.name === 'follower' ? state.role.leader : null;
-  if (leader === null) return;
+  if (leader === null) {
+    return;
+  }
   context.sendWhenDurable(leader, { kind: 'append-accepted', term: state.term, matchIndex: snapshot.index, round: 0 });
 }
 

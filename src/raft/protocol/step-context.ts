@@ -107,17 +107,23 @@ export class StepContext {
     const isNew = term > this.state.term;
     this.update({ term, votedFor });
     this.#persist(null, null, []);
-    if (isNew) this.update({ termWrite: this.state.lastWrite });
+    if (isNew) {
+      this.update({ termWrite: this.state.lastWrite });
+    }
   }
 
   /** Truncates the log at `truncateFrom` unless it is null, appends the entries, and persists the result. */
   persistLog(truncateFrom: number | null, entries: readonly Entry[]): void {
-    if (truncateFrom !== null) this.#truncate(truncateFrom);
+    if (truncateFrom !== null) {
+      this.#truncate(truncateFrom);
+    }
     const first = this.state.log.last + 1;
     this.update({ log: this.state.log.append(entries) });
     this.#persist(null, truncateFrom, entries);
     const added = configurationsIn(first, entries);
-    if (added.length > 0) this.setConfigurations([...this.state.configurations, ...added]);
+    if (added.length > 0) {
+      this.setConfigurations([...this.state.configurations, ...added]);
+    }
   }
 
   /** Clears the log and persists the change. The log restarts after `start`, which is covered by a stored snapshot. */
@@ -141,7 +147,9 @@ export class StepContext {
     const before = latestConfiguration(this.state);
     this.update({ configurations });
     const latest = present(configurations.at(-1), 'a node must always have a cluster configuration');
-    if (latest.configuration !== before) this.emit({ type: 'configure', ...latest });
+    if (latest.configuration !== before) {
+      this.emit({ type: 'configure', ...latest });
+    }
   }
 
   #truncate(truncateFrom: number): void {
@@ -157,7 +165,9 @@ export class StepContext {
       unsynced: unsynced.map(({ write, lastIndex }) => ({ write, lastIndex: Math.min(lastIndex, lastRetained) })),
     });
     const remaining = configurations.filter(({ index }) => index <= lastRetained);
-    if (remaining.length < configurations.length) this.setConfigurations(remaining);
+    if (remaining.length < configurations.length) {
+      this.setConfigurations(remaining);
+    }
   }
 
   #persist(restartAfter: LogStart | null, truncateFrom: number | null, entries: readonly Entry[]): void {
@@ -188,7 +198,9 @@ export function termAt(state: State, index: number): number {
  */
 export function lastPossibleMatch(state: State, index: number, term: number, knownMatch: number): number {
   let candidate = Math.min(index, state.log.last);
-  while (candidate > knownMatch && termAt(state, candidate) > term) candidate--;
+  while (candidate > knownMatch && termAt(state, candidate) > term) {
+    candidate--;
+  }
   return candidate;
 }
 
@@ -239,7 +251,9 @@ export function serveRead(context: StepContext, requestId: number, index: number
 export function serveWaitingReads(context: StepContext): void {
   const { waitingReads, commitIndex, applied, config } = context.state;
   const ready = waitingReads.filter(({ index }) => index <= commitIndex);
-  if (ready.length === 0) return;
+  if (ready.length === 0) {
+    return;
+  }
   context.update({ waitingReads: waitingReads.filter(({ index }) => index > commitIndex) });
   const { position } = applied;
   for (const { requestId } of ready) {
@@ -253,7 +267,9 @@ export function takeForwarded(context: StepContext, requestIds: readonly number[
   const idSet = new Set(requestIds);
   const removed = new Set<number>();
   const without = (ids: readonly number[]) => ids.filter((id) => !(idSet.has(id) && removed.add(id)));
-  if (role.name === 'follower') context.updateFollower({ forwarded: without(role.forwarded) });
+  if (role.name === 'follower') {
+    context.updateFollower({ forwarded: without(role.forwarded) });
+  }
   if (draining !== null) {
     const remaining = without(draining.requestIds);
     context.update({ draining: remaining.length === 0 ? null : { ...draining, requestIds: remaining } });

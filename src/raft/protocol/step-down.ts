@@ -17,7 +17,9 @@ export function adoptTerm(context: StepContext, term: number, from: NodeId): voi
   assert(term > context.state.term, 'a new term must be higher than the current term');
   context.persistTermAndVote(term, null);
   const { role } = context.state;
-  if (role.name === 'leader') abandonTransfer(context, from);
+  if (role.name === 'leader') {
+    abandonTransfer(context, from);
+  }
   becomeFollower(context, null);
 }
 
@@ -25,7 +27,9 @@ export function becomeFollower(context: StepContext, leader: NodeId | null): voi
   const { role } = context.state;
   switch (role.name) {
     case 'follower':
-      if (role.leader === leader) return;
+      if (role.leader === leader) {
+        return;
+      }
       abandonForwarded(context, role.forwarded);
       break;
     case 'pre-candidate':
@@ -58,8 +62,11 @@ function abandonPending(context: StepContext, pending: readonly PendingRequest[]
 /** Fails the unconfirmed reads. The error is definite, because a read has no side effects. */
 function abandonReads(context: StepContext, reads: readonly PendingRead[]): void {
   for (const { origin, requestId } of reads) {
-    if (origin !== context.state.config.id) sendReadIndex(context, origin, requestId, null);
-    else reply(context, { origin, requestId }, definiteFailure('leadership-lost'));
+    if (origin !== context.state.config.id) {
+      sendReadIndex(context, origin, requestId, null);
+    } else {
+      reply(context, { origin, requestId }, definiteFailure('leadership-lost'));
+    }
   }
 }
 
@@ -69,7 +76,9 @@ function abandonReads(context: StepContext, reads: readonly PendingRead[]): void
  * for them until that leader would count as silent.
  */
 export function abandonForwarded(context: StepContext, forwarded: readonly number[]): void {
-  if (forwarded.length === 0) return;
+  if (forwarded.length === 0) {
+    return;
+  }
   const { lastContactMs, draining, config } = context.state;
   const untilMs = lastContactMs === null || !config.checkQuorum ? 0 : lastContactMs + config.minElectionTimeoutMs;
   context.update({ draining: { requestIds: [...(draining?.requestIds ?? []), ...forwarded], untilMs } });
@@ -78,14 +87,17 @@ export function abandonForwarded(context: StepContext, forwarded: readonly numbe
 /** Extends the wait for the former leader's responses to forwarded requests, because a large request may still be in transit. */
 export function extendDraining(context: StepContext): void {
   const { draining, config } = context.state;
-  if (draining !== null)
+  if (draining !== null) {
     context.update({ draining: { ...draining, untilMs: context.nowMs + config.minElectionTimeoutMs } });
+  }
 }
 
 /** Fails the requests that the former leader has not responded to in time. Called after every event. */
 export function expireDraining(context: StepContext): void {
   const { draining, lastContactMs, config } = context.state;
-  if (draining === null || (lastContactMs !== null && context.nowMs < draining.untilMs)) return;
+  if (draining === null || (lastContactMs !== null && context.nowMs < draining.untilMs)) {
+    return;
+  }
   context.update({ draining: null });
   for (const requestId of draining.requestIds) {
     reply(context, { origin: config.id, requestId }, indefiniteFailure('leadership-lost'));
@@ -98,16 +110,20 @@ export function expireDraining(context: StepContext): void {
  */
 export function abandonTransfer(context: StepContext, deposedBy: NodeId | null): void {
   const { role, commitIndex, applied } = context.state;
-  if (role.name !== 'leader' || role.transfer === null) return;
+  if (role.name !== 'leader' || role.transfer === null) {
+    return;
+  }
   const { transfer } = role;
   context.updateLeader({ transfer: null });
-  if (deposedBy === transfer.to) reply(context, transfer, { ok: true, index: commitIndex, position: applied.position });
-  else
+  if (deposedBy === transfer.to) {
+    reply(context, transfer, { ok: true, index: commitIndex, position: applied.position });
+  } else {
     reply(
       context,
       transfer,
       transfer.timeoutNowSent ? indefiniteFailure('transfer-failed') : definiteFailure('transfer-failed'),
     );
+  }
 }
 
 /**
@@ -119,9 +135,12 @@ export function abandonChange(
   code: 'leadership-lost' | 'not-caught-up' | 'change-replaced',
 ): void {
   const { role } = context.state;
-  if (role.name !== 'leader' || role.change === null) return;
+  if (role.name !== 'leader' || role.change === null) {
+    return;
+  }
   const { requesters } = role.change;
   context.updateLeader({ change: null });
-  for (const requester of requesters)
+  for (const requester of requesters) {
     reply(context, requester, code === 'leadership-lost' ? indefiniteFailure(code) : definiteFailure(code));
+  }
 }

@@ -36,7 +36,9 @@ export function stepBatch(state: State, events: readonly Event[]): Transition {
     expireDraining(context);
     assertInvariants(before, context.state);
   }
-  if (context.shouldReplicate) replicateToAll(context);
+  if (context.shouldReplicate) {
+    replicateToAll(context);
+  }
   return { state: context.state, effects: context.effects };
 }
 
@@ -68,8 +70,11 @@ function handle(context: StepContext, event: Event): void {
       onPersisted(context, event.write);
       break;
     case 'snapshot-stored':
-      if (event.origin === 'local') onLocalSnapshot(context, event.snapshot);
-      else onSnapshotReceived(context, event.snapshot);
+      if (event.origin === 'local') {
+        onLocalSnapshot(context, event.snapshot);
+      } else {
+        onSnapshotReceived(context, event.snapshot);
+      }
       break;
     case 'snapshot-deleted':
       onSnapshotDeleted(context, event.to);
@@ -82,10 +87,16 @@ function handle(context: StepContext, event: Event): void {
 function onTimeout(context: StepContext, timer: TimerName): void {
   const { role } = context.state;
   if (timer === 'heartbeat') {
-    if (role.name === 'candidate') resendVoteRequests(context, role.votes);
-    else onHeartbeatTimeout(context);
-  } else if (role.name === 'leader') onLeaderTimeout(context);
-  else onElectionTimeout(context);
+    if (role.name === 'candidate') {
+      resendVoteRequests(context, role.votes);
+    } else {
+      onHeartbeatTimeout(context);
+    }
+  } else if (role.name === 'leader') {
+    onLeaderTimeout(context);
+  } else {
+    onElectionTimeout(context);
+  }
 }
 
 /** Builds a node's startup state from its durable state, which at the first start is term 0, no vote, no snapshot and no entries. */
@@ -118,7 +129,9 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
     draining: null,
   };
   const effects: Effect[] = [{ type: 'configure', ...(configurations.at(-1) ?? first) }];
-  if (snapshot !== null) effects.push({ type: 'restore', snapshot });
+  if (snapshot !== null) {
+    effects.push({ type: 'restore', snapshot });
+  }
   effects.push({ type: 'set-timer', timer: 'election' });
   return { state, effects };
 }
@@ -134,7 +147,9 @@ function onMessage(context: StepContext, from: NodeId, message: Message): void {
   } else if (message.kind === 'prevote') {
     onPreVote(context, from, message);
   } else if (message.kind !== 'request-vote' || message.transfer || !hasActiveLeader(context)) {
-    if (message.term > context.state.term) adoptTerm(context, message.term, from);
+    if (message.term > context.state.term) {
+      adoptTerm(context, message.term, from);
+    }
     dispatchMessage(context, from, message);
   }
 }

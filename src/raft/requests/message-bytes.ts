@@ -5,15 +5,21 @@ const maxMessageBytes = 4 * 1024 * 1024;
 
 /** Copies a user's message, because the log retains the bytes and the user might modify them later. */
 export function copyPayload(payload: Uint8Array): Uint8Array {
-  if (!(payload instanceof Uint8Array)) throw new RaftError('bad-message', 'the message must be a Uint8Array', true);
+  if (!(payload instanceof Uint8Array)) {
+    throw new RaftError('bad-message', 'the message must be a Uint8Array', true);
+  }
   const error = payloadSizeError(payload);
-  if (error !== null) throw error;
+  if (error !== null) {
+    throw error;
+  }
   return new Uint8Array(payload);
 }
 
 /** Returns an error if the message is too large, otherwise null. */
 export function payloadSizeError(payload: Uint8Array): RaftError | null {
-  if (payload.length <= maxMessageBytes) return null;
+  if (payload.length <= maxMessageBytes) {
+    return null;
+  }
   return new RaftError(
     'too-large',
     `the message has ${payload.length} bytes, and the limit is ${maxMessageBytes}`,

@@ -90,8 +90,12 @@ export class RequestRunner {
     };
     let wasReached = this.#isReached(condition);
     const poll = (): true | null => {
-      if (this.#endError !== null) throw this.#endError;
-      if (typeof response === 'object') throw response.error;
+      if (this.#endError !== null) {
+        throw this.#endError;
+      }
+      if (typeof response === 'object') {
+        throw response.error;
+      }
       const isReached = this.#isReached(condition);
       const isNew = isReached && !wasReached;
       wasReached = isReached;
@@ -121,13 +125,19 @@ export class RequestRunner {
     try {
       await this.submit(request, options);
     } catch (error) {
-      if (!(error instanceof RaftError) || error.definite) throw error;
+      if (!(error instanceof RaftError) || error.definite) {
+        throw error;
+      }
       for (;;) {
         const remainingMs = deadlineMs - nowMs(clock);
         const isCurrent = remainingMs > 0 && (await this.read(remainingMs).then(always, never));
         const state = isCurrent ? this.#ports.state() : null;
-        if (state !== null && condition.isReached(state)) return;
-        if (state === null || !condition.isInProgress(state)) throw error;
+        if (state !== null && condition.isReached(state)) {
+          return;
+        }
+        if (state === null || !condition.isInProgress(state)) {
+          throw error;
+        }
         await sleep(clock, pollIntervalMs);
       }
     }
@@ -167,7 +177,9 @@ export class RequestRunner {
       const stamp = request.type === 'broadcast' ? request.stamp : null;
       const state = this.#ports.state();
       const position = stamp === null || state === null ? null : positionOf(state.applied, stamp);
-      if (state === null || position === null) throw error;
+      if (state === null || position === null) {
+        throw error;
+      }
       return { index: state.commitIndex, position };
     }
   }
@@ -178,7 +190,9 @@ export class RequestRunner {
    */
   #rethrowIfExcluded(error: unknown): never {
     const exclusion = this.#ports.exclusion();
-    if (!(error instanceof RaftError) || !noLeaderCodes.includes(error.code) || exclusion === null) throw error;
+    if (!(error instanceof RaftError) || !noLeaderCodes.includes(error.code) || exclusion === null) {
+      throw error;
+    }
     throw exclusionError(exclusion, error.definite);
   }
 
@@ -190,7 +204,9 @@ export class RequestRunner {
     const state = this.#ports.state();
     const problems = state === null || leaderOf(state) !== null ? [] : this.#ports.connectionProblems();
     const isUnavailable = error instanceof RaftError && [...noLeaderCodes, 'timeout'].includes(error.code);
-    if (!isUnavailable || problems.length === 0) throw error;
+    if (!isUnavailable || problems.length === 0) {
+      throw error;
+    }
     const { code, message, definite } = error;
     const remedies = new Set(problems.map(({ remedy }) => remedy ?? 'See the `onNotice` output of this node.'));
     const details = problems.map((problem) => problem.message).join(', and ');
@@ -203,7 +219,9 @@ export class RequestRunner {
       return await attempt();
     } finally {
       this.#inFlight--;
-      if (this.#inFlight === 0) this.#waiters.check();
+      if (this.#inFlight === 0) {
+        this.#waiters.check();
+      }
     }
   }
 }

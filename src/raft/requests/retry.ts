@@ -56,24 +56,36 @@ export async function withRetries<T>(
     const generation = gate.generation();
     try {
       const result = await attempt(Math.max(0, Math.min(attemptTimeoutMs, deadlineMs - nowMs(clock))));
-      if (hasWaited) gate.onSuccess();
+      if (hasWaited) {
+        gate.onSuccess();
+      }
       return result;
     } catch (error) {
-      if (!(error instanceof RaftError)) throw error;
+      if (!(error instanceof RaftError)) {
+        throw error;
+      }
       const timedOut = isIdempotent && error.code === 'timeout';
-      if (timedOut) attemptTimeoutMs *= 2;
+      if (timedOut) {
+        attemptTimeoutMs *= 2;
+      }
       // Give up on an error that is not worth retrying. If an earlier attempt may have taken effect, mark the error as indefinite, even if this
       // attempt had no effect.
       if (!timedOut && !transientCodes.includes(error.code)) {
         throw isIndefinite ? error.toIndefinite() : error;
       }
-      if (!error.definite && !isIdempotent) throw error.code === 'timeout' ? timeoutError(timeoutMs, error) : error;
+      if (!error.definite && !isIdempotent) {
+        throw error.code === 'timeout' ? timeoutError(timeoutMs, error) : error;
+      }
       isIndefinite ||= !error.definite;
       hasWaited = true;
       const remainingMs = deadlineMs - nowMs(clock);
-      if (!timedOut && remainingMs > 0) await gate.waitForChange(generation, remainingMs);
+      if (!timedOut && remainingMs > 0) {
+        await gate.waitForChange(generation, remainingMs);
+      }
       // Check the deadline again after waiting. It may have passed even if the wait ended early, for example because the process was suspended.
-      if (nowMs(clock) >= deadlineMs) throw isIndefinite ? timeoutError(timeoutMs, error) : error;
+      if (nowMs(clock) >= deadlineMs) {
+        throw isIndefinite ? timeoutError(timeoutMs, error) : error;
+      }
     }
   }
 }

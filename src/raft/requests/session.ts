@@ -94,7 +94,9 @@ export class Session<Result = unknown> {
 
   #release(sequence: number): void {
     this.#unacknowledged.delete(sequence);
-    while (this.#waiters.count > 0 && !this.#isFull()) this.#waiters.check(1);
+    while (this.#waiters.count > 0 && !this.#isFull()) {
+      this.#waiters.check(1);
+    }
   }
 
   #isFull(): boolean {
@@ -139,9 +141,12 @@ export class SessionMessage {
    */
   async broadcast(timeoutMs: number = this.#defaultTimeoutMs): Promise<number> {
     checkTimeout('timeoutMs', timeoutMs);
-    if (this.#position !== null) return this.#position;
-    if (this.#isAbandoned)
+    if (this.#position !== null) {
+      return this.#position;
+    }
+    if (this.#isAbandoned) {
       throw new RaftError('already-acknowledged', 'the message was abandoned, so its outcome is unknown', false);
+    }
     this.#inFlight ??= this.#send(timeoutMs).finally(() => {
       this.#inFlight = null;
     });
@@ -154,7 +159,9 @@ export class SessionMessage {
    */
   abandon(): void {
     this.#isAbandoned = true;
-    if (this.#sequence !== null) this.#session.release(this.#sequence);
+    if (this.#sequence !== null) {
+      this.#session.release(this.#sequence);
+    }
   }
 
   async #send(timeoutMs: number): Promise<number> {
@@ -172,7 +179,9 @@ export class SessionMessage {
       this.#position = await this.#session.send(this.#sequence, remainingMs);
     } catch (error) {
       // Abandon the message if its session has expired or the cluster no longer tracks its sequence number. Every retry would fail in the same way.
-      if (error instanceof RaftError && finalCodes.includes(error.code)) this.abandon();
+      if (error instanceof RaftError && finalCodes.includes(error.code)) {
+        this.abandon();
+      }
       throw error;
     }
     this.#session.release(this.#sequence);

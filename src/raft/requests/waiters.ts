@@ -27,7 +27,9 @@ export class Waiters {
       const settleWith = (find: () => T | null): void => {
         try {
           const result = find();
-          if (result === null) return;
+          if (result === null) {
+            return;
+          }
           resolve(result);
         } catch (error) {
           reject(error);
@@ -38,7 +40,9 @@ export class Waiters {
       const attempt = (): void => settleWith(poll);
       this.#waiting.add(attempt);
       attempt();
-      if (limit === null || !this.#waiting.has(attempt)) return;
+      if (limit === null || !this.#waiting.has(attempt)) {
+        return;
+      }
       timer = this.#clock.setTimer(Math.max(0, limit.timeoutMs), () => settleWith(limit.onTimeout));
     });
   }
@@ -47,7 +51,9 @@ export class Waiters {
   check(maxCount = Number.POSITIVE_INFINITY): void {
     let remaining = maxCount;
     for (const attempt of this.#waiting) {
-      if (remaining <= 0) return;
+      if (remaining <= 0) {
+        return;
+      }
       remaining--;
       attempt();
     }

@@ -61,10 +61,13 @@ export async function recordBoot(
   random: Random,
 ): Promise<BootInfo> {
   const previous = await readBoot(directory);
-  if (previous !== null) checkOwner(directory.path, previous.owner, owner);
+  if (previous !== null) {
+    checkOwner(directory.path, previous.owner, owner);
+  }
   const names = await directory.names();
-  if (previous === null) await createEmptyLog(directory, names);
-  else if (segmentNumbers(names).length === 0) {
+  if (previous === null) {
+    await createEmptyLog(directory, names);
+  } else if (segmentNumbers(names).length === 0) {
     throw logFile.corruptionError(
       directory.path,
       0,
@@ -113,7 +116,9 @@ export async function storeCluster(
   const isSame =
     old.size === peerDirectoryIds.size &&
     [...old].every(([id, peerDirectoryId]) => peerDirectoryIds.get(id) === peerDirectoryId);
-  if (!isSame) await storeBoot(directory, owner, { ...previous, peerDirectoryIds });
+  if (!isSame) {
+    await storeBoot(directory, owner, { ...previous, peerDirectoryIds });
+  }
 }
 
 function directoryIdsOf({ peers }: KnownCluster): ReadonlyMap<NodeId, number> {
@@ -148,7 +153,9 @@ export function decodeBoot(path: string, bytes: Uint8Array): BootRecord & { owne
 /** Throws if the directory is a backup, complete or not. It needs no lock, which would leave a file in the backup. */
 export async function assertNotBackup(directory: Directory): Promise<void> {
   const owner = (await readBoot(directory))?.owner;
-  if (owner?.id !== backupOwner.id && (await directory.read(manifestName)) === null) return;
+  if (owner?.id !== backupOwner.id && (await directory.read(manifestName)) === null) {
+    return;
+  }
   const description = owner === undefined ? 'an incomplete backup' : `a backup of the cluster ${owner.clusterId}`;
   throw new ChaosError('wrong-directory', `${directory.path} is ${description}`, {
     remedy: 'Call `recoverCluster` to restore it into the data directory of a new cluster.',
@@ -160,7 +167,9 @@ export async function assertNotBackup(directory: Directory): Promise<void> {
  * messages.
  */
 function checkOwner(directory: string, actual: DirectoryOwner, { id, clusterId }: DirectoryOwner): void {
-  if (actual.id === id && actual.clusterId === clusterId) return;
+  if (actual.id === id && actual.clusterId === clusterId) {
+    return;
+  }
   const ownership = `is the directory of node ${actual.id} of the cluster ${actual.clusterId}`;
   throw new ChaosError('wrong-directory', `${directory} ${ownership}, not of ${id} of ${clusterId}`, {
     remedy:
@@ -175,10 +184,14 @@ function checkOwner(directory: string, actual: DirectoryOwner, { id, clusterId }
 async function createEmptyLog(directory: Directory, names: readonly string[]): Promise<void> {
   const missingBootError = (description: string) =>
     bootFile.corruptionError(directory.pathOf('boot'), 0, `is missing, but the directory contains ${description}`);
-  if (snapshotIndices(names).length > 0) throw missingBootError('a snapshot');
+  if (snapshotIndices(names).length > 0) {
+    throw missingBootError('a snapshot');
+  }
   if (segmentNumbers(names).length > 0) {
     const { lastGroup } = await readLog(directory, names);
-    if (lastGroup !== 0) throw missingBootError('a log');
+    if (lastGroup !== 0) {
+      throw missingBootError('a log');
+    }
     return;
   }
   const { file } = await createSegment(directory, 1);

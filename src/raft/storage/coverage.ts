@@ -19,12 +19,18 @@ export class SegmentCoverage {
    * index at which those segments can be deleted. Plain appends have no effect.
    */
   recordWrite({ restartAfter, truncateFrom }: LoggedWrite): void {
-    if (restartAfter === null && truncateFrom === null) return;
+    if (restartAfter === null && truncateFrom === null) {
+      return;
+    }
     for (const segment of this.#segments) {
       // This write discards the whole log and restarts it after the entry `restartAfter`. Once a snapshot includes that entry, the earlier segments
       // are no longer needed.
-      if (restartAfter !== null) segment.firstIndex = restartAfter.index;
-      if (truncateFrom !== null) segment.firstIndex = Math.min(segment.firstIndex, truncateFrom);
+      if (restartAfter !== null) {
+        segment.firstIndex = restartAfter.index;
+      }
+      if (truncateFrom !== null) {
+        segment.firstIndex = Math.min(segment.firstIndex, truncateFrom);
+      }
     }
   }
 

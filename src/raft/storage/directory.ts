@@ -44,7 +44,9 @@ export function createDirectoryHandle(clock: Clock, disk: Disk, path: string) {
     mkdir: async (): Promise<void> => {
       await toPromise<void>(clock, (done) => disk.makeDirectory(path, done));
       const parts = path.split('/').filter((name) => name !== '');
-      for (let depth = parts.length - 1; depth >= 0; depth--) await sync(parts.slice(0, depth).join('/') || '.');
+      for (let depth = parts.length - 1; depth >= 0; depth--) {
+        await sync(parts.slice(0, depth).join('/') || '.');
+      }
     },
     /** Locks the directory. Resolves to a function that unlocks it. */
     lock: async (): Promise<() => Promise<void>> => {

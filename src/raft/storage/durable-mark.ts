@@ -35,7 +35,9 @@ export async function openMark(clock: Clock, directory: Directory) {
     while (pending !== null) {
       const timeMs = nowMs(clock);
       nextWriteMs = Math.max(nextWriteMs, timeMs - maxBurstWrites * intervalMs) + intervalMs;
-      if (nextWriteMs > timeMs) await pause.sleep(nextWriteMs - timeMs);
+      if (nextWriteMs > timeMs) {
+        await pause.sleep(nextWriteMs - timeMs);
+      }
       const bytes = encodeFile(markFile, markCodec, pending);
       pending = null;
       await file.write(0, bytes).catch(() => undefined);
@@ -51,7 +53,9 @@ export async function openMark(clock: Clock, directory: Directory) {
     /** Immediately writes any synced position that the rate limit has delayed, and closes the file. */
     close: async (): Promise<void> => {
       pause.cancel();
-      if (writing !== null) await writing;
+      if (writing !== null) {
+        await writing;
+      }
       await file.close();
     },
   };
@@ -63,7 +67,9 @@ export async function readMark(directory: Directory): Promise<SegmentOffset | nu
   try {
     return bytes && decodeFile(markFile, markCodec, markFileName, bytes);
   } catch (error) {
-    if (error instanceof ChaosError) return null;
+    if (error instanceof ChaosError) {
+      return null;
+    }
     throw error;
   }
 }
@@ -71,7 +77,9 @@ export async function readMark(directory: Directory): Promise<SegmentOffset | nu
 /** Throws `corrupt-log` if the log ends before the position known to be synced. Compaction may delete that segment, but only if later ones exist. */
 export function checkMark(directory: Directory, { segment, offset }: SegmentOffset, { segments }: LogReplay): void {
   const marked = segments.find(({ number }) => number >= segment);
-  if (marked !== undefined && (marked.number > segment || marked.end >= offset)) return;
+  if (marked !== undefined && (marked.number > segment || marked.end >= offset)) {
+    return;
+  }
   const problem = marked === undefined ? 'is missing' : `has lost at least ${offset - marked.end} bytes`;
   const path = directory.pathOf(segmentNameOf(segment));
   throw logFile.corruptionError(path, marked?.end ?? 0, `${problem}, although it was synced up to offset ${offset}`);

@@ -70,7 +70,9 @@ export function decodeFile<T>(kind: FileKind, codec: Codec<T>, path: string, byt
     reader.finish();
     return content;
   } catch (error) {
-    if (!(error instanceof ChaosError) || error.code !== 'malformed') throw error;
+    if (!(error instanceof ChaosError) || error.code !== 'malformed') {
+      throw error;
+    }
     throw kind.corruptionError(path, preambleBytes, `is unreadable: ${error.message}`);
   }
 }
@@ -81,11 +83,14 @@ export function writePreamble(writer: ByteWriter, { magic, version }: Pick<FileK
 
 /** Throws unless the file begins with this kind's preamble and has the format version that this program supports. */
 export function checkPreamble({ magic, version, corruptionError }: FileKind, path: string, file: Uint8Array): void {
-  if (file.length < preambleBytes) throw corruptionError(path, 0, 'has a truncated header');
+  if (file.length < preambleBytes) {
+    throw corruptionError(path, 0, 'has a truncated header');
+  }
   const fileVersion = readU32(file, 8);
   const hasMagic = [...magic].every((letter, index) => file[index] === letter.charCodeAt(0));
-  if (!hasMagic || readU32(file, 12) !== preambleChecksum(magic, fileVersion))
+  if (!hasMagic || readU32(file, 12) !== preambleChecksum(magic, fileVersion)) {
     throw corruptionError(path, 0, 'has a corrupt header');
+  }
   if (fileVersion !== version) {
     throw new ChaosError(
       'wrong-version',

@@ -52,7 +52,9 @@ export class FileStorage implements Storage {
     this.#clock = clock;
     this.#directory = createDirectoryHandle(clock, disk, directory);
     this.#segmentBytes = segmentBytes;
-    if (options.isLocked) this.#unlock = async () => {};
+    if (options.isLocked) {
+      this.#unlock = async () => {};
+    }
     this.#snapshots = new SnapshotFiles(this.#directory, snapshotChunkBytes);
   }
 
@@ -86,7 +88,9 @@ export class FileStorage implements Storage {
   }
 
   append(write: Write): void {
-    if (!this.#closed) present(this.#log, 'storage is open').append(write);
+    if (!this.#closed) {
+      present(this.#log, 'storage is open').append(write);
+    }
   }
 
   saveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void {
@@ -120,13 +124,18 @@ export class FileStorage implements Storage {
     // Start the job from a promise created by the clock. The simulator tracks such promises, and lets the callbacks chained to them run before it
     // advances virtual time. With a plain promise, time could jump ahead while the job was ready to continue.
     const begin = (): Promise<T> => this.#clock.promise<void>((resolve) => resolve()).then(job);
-    if (!this.#closed) this.#jobs.enqueue(context, begin, done);
-    else this.#clock.setTimer(0, () => done(failure(new ChaosError('closed', `${context}: the storage is closed`))));
+    if (!this.#closed) {
+      this.#jobs.enqueue(context, begin, done);
+    } else {
+      this.#clock.setTimer(0, () => done(failure(new ChaosError('closed', `${context}: the storage is closed`))));
+    }
   }
 
   async #store(origin: SnapshotOrigin, chunk: SnapshotChunkWrite): Promise<void> {
     await this.#snapshots.store(origin, chunk);
-    if (chunk.last) await this.#deleteObsoleteFiles();
+    if (chunk.last) {
+      await this.#deleteObsoleteFiles();
+    }
   }
 
   async #closeOnError<T>(open: () => Promise<T>): Promise<T> {
@@ -141,7 +150,9 @@ export class FileStorage implements Storage {
   }
 
   async #lock(): Promise<void> {
-    if (this.#unlock !== null) return;
+    if (this.#unlock !== null) {
+      return;
+    }
     await this.#directory.mkdir();
     this.#unlock = await this.#directory.lock();
   }
@@ -152,7 +163,9 @@ export class FileStorage implements Storage {
     // `readStored` modifies no files, so if it throws on corruption, the directory is left untouched.
     const { names, snapshot, replay, entries } = await readStored(directory, this.#snapshots);
     await directory.sync();
-    for (const name of leftoverFiles(names)) await directory.remove(name);
+    for (const name of leftoverFiles(names)) {
+      await directory.remove(name);
+    }
     this.#mark = await openMark(this.#clock, directory);
     const resumed = await resumeLog(directory, replay);
     await this.#startLog(events, { replay, resumed, mark: this.#mark }, entries === 'stale' ? snapshot : null);
@@ -170,7 +183,9 @@ export class FileStorage implements Storage {
       onFailure: (error) => listener.onFailure(error),
     });
     this.#log = log;
-    if (restart === null) return;
+    if (restart === null) {
+      return;
+    }
     const { term, votedFor } = opened.replay.image;
     const { index } = restart;
     const restartAfter = { index, term: restart.term };
@@ -224,7 +239,9 @@ export async function readStored(directory: Directory, snapshots: SnapshotFiles)
   const snapshot = await snapshots.open(names);
   const replay = await readLog(directory, names);
   const entries = entriesAfter(snapshot, replay, directory.path);
-  if (mark !== null) checkMark(directory, mark, replay);
+  if (mark !== null) {
+    checkMark(directory, mark, replay);
+  }
   return { names, snapshot, replay, entries };
 }
 
@@ -234,7 +251,9 @@ function entriesAfter(snapshot: SnapshotMeta | null, replay: LogReplay, director
     throw logFile.corruptionError(directory, 0, `has a snapshot up to entry ${snapshot.index}, but no log`);
   }
   const entries = replay.image.entriesAfter(snapshot);
-  if (entries !== 'gap') return entries;
+  if (entries !== 'gap') {
+    return entries;
+  }
   const { index } = replay.image.start;
   throw logFile.corruptionError(
     first?.path ?? directory,

@@ -101,14 +101,20 @@ export class FragmentReader {
     this.start = this.position;
     if (bytesLeftInSector(this.start) <= fragmentHeaderBytes) {
       const end = Math.min(file.length, this.start + bytesLeftInSector(this.start));
-      if (!isZeros(file, this.start, end)) return 'damaged';
+      if (!isZeros(file, this.start, end)) {
+        return 'damaged';
+      }
       this.start = end;
     }
     const position = this.start;
-    if (position === file.length) return 'end';
+    if (position === file.length) {
+      return 'end';
+    }
     const sectorEnd = position + bytesLeftInSector(position);
     const end = Math.min(file.length, sectorEnd);
-    if (end - position < fragmentHeaderBytes) return 'torn';
+    if (end - position < fragmentHeaderBytes) {
+      return 'torn';
+    }
     if (
       readU32(file, position) !== headerChecksum(file, position, this.#segment, position) ||
       file[position + 15] !== 1
@@ -120,9 +126,15 @@ export class FragmentReader {
     this.number = readU32(file, position + 8);
     this.isFirst = (file[position + 14]! & firstFragmentFlag) !== 0;
     this.isLast = (file[position + 14]! & lastFragmentFlag) !== 0;
-    if (this.dataEnd > sectorEnd) return 'damaged';
-    if (this.dataEnd > file.length) return 'cut';
-    if (readU32(file, position + 4) !== checksum(file, this.dataStart, this.dataEnd)) return 'damaged';
+    if (this.dataEnd > sectorEnd) {
+      return 'damaged';
+    }
+    if (this.dataEnd > file.length) {
+      return 'cut';
+    }
+    if (readU32(file, position + 4) !== checksum(file, this.dataStart, this.dataEnd)) {
+      return 'damaged';
+    }
     this.position = this.dataEnd;
     return 'fragment';
   }
@@ -134,6 +146,10 @@ export class FragmentReader {
 }
 
 function isZeros(bytes: Uint8Array, start: number, end: number): boolean {
-  for (let position = start; position < end; position++) if (bytes[position] !== 0) return false;
+  for (let position = start; position < end; position++) {
+    if (bytes[position] !== 0) {
+      return false;
+    }
+  }
   return true;
 }

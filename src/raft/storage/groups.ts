@@ -64,12 +64,16 @@ export function encodeGroup(
   checkpoint: Checkpoint | null,
 ): { readonly bytes: Uint8Array; readonly count: number } {
   const writer = groupWriter.clear().u8(checkpoint === null ? 0 : checkpointFlag);
-  if (checkpoint !== null) checkpointCodec.write(writer, checkpoint);
+  if (checkpoint !== null) {
+    checkpointCodec.write(writer, checkpoint);
+  }
   let count = 0;
   for (const write of writes) {
     writeCodec.write(writer, write);
     count += 1;
-    if (writer.length >= maxGroupBytes) break;
+    if (writer.length >= maxGroupBytes) {
+      break;
+    }
   }
   return { bytes: writer.finish(), count };
 }
@@ -82,9 +86,13 @@ export function sealGroup(group: Uint8Array): void {
 export function decodeGroup(bytes: Uint8Array): WriteGroup {
   const reader = new ByteReader(bytes);
   const flags = reader.u8();
-  if (flags > (sealsFlag | checkpointFlag)) throw new ChaosError('malformed', `invalid write group flags ${flags}`);
+  if (flags > (sealsFlag | checkpointFlag)) {
+    throw new ChaosError('malformed', `invalid write group flags ${flags}`);
+  }
   const checkpoint = (flags & checkpointFlag) === 0 ? null : checkpointCodec.read(reader);
   const writes: LoggedWrite[] = [];
-  while (reader.remaining > 0) writes.push(writeCodec.read(reader));
+  while (reader.remaining > 0) {
+    writes.push(writeCodec.read(reader));
+  }
   return { sealsSegment: (flags & sealsFlag) !== 0, checkpoint, writes };
 }

@@ -13,7 +13,9 @@ export class JobQueue {
     this.#inFlight += 1;
     return () => {
       this.#inFlight -= 1;
-      if (this.#inFlight === 0) this.#onIdle?.();
+      if (this.#inFlight === 0) {
+        this.#onIdle?.();
+      }
     };
   }
 
@@ -32,13 +34,17 @@ export class JobQueue {
         (error: unknown) => settle(failure(asChaosError(error, context))),
       );
     });
-    if (this.#jobs.length === 1) this.#jobs[0]?.();
+    if (this.#jobs.length === 1) {
+      this.#jobs[0]?.();
+    }
   }
 
   /** Calls `callback` as soon as no operation is in progress. May be called only once, and no operation may begin afterwards. */
   whenIdle(callback: () => void): void {
     assert(this.#onIdle === null, 'whenIdle must be called only once');
     this.#onIdle = callback;
-    if (this.#inFlight === 0) callback();
+    if (this.#inFlight === 0) {
+      callback();
+    }
   }
 }

@@ -51,7 +51,9 @@ export class LogReplay {
 
   add(number: number, path: string, file: Uint8Array): void {
     checkSegmentHeader(path, number, file);
-    if (this.segments.length === 0 && number > 1) this.lastGroup = null;
+    if (this.segments.length === 0 && number > 1) {
+      this.lastGroup = null;
+    }
     const reader = new FragmentReader(file, { segment: number, offset: segmentHeaderBytes });
     let start = 0;
     let end = segmentHeaderBytes;
@@ -78,8 +80,9 @@ export class LogReplay {
     if (first !== undefined && first.last === null && first.number > 1) {
       throw logFile.corruptionError(first.path, first.end, 'has no record, and the segment before it is missing');
     }
-    if (last?.sealed)
+    if (last?.sealed) {
       throw logFile.corruptionError(last.path, last.end, 'is sealed, but the next log segment is missing');
+    }
   }
 
   /** The bytes of the next complete group, or null. */
@@ -119,8 +122,9 @@ export class LogReplay {
       );
     }
     if (checkpoint !== null) {
-      if (this.segments.length === 0) this.image = LogImage.after(checkpoint);
-      else if (!this.image.matches(checkpoint)) {
+      if (this.segments.length === 0) {
+        this.image = LogImage.after(checkpoint);
+      } else if (!this.image.matches(checkpoint)) {
         throw logFile.corruptionError(location.path, location.end, 'does not continue the previous log segment');
       }
       this.coverage.addSegment(location.number, checkpoint);
@@ -153,12 +157,17 @@ function checkTail(reader: FragmentReader, path: string, group: number | null, f
     fragmentStatus !== 'end';
     fragmentStatus = reader.next()
   ) {
-    if (fragmentStatus === 'damaged') throw checksumError(reader, path);
-    if (fragmentStatus === 'torn') reader.skipSector();
-    else if (reader.number !== (group ?? reader.number)) {
+    if (fragmentStatus === 'damaged') {
+      throw checksumError(reader, path);
+    }
+    if (fragmentStatus === 'torn') {
+      reader.skipSector();
+    } else if (reader.number !== (group ?? reader.number)) {
       throw logFile.corruptionError(path, reader.start, 'has a record after a torn write');
     }
-    if (fragmentStatus === 'cut') return;
+    if (fragmentStatus === 'cut') {
+      return;
+    }
   }
 }
 
@@ -170,7 +179,9 @@ function decodeGroupOrThrow(bytes: Uint8Array, path: string, offset: number): Wr
   try {
     return decodeGroup(bytes);
   } catch (error) {
-    if (!(error instanceof ChaosError)) throw error;
+    if (!(error instanceof ChaosError)) {
+      throw error;
+    }
     throw logFile.corruptionError(path, offset, `has an unreadable record: ${error.message}`);
   }
 }
@@ -188,7 +199,9 @@ class LogImage {
     const image = new LogImage();
     image.term = term;
     image.votedFor = votedFor;
-    if (lastIndex > 0) image.start = { index: lastIndex, term: null };
+    if (lastIndex > 0) {
+      image.start = { index: lastIndex, term: null };
+    }
     return image;
   }
 
@@ -203,9 +216,15 @@ class LogImage {
   apply({ term, votedFor, restartAfter, truncateFrom, entries }: LoggedWrite): void {
     this.term = term;
     this.votedFor = votedFor;
-    if (restartAfter !== null) this.#restart(restartAfter);
-    if (truncateFrom !== null) this.#truncate(truncateFrom);
-    for (const entry of entries) this.entries.push(entry);
+    if (restartAfter !== null) {
+      this.#restart(restartAfter);
+    }
+    if (truncateFrom !== null) {
+      this.#truncate(truncateFrom);
+    }
+    for (const entry of entries) {
+      this.entries.push(entry);
+    }
   }
 
   /**
@@ -217,8 +236,12 @@ class LogImage {
     const { index, term } = snapshot ?? { index: 0, term: 0 };
     const offset = index - this.start.index;
     const localTerm = offset === 0 ? this.start.term : this.entries[offset - 1]?.term;
-    if (offset < 0 || localTerm === null) return 'gap';
-    if (localTerm !== term) return 'stale';
+    if (offset < 0 || localTerm === null) {
+      return 'gap';
+    }
+    if (localTerm !== term) {
+      return 'stale';
+    }
     return offset === 0 ? this.entries : this.entries.slice(offset);
   }
 
@@ -230,7 +253,9 @@ class LogImage {
   #truncate(from: number): void {
     const retainedCount = from - 1 - this.start.index;
     this.entries.length = Math.min(this.entries.length, Math.max(0, retainedCount));
-    if (retainedCount < 0) this.start = { index: from - 1, term: null };
+    if (retainedCount < 0) {
+      this.start = { index: from - 1, term: null };
+    }
   }
 }
 
@@ -258,7 +283,9 @@ export async function readLog(directory: Directory, names: readonly string[]): P
     const name = segmentNameOf(number);
     const path = directory.pathOf(name);
     const file = await directory.read(name);
-    if (file === null) throw logFile.corruptionError(path, 0, 'disappeared while the log was read');
+    if (file === null) {
+      throw logFile.corruptionError(path, 0, 'disappeared while the log was read');
+    }
     replay.add(number, path, file);
   }
   replay.finish();
@@ -276,23 +303,31 @@ export async function readLog(directory: Directory, names: readonly string[]): P
 export async function resumeLog(directory: Directory, { segments, lastGroup }: LogReplay): Promise<ResumedLog> {
   const nextGroup = ((lastGroup ?? 0) + 1) >>> 0;
   const last = segments.at(-1);
-  if (last === undefined) return { current: await createSegment(directory, 1), next: null, nextGroup };
+  if (last === undefined) {
+    return { current: await createSegment(directory, 1), next: null, nextGroup };
+  }
 
   const reopen = async (segment: LogReplay['segments'][number]): Promise<OpenSegment> => {
     const { number, end } = segment;
     const file = await directory.open(segmentNameOf(number));
     return await file.closeOnError(async () => {
       await file.truncate(end);
-      if (segment.last !== null) await file.write(segment.last.start, segment.last.bytes);
+      if (segment.last !== null) {
+        await file.write(segment.last.start, segment.last.bytes);
+      }
       await file.sync();
       return { number, file, end };
     });
   };
   const previousSegment = last.last === null ? segments.at(-2) : undefined;
-  if (previousSegment === undefined) return { current: await reopen(last), next: null, nextGroup };
+  if (previousSegment === undefined) {
+    return { current: await reopen(last), next: null, nextGroup };
+  }
   const previous = await reopen(previousSegment);
   const empty = await previous.file.closeOnError(() => reopen(last));
-  if (!previousSegment.sealed) return { current: previous, next: empty, nextGroup };
+  if (!previousSegment.sealed) {
+    return { current: previous, next: empty, nextGroup };
+  }
   await previous.file.close();
   return { current: empty, next: null, nextGroup };
 }

@@ -41,28 +41,39 @@ export function corruptBackupError(path: string, problem: string): ChaosError {
 /** Completes a backup by writing its manifest, which lists all its files. */
 export async function storeManifest(backup: Directory, last: Omit<Manifest, 'files'>): Promise<void> {
   const files: FileSummary[] = [];
-  for (const name of await backup.listDataFiles()) files.push(await summarize(backup, name));
+  for (const name of await backup.listDataFiles()) {
+    files.push(await summarize(backup, name));
+  }
   await backup.replace(manifestName, encodeFile(manifestFile, manifest, { ...last, files }));
 }
 
 /** Returns the directory's manifest, or null if it has none. Throws `corrupt-backup` if a file is missing, changed or not listed. */
 export async function verifyManifest(backup: Directory): Promise<Manifest | null> {
   const stored = await backup.read(manifestName);
-  if (stored === null) return null;
+  if (stored === null) {
+    return null;
+  }
   const decoded = decodeFile(manifestFile, manifest, backup.pathOf(manifestName), stored);
   const names = await backup.listDataFiles();
   for (const { name, bytes, sha256 } of decoded.files) {
     const path = backup.pathOf(name);
-    if (!names.includes(name)) throw corruptBackupError(path, 'is missing from the backup');
+    if (!names.includes(name)) {
+      throw corruptBackupError(path, 'is missing from the backup');
+    }
     const actual = await summarize(backup, name);
-    if (actual.bytes !== bytes)
+    if (actual.bytes !== bytes) {
       throw corruptBackupError(path, `has ${actual.bytes} bytes, but was backed up with ${bytes}`);
-    if (actual.sha256 !== sha256) throw corruptBackupError(path, 'has changed since the backup: its checksum differs');
+    }
+    if (actual.sha256 !== sha256) {
+      throw corruptBackupError(path, 'has changed since the backup: its checksum differs');
+    }
   }
   const unlistedFile = names.find(
     (name) => name !== manifestName && name !== 'lost+found' && !decoded.files.some((file) => file.name === name),
   );
-  if (unlistedFile !== undefined) throw corruptBackupError(backup.pathOf(unlistedFile), 'is not in the manifest');
+  if (unlistedFile !== undefined) {
+    throw corruptBackupError(backup.pathOf(unlistedFile), 'is not in the manifest');
+  }
   return decoded;
 }
 

@@ -59,14 +59,20 @@ export class SegmentedLog {
   }
 
   append(write: Write): void {
-    if (this.#stopped) return;
+    if (this.#stopped) {
+      return;
+    }
     this.#waiting.push(write);
-    if (!this.#busy) this.#commitGroup();
+    if (!this.#busy) {
+      this.#commitGroup();
+    }
   }
 
   /** Deletes the segments covered by a durable snapshot at `index`. */
   async dropCovered(index: number): Promise<void> {
-    for (const number of this.#coverage.dropBefore(index)) await this.#directory.remove(segmentNameOf(number));
+    for (const number of this.#coverage.dropBefore(index)) {
+      await this.#directory.remove(segmentNameOf(number));
+    }
   }
 
   /**
@@ -80,39 +86,61 @@ export class SegmentedLog {
   /** Closes the log files. Must not be called while an operation is in progress. */
   async close(): Promise<void> {
     this.stop();
-    for (const segment of [this.#current, this.#next]) await segment?.file.close();
+    for (const segment of [this.#current, this.#next]) {
+      await segment?.file.close();
+    }
   }
 
   #commitGroup(): void {
-    if (this.#waiting.length === 0 || this.#stopped) return;
+    if (this.#waiting.length === 0 || this.#stopped) {
+      return;
+    }
     const current = this.#current;
     const checkpoint = current.end === segmentHeaderBytes ? this.#checkpoint : null;
     const { bytes: group, count } = encodeGroup(this.#waiting, checkpoint);
     const writes = this.#waiting.splice(0, count);
     const seals = this.#next !== null && current.end + group.length >= this.#segmentBytes;
-    if (seals) sealGroup(group);
-    for (const write of writes) this.#checkpoint = advanceCheckpoint(this.#checkpoint, write);
+    if (seals) {
+      sealGroup(group);
+    }
+    for (const write of writes) {
+      this.#checkpoint = advanceCheckpoint(this.#checkpoint, write);
+    }
     const location = { segment: current.number, offset: current.end };
     const bytes = encodeFragments(group, location, this.#nextGroup);
     this.#busy = true;
     const finish = this.#jobs.begin();
     const succeeded = (outcome: Outcome<void>): boolean => {
-      if (!outcome.ok) this.#fail(outcome.error);
-      if (this.#stopped) finish();
+      if (!outcome.ok) {
+        this.#fail(outcome.error);
+      }
+      if (this.#stopped) {
+        finish();
+      }
       return !this.#stopped;
     };
     current.file.port.writeDurably(current.end, bytes, (writeResult) => {
-      if (!succeeded(writeResult)) return;
-      if (checkpoint !== null) this.#coverage.addSegment(current.number, checkpoint);
-      for (const write of writes) this.#coverage.recordWrite(write);
+      if (!succeeded(writeResult)) {
+        return;
+      }
+      if (checkpoint !== null) {
+        this.#coverage.addSegment(current.number, checkpoint);
+      }
+      for (const write of writes) {
+        this.#coverage.recordWrite(write);
+      }
       current.end += bytes.length;
       this.#mark.advance({ segment: current.number, offset: current.end });
       this.#nextGroup = (this.#nextGroup + 1) >>> 0;
-      if (seals) this.#switchSegment();
+      if (seals) {
+        this.#switchSegment();
+      }
       this.#prepareNextSegment();
       this.#busy = false;
       this.#events.onDurable(writes.at(-1)!.write);
-      if (!this.#busy) this.#commitGroup();
+      if (!this.#busy) {
+        this.#commitGroup();
+      }
       finish();
     });
   }
@@ -121,7 +149,9 @@ export class SegmentedLog {
     assert(this.#next !== null, 'a log segment may be sealed only after the next one exists');
     const finish = this.#jobs.begin();
     this.#current.file.port.close((closeResult) => {
-      if (!closeResult.ok) this.#fail(closeResult.error);
+      if (!closeResult.ok) {
+        this.#fail(closeResult.error);
+      }
       finish();
     });
     this.#current = this.#next;
@@ -131,8 +161,9 @@ export class SegmentedLog {
   #prepareNextSegment(): void {
     const { end } = this.#current;
     // Do not create the next segment while this one has only its header, which may be half of a small segment. Only the last may be empty.
-    if (this.#next !== null || this.#isCreatingSegment || end < this.#segmentBytes / 2 || end === segmentHeaderBytes)
+    if (this.#next !== null || this.#isCreatingSegment || end < this.#segmentBytes / 2 || end === segmentHeaderBytes) {
       return;
+    }
     this.#isCreatingSegment = true;
     const finish = this.#jobs.begin();
     createSegment(this.#directory, this.#current.number + 1).then(
@@ -149,7 +180,9 @@ export class SegmentedLog {
   }
 
   #fail(error: ChaosError): void {
-    if (this.#stopped) return;
+    if (this.#stopped) {
+      return;
+    }
     this.#stopped = true;
     this.#events.onFailure(error);
   }

@@ -38,7 +38,9 @@ export class SnapshotFiles {
   async open(names: readonly string[]): Promise<SnapshotMeta | null> {
     this.#indices = snapshotIndices(names);
     const newest = this.#indices[0];
-    if (newest === undefined) return null;
+    if (newest === undefined) {
+      return null;
+    }
     return await this.#withReader(newest, async (reader) => {
       await reader.check();
       return reader.snapshot;
@@ -55,19 +57,25 @@ export class SnapshotFiles {
     const writer = this.#writers.get(origin);
     assert(writer?.dataBytes === offset, () => `the chunk at offset ${offset} follows the previous chunk`);
     await writer.write(data);
-    if (!last) return;
+    if (!last) {
+      return;
+    }
     this.#writers.delete(origin);
     await this.#finish(writer, name, snapshot.index);
   }
 
   async read(index: number, offset: number, maxBytes: number): Promise<SnapshotChunk | null> {
-    if (!this.#indices.includes(index)) return null;
+    if (!this.#indices.includes(index)) {
+      return null;
+    }
     return await this.#withReader(index, (reader) => reader.read(offset, maxBytes));
   }
 
   /** Deletes all but the two newest snapshots. */
   async prune(): Promise<void> {
-    for (const index of this.#indices.splice(maxSnapshots)) await this.#directory.remove(snapshotFileName(index));
+    for (const index of this.#indices.splice(maxSnapshots)) {
+      await this.#directory.remove(snapshotFileName(index));
+    }
   }
 
   get newestIndex(): number {
@@ -75,7 +83,9 @@ export class SnapshotFiles {
   }
 
   async close(): Promise<void> {
-    for (const writer of this.#writers.values()) await writer.close();
+    for (const writer of this.#writers.values()) {
+      await writer.close();
+    }
   }
 
   async #finish(writer: SnapshotWriter, name: string, index: number): Promise<void> {

@@ -67,7 +67,9 @@ function decodeHeader(path: string, bytes: Uint8Array): SnapshotHeader {
     reader.finish();
     return { snapshot, dataBytes, chunkBytes };
   } catch (error) {
-    if (!(error instanceof ChaosError)) throw error;
+    if (!(error instanceof ChaosError)) {
+      throw error;
+    }
     throw snapshotFile.corruptionError(path, headerLengthEnd, `has an unreadable header: ${error.message}`);
   }
 }
@@ -142,8 +144,9 @@ export class SnapshotReader {
     return await file.closeOnError(async () => {
       const headerBytes = headerEnd(path, await file.read(0, headerLengthEnd));
       const header = decodeHeader(path, await file.read(0, headerBytes));
-      if (header.snapshot.index !== index)
+      if (header.snapshot.index !== index) {
         throw snapshotFile.corruptionError(path, 0, `has unexpected snapshot index ${header.snapshot.index}`);
+      }
       return new SnapshotReader(file, path, header, headerBytes);
     });
   }
@@ -157,10 +160,14 @@ export class SnapshotReader {
     const { dataBytes, chunkBytes } = this.#header;
     const count = chunkCount(dataBytes, chunkBytes);
     const step = Math.max(1, Math.floor(verifyBatchBytes / chunkBytes));
-    for (let first = 0; first < count; first += step) await this.#readChunks(first, Math.min(count, first + step));
+    for (let first = 0; first < count; first += step) {
+      await this.#readChunks(first, Math.min(count, first + step));
+    }
     const end = this.#headerBytes + chunkOffset(this.#header, count);
     const trailing = await this.#file.read(end, 1);
-    if (trailing.length > 0) throw snapshotFile.corruptionError(this.#path, end, 'has bytes after its last chunk');
+    if (trailing.length > 0) {
+      throw snapshotFile.corruptionError(this.#path, end, 'has bytes after its last chunk');
+    }
   }
 
   /** Reads up to `maxBytes` of snapshot data, starting at `offset`. */

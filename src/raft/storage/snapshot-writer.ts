@@ -48,9 +48,13 @@ export class SnapshotWriter {
       this.#partial.set(part, checksumBytes + this.#partialBytes);
       this.#partialBytes += part.length;
       consumed += part.length;
-      if (this.#partialBytes < this.#chunkBytes) return;
+      if (this.#partialBytes < this.#chunkBytes) {
+        return;
+      }
       this.#finishChunk();
-      if (this.#chunks.length * this.#chunkBytes < syncBatchBytes) continue;
+      if (this.#chunks.length * this.#chunkBytes < syncBatchBytes) {
+        continue;
+      }
       const [position, bytes] = this.#takeChunks();
       await this.#file.writeDurably(position, bytes);
     }
@@ -59,8 +63,12 @@ export class SnapshotWriter {
   /** Completes the file, makes it durable and closes it. */
   async finish(): Promise<void> {
     const header = encodeHeader(this.#header());
-    if (this.#partialBytes > 0) this.#finishChunk();
-    if (this.#chunks.length > 0) await this.#file.write(...this.#takeChunks());
+    if (this.#partialBytes > 0) {
+      this.#finishChunk();
+    }
+    if (this.#chunks.length > 0) {
+      await this.#file.write(...this.#takeChunks());
+    }
     await this.#file.write(0, header);
     await this.#file.sync();
     await this.close();

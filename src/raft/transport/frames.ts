@@ -153,11 +153,15 @@ export class FrameReader {
 
   /** Returns the next complete frame, or null if more bytes are needed. */
   next(): Frame | null {
-    if (this.#partialBytes > 0) return this.#continuePartialFrame();
+    if (this.#partialBytes > 0) {
+      return this.#continuePartialFrame();
+    }
     const bytes = this.#chunk;
     const start = this.#offset;
     const remaining = bytes.length - start;
-    if (remaining === 0) return null;
+    if (remaining === 0) {
+      return null;
+    }
     const length = remaining < headerBytes ? headerBytes : this.#lengthAt(bytes, start);
     if (remaining < length) {
       this.#bufferUpTo(length);
@@ -175,11 +179,17 @@ export class FrameReader {
   }
 
   #continuePartialFrame(): Frame | null {
-    if (this.#partialBytes < headerBytes) this.#bufferUpTo(headerBytes);
-    if (this.#partialBytes < headerBytes) return null;
+    if (this.#partialBytes < headerBytes) {
+      this.#bufferUpTo(headerBytes);
+    }
+    if (this.#partialBytes < headerBytes) {
+      return null;
+    }
     const length = this.#lengthAt(this.#partial, 0);
     this.#bufferUpTo(length);
-    if (this.#partialBytes < length) return null;
+    if (this.#partialBytes < length) {
+      return null;
+    }
     const bytes = this.#partial;
     this.#partial = noBytes;
     this.#partialBytes = 0;
@@ -202,7 +212,9 @@ export class FrameReader {
 
   #lengthAt(bytes: Uint8Array, start: number): number {
     const length = readU32(bytes, start);
-    if (length === 0 || length > this.maxBodyBytes) throw new ChaosError('malformed', `invalid frame length ${length}`);
+    if (length === 0 || length > this.maxBodyBytes) {
+      throw new ChaosError('malformed', `invalid frame length ${length}`);
+    }
     return headerBytes + length;
   }
 }
@@ -223,14 +235,18 @@ function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {
     throw new ChaosError('malformed', 'frame checksum mismatch');
   }
   const reader = new ByteReader(bytes, body, end);
-  if (bytes[body] === helloKind && reader.remaining > 4) checkVersion(readU32(bytes, body + 1));
+  if (bytes[body] === helloKind && reader.remaining > 4) {
+    checkVersion(readU32(bytes, body + 1));
+  }
   const frame = frameCodec.read(reader);
   reader.finish();
   return frame;
 }
 
 function checkVersion(version: number): void {
-  if (version === protocolVersion) return;
+  if (version === protocolVersion) {
+    return;
+  }
   const message = `protocol version ${version}, but this program supports only ${protocolVersion}`;
   throw new ChaosError(version > protocolVersion ? 'newer-version' : 'malformed', message);
 }

@@ -72,7 +72,9 @@ export class InboundConnection {
 
   /** Tells the other node that it may send messages. */
   accept(): void {
-    if (this.#ended) return;
+    if (this.#ended) {
+      return;
+    }
     this.#isAccepted = true;
     this.#sendPong();
   }
@@ -84,29 +86,39 @@ export class InboundConnection {
   }
 
   #onReceived(bytes: Uint8Array): void {
-    if (this.#ended) return;
+    if (this.#ended) {
+      return;
+    }
     this.#reader.push(bytes);
     while (this.#readFragment()) {
       const frame = this.#nextFrame(this.#reader);
-      if (frame === null) break;
+      if (frame === null) {
+        break;
+      }
       this.#onFrame(frame);
     }
     // Bytes that arrive prove that the connection is alive, even if the next ping is still behind a large frame.
     if (
       (this.#fragment.bytes > 0 || this.#reader.hasPartialFrame) &&
       nowMs(this.#clock) - this.#lastPongMs > 2 * pingIntervalMs
-    )
+    ) {
       this.#schedulePong();
+    }
   }
 
   #nextFrame(reader: FrameReader): Frame | null {
-    if (this.#ended) return null;
+    if (this.#ended) {
+      return null;
+    }
     try {
       return reader.next();
     } catch (error) {
-      if (!(error instanceof ChaosError)) throw error;
-      if (error.code !== 'newer-version') this.#reject(`malformed frame: ${error.message}`);
-      else {
+      if (!(error instanceof ChaosError)) {
+        throw error;
+      }
+      if (error.code !== 'newer-version') {
+        this.#reject(`malformed frame: ${error.message}`);
+      } else {
         this.#write(versionFrame);
         this.close();
       }
@@ -115,13 +127,18 @@ export class InboundConnection {
   }
 
   #onFrame(frame: Frame): void {
-    if (this.from === null) this.#onFirstFrame(frame);
-    else if (frame.kind === 'message') this.#events.onMessage(frame, this);
-    else if (frame.kind === 'fragment') this.#fragment = frame;
-    else if (frame.kind === 'ping') {
+    if (this.from === null) {
+      this.#onFirstFrame(frame);
+    } else if (frame.kind === 'message') {
+      this.#events.onMessage(frame, this);
+    } else if (frame.kind === 'fragment') {
+      this.#fragment = frame;
+    } else if (frame.kind === 'ping') {
       this.#pingSequence = Math.max(this.#pingSequence, frame.sequence);
       this.#schedulePong();
-    } else this.#reject(`${formatName(this.from)} sent an unexpected ${frame.kind} frame`);
+    } else {
+      this.#reject(`${formatName(this.from)} sent an unexpected ${frame.kind} frame`);
+    }
   }
 
   /**
@@ -129,7 +146,9 @@ export class InboundConnection {
    */
   #readFragment(): boolean {
     const { stream, offset, bytes } = this.#fragment;
-    if (bytes === 0) return true;
+    if (bytes === 0) {
+      return true;
+    }
     const data = this.#reader.readRaw(bytes);
     this.#fragment = { stream, offset: offset + data.length, bytes: bytes - data.length };
     const reassembly = this.#events.reassembly(this);
@@ -141,11 +160,16 @@ export class InboundConnection {
       current.offset += data.length;
       current.reader.push(data);
       for (let frame = this.#nextFrame(current.reader); frame !== null; frame = this.#nextFrame(current.reader)) {
-        if (frame.kind === 'message') this.#events.onMessage(frame, this);
-        else this.#reject(`fragmented ${frame.kind} frame`);
+        if (frame.kind === 'message') {
+          this.#events.onMessage(frame, this);
+        } else {
+          this.#reject(`fragmented ${frame.kind} frame`);
+        }
       }
       // After a malformed frame the reader is unusable.
-      if (this.#ended) reassembly.current = null;
+      if (this.#ended) {
+        reassembly.current = null;
+      }
     }
     return data.length === bytes;
   }
@@ -170,7 +194,9 @@ export class InboundConnection {
 
   #checkCertificate(from: NodeId): ConnectionRejection | null {
     const { peerNames } = this.#connection;
-    if (peerNames === null || peerNames.includes(from)) return null;
+    if (peerNames === null || peerNames.includes(from)) {
+      return null;
+    }
     return {
       code: 'untrusted',
       description: `${formatName(from)} presented a certificate issued to ${peerNames.map(formatName).join(', ')}`,
@@ -179,11 +205,15 @@ export class InboundConnection {
 
   /** Answers all pings received in this event loop turn with one pong. */
   #schedulePong(): void {
-    if (this.#isPongDue || !this.#isAccepted) return;
+    if (this.#isPongDue || !this.#isAccepted) {
+      return;
+    }
     this.#isPongDue = true;
     this.#clock.soon(() => {
       this.#isPongDue = false;
-      if (!this.#ended) this.#sendPong();
+      if (!this.#ended) {
+        this.#sendPong();
+      }
     });
   }
 
@@ -196,11 +226,15 @@ export class InboundConnection {
     const fragments = this.#events.reassembly(this).current;
     this.#write({ kind: 'pong', sequence: this.#pingSequence, fragments, ...this.#events.directories() });
     const members = this.#events.addressesToRelay(this);
-    if (members.length > 0) this.#write({ kind: 'addresses', members });
+    if (members.length > 0) {
+      this.#write({ kind: 'addresses', members });
+    }
   }
 
   #write(frame: Frame): void {
-    if (!this.#ended) this.#connection.write(encodeFrame(frame));
+    if (!this.#ended) {
+      this.#connection.write(encodeFrame(frame));
+    }
   }
 
   #reject(description: string, code: NoticeCode = 'bad-connection'): void {
@@ -209,7 +243,9 @@ export class InboundConnection {
   }
 
   #end(): void {
-    if (this.#ended) return;
+    if (this.#ended) {
+      return;
+    }
     this.#ended = true;
     this.#handshakeTimer.cancel();
     this.#events.onClose(this);

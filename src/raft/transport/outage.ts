@@ -79,7 +79,9 @@ export class OutageTracker {
   }
 
   get problems(): readonly ConnectionProblem[] {
-    if (this.#failures.size > 0) return [...this.#failures.values()];
+    if (this.#failures.size > 0) {
+      return [...this.#failures.values()];
+    }
     return this.#attempt === null ? [] : [this.#attempt];
   }
 
@@ -89,13 +91,17 @@ export class OutageTracker {
     this.#timer ??= this.#clock.setTimer(outageNoticeMs, () => {
       this.#isReported = true;
       for (const { message, remedy } of this.problems) {
-        if (remedy !== null) this.#notify(`${message}. ${remedy}`, 'unreachable');
+        if (remedy !== null) {
+          this.#notify(`${message}. ${remedy}`, 'unreachable');
+        }
       }
     });
   }
 
   onFailure(address: string, reason: FailureReason): void {
-    if (!this.#isRejected) this.#failures.set(address, this.#toProblem(address, reason));
+    if (!this.#isRejected) {
+      this.#failures.set(address, this.#toProblem(address, reason));
+    }
   }
 
   /** Records that either side refused the connection. The rejection is reported in a separate notice. */
@@ -115,7 +121,9 @@ export class OutageTracker {
 
   /** Ends the outage. Called once the peer is connected. */
   end(): void {
-    if (this.#isReported) this.#notify(`reconnected to ${this.#peer}`, 'reachable');
+    if (this.#isReported) {
+      this.#notify(`reconnected to ${this.#peer}`, 'reachable');
+    }
     this.stop();
   }
 

@@ -76,14 +76,18 @@ export class PeerIdentities {
   /** Returns a rejection if the other node's directory id differs from the one that this node remembers. */
   checkDirectoryId(id: NodeId, directoryId: number): ConnectionRejection | null {
     const peer = this.#cluster.peers.get(id);
-    if (peer === undefined || peer.directoryId === directoryId) return null;
+    if (peer === undefined || peer.directoryId === directoryId) {
+      return null;
+    }
     const description = `${formatName(id)} has a different data directory than before. ${rejoinRemedy(id)}`;
     return { code: 'directory-mismatch', description };
   }
 
   /** Returns a rejection if the hello's sender remembers a different directory id for this node. */
   checkLocalDirectoryId({ from, to, toDirectoryId }: Hello): ConnectionRejection | null {
-    if (toDirectoryId === null || toDirectoryId === this.directoryId) return null;
+    if (toDirectoryId === null || toDirectoryId === this.directoryId) {
+      return null;
+    }
     const description = `${formatName(from)} has recorded a different data directory for ${formatName(to)}. ${rejoinRemedy(to)}`;
     return { code: 'directory-mismatch', description };
   }
@@ -108,7 +112,9 @@ export class PeerIdentities {
    * know its log id yet, there is no rejection.
    */
   checkLogId({ from, logId }: Pick<Hello, 'from' | 'logId'>): ConnectionRejection | null {
-    if (logId === null || this.logId === null || logId === this.logId) return null;
+    if (logId === null || this.logId === null || logId === this.logId) {
+      return null;
+    }
     const description = `${formatName(from)} belongs to another cluster with the same names (log ID mismatch). Keep one cluster, and add the nodes of the other to it under new names`;
     return { code: 'cluster-mismatch', description };
   }
@@ -132,11 +138,15 @@ export class PeerIdentities {
 
   /** Records the directory id that a node claims to have. Returns whether the id is new. */
   recordClaim(id: NodeId, directoryId: number): boolean {
-    if (this.idOf(id) === directoryId) return false;
+    if (this.idOf(id) === directoryId) {
+      return false;
+    }
     this.#claimed.delete(id);
     this.#claimed.set(id, directoryId);
     for (const oldest of this.#claimed.keys()) {
-      if (this.#claimed.size <= maxUnverifiedIds) break;
+      if (this.#claimed.size <= maxUnverifiedIds) {
+        break;
+      }
       this.#claimed.delete(oldest);
     }
     return true;
@@ -147,7 +157,9 @@ export class PeerIdentities {
     const peers = new Map<NodeId, number>();
     for (const id of ids) {
       const directoryId = this.#cluster.peers.get(id)?.directoryId;
-      if (directoryId !== undefined) peers.set(id, directoryId);
+      if (directoryId !== undefined) {
+        peers.set(id, directoryId);
+      }
     }
     return peers;
   }
@@ -155,7 +167,9 @@ export class PeerIdentities {
   /** Records members permanently and calls `done` once they are durable. If the write fails, the newly added members are forgotten. */
   addPeers(members: ReadonlyMap<NodeId, KnownPeer>, done: Callback<void>): void {
     const known = this.#cluster.peers;
-    for (const id of members.keys()) this.#claimed.delete(id);
+    for (const id of members.keys()) {
+      this.#claimed.delete(id);
+    }
     this.#cluster = { ...this.#cluster, peers: new Map([...known, ...members]) };
     this.#store.saveCluster(this.#cluster, (outcome) => {
       if (!outcome.ok) {
@@ -172,8 +186,9 @@ export class PeerIdentities {
    */
   recordIncarnation(id: NodeId, incarnation: Incarnation, done: Callback<void>): void {
     const peer = this.#cluster.peers.get(id);
-    if (peer !== undefined && peer.start?.id !== incarnation.id)
+    if (peer !== undefined && peer.start?.id !== incarnation.id) {
       this.addPeers(new Map([[id, { ...peer, start: incarnation }]]), done);
+    }
   }
 
   /** Permanently records the cluster's log id. */
@@ -197,7 +212,9 @@ function includesIncarnation(
   incarnationIds: readonly number[],
   incarnation: Incarnation | null,
 ): boolean {
-  if (incarnation === null) return true;
+  if (incarnation === null) {
+    return true;
+  }
   const index = incarnationIds.length - 1 - (boot - incarnation.count);
   return index < 0 || incarnationIds[index] === incarnation.id;
 }

@@ -84,8 +84,12 @@ export class PeerLink {
 
   /** Queues an encoded `message` frame. Returns false if the queue is full. */
   send(frame: Uint8Array, isUrgent: boolean): boolean {
-    if (this.#onDrained !== null || this.#phase === 'stopped') return false;
-    if (!this.#queue.add(frame, isUrgent, this.#connection?.bufferedBytes ?? 0)) return false;
+    if (this.#onDrained !== null || this.#phase === 'stopped') {
+      return false;
+    }
+    if (!this.#queue.add(frame, isUrgent, this.#connection?.bufferedBytes ?? 0)) {
+      return false;
+    }
     this.#scheduleFlush();
     return true;
   }
@@ -96,12 +100,17 @@ export class PeerLink {
     const index = addresses.findIndex((address) => formatAddress(address) === before);
     const isSame = addresses.map(formatAddress).join() === this.#addresses.map(formatAddress).join();
     this.#addresses = addresses;
-    if (isSame) return;
+    if (isSame) {
+      return;
+    }
     this.#outage.clearFailures();
     // Keep a working connection if its address is still in the list.
     this.#addressIndex = Math.max(0, index);
-    if (this.#phase === 'waiting') this.retryNow();
-    else if (index < 0) this.#connection?.close();
+    if (this.#phase === 'waiting') {
+      this.retryNow();
+    } else if (index < 0) {
+      this.#connection?.close();
+    }
   }
 
   /**
@@ -123,15 +132,21 @@ export class PeerLink {
   retryNow(): void {
     // An attempt that is in progress may still fail, and must not be followed by the long delay of an earlier rejection.
     this.#delayMs = reconnectDelayMs;
-    if (this.#phase === 'waiting') this.#connect();
+    if (this.#phase === 'waiting') {
+      this.#connect();
+    }
   }
 
   /** Sends the queued frames, stops the link and calls `done`. Gives up after `drainTimeoutMs`. */
   drainAndStop(done: () => void): void {
     this.#onDrained = done;
-    if (this.#queue.isEmpty) this.stop();
-    else if (this.#phase === 'open') this.#flush();
-    else this.#drainTimer = this.#ports.clock.setTimer(drainTimeoutMs, () => this.stop());
+    if (this.#queue.isEmpty) {
+      this.stop();
+    } else if (this.#phase === 'open') {
+      this.#flush();
+    } else {
+      this.#drainTimer = this.#ports.clock.setTimer(drainTimeoutMs, () => this.stop());
+    }
   }
 
   stop(): void {
@@ -156,23 +171,34 @@ export class PeerLink {
     this.#outage.onAttempt(this.#formatAddress(), pendingReasons.connecting);
     const connection: Connection = this.#ports.network.connect(this.#address(), {
       onLookup: (inProgress) => {
-        if (!isCurrent()) return;
+        if (!isCurrent()) {
+          return;
+        }
         this.#outage.onAttempt(
           this.#formatAddress(),
           inProgress ? pendingReasons.lookingUp : pendingReasons.connecting,
         );
         // No timeout applies while the peer's name is being resolved, because the lookup always finishes on its own.
-        if (inProgress) this.#idleTimer?.cancel();
-        else this.#resetIdleTimer(connectMs);
+        if (inProgress) {
+          this.#idleTimer?.cancel();
+        } else {
+          this.#resetIdleTimer(connectMs);
+        }
       },
       opened: () => {
-        if (isCurrent()) this.#onOpened(connection);
+        if (isCurrent()) {
+          this.#onOpened(connection);
+        }
       },
       received: (bytes) => {
-        if (isCurrent()) this.#onReceived(connection, reader, bytes);
+        if (isCurrent()) {
+          this.#onReceived(connection, reader, bytes);
+        }
       },
       closed: (error) => {
-        if (isCurrent()) this.#onClosed(error);
+        if (isCurrent()) {
+          this.#onClosed(error);
+        }
       },
     });
     this.#connection = connection;
@@ -198,28 +224,40 @@ export class PeerLink {
   #onReceived(connection: Connection, reader: FrameReader, bytes: Uint8Array): void {
     try {
       reader.push(bytes);
-      for (let frame = reader.next(); frame !== null; frame = reader.next()) this.#onFrame(connection, frame);
+      for (let frame = reader.next(); frame !== null; frame = reader.next()) {
+        this.#onFrame(connection, frame);
+      }
     } catch (error) {
-      if (!(error instanceof ChaosError)) throw error;
+      if (!(error instanceof ChaosError)) {
+        throw error;
+      }
       connection.close();
     }
   }
 
   #onFrame(connection: Connection, frame: Frame): void {
-    if (frame.kind === 'understands') this.#onPeerVersion(frame.newest);
-    else if (frame.kind === 'pong') this.#onPong(connection, frame);
-    else if (frame.kind === 'addresses') {
+    if (frame.kind === 'understands') {
+      this.#onPeerVersion(frame.newest);
+    } else if (frame.kind === 'pong') {
+      this.#onPong(connection, frame);
+    } else if (frame.kind === 'addresses') {
       // Only a pong proves that the right node has answered.
-      if (this.#phase === 'open') this.#ports.onAddresses(frame.members);
+      if (this.#phase === 'open') {
+        this.#ports.onAddresses(frame.members);
+      }
     } else if (frame.kind === 'refused') {
       const code = frame.isRemoved ? 'removed' : 'refused';
       this.#onRejection(`was rejected by ${this.#describePeer()}: ${quote(frame.reason)}`, code);
-    } else connection.close();
+    } else {
+      connection.close();
+    }
   }
 
   /** Handles the peer's reply stating the newest protocol version it understands. If that is too old, the peer closes the connection. */
   #onPeerVersion(newest: number): void {
-    if (newest >= protocolVersion) return;
+    if (newest >= protocolVersion) {
+      return;
+    }
     const remedy = `Upgrade it to a release that supports version ${protocolVersion}`;
     this.#onRejection(
       `cannot connect to ${this.#describePeer()}: its protocol version is too old. ${remedy}`,
@@ -242,7 +280,9 @@ export class PeerLink {
       this.#phase = 'open';
       this.#queue.resume(pong.fragments);
     }
-    if (!this.#queue.isEmpty) this.#flush();
+    if (!this.#queue.isEmpty) {
+      this.#flush();
+    }
   }
 
   #onRejection(message: string, code: NoticeCode): void {
@@ -269,7 +309,9 @@ export class PeerLink {
   }
 
   #scheduleFlush(): void {
-    if (this.#isFlushScheduled || this.#phase !== 'open') return;
+    if (this.#isFlushScheduled || this.#phase !== 'open') {
+      return;
+    }
     this.#isFlushScheduled = true;
     this.#ports.clock.soon(() => {
       this.#isFlushScheduled = false;
@@ -279,28 +321,39 @@ export class PeerLink {
 
   #flush(): void {
     const connection = this.#connection;
-    if (this.#phase !== 'open' || connection === null) return;
-    for (const frames of this.#queue.take(this.#onDrained !== null)) connection.write(...frames);
+    if (this.#phase !== 'open' || connection === null) {
+      return;
+    }
+    for (const frames of this.#queue.take(this.#onDrained !== null)) {
+      connection.write(...frames);
+    }
     // If the link is shutting down (see `drainAndStop`), these were its last frames, so stop it. Closing the connection does not discard frames that have
     // already been written.
-    if (this.#onDrained !== null) this.stop();
+    if (this.#onDrained !== null) {
+      this.stop();
+    }
   }
 
   #onClosed(error: ChaosError | null): void {
-    if (error?.code === 'untrusted')
+    if (error?.code === 'untrusted') {
       this.#onRejection(`closed its connection to ${this.#describePeer()}: ${error.message}`, 'untrusted');
+    }
     this.#outage.onFailure(
       this.#formatAddress(),
       explainClose(this.#phase !== 'connecting', this.#expiredTimeoutMs, error),
     );
     const handshakeFailed = this.#phase !== 'open' || this.#wasRejected;
-    if (handshakeFailed) this.#addressIndex = (this.#addressIndex + 1) % this.#addresses.length;
+    if (handshakeFailed) {
+      this.#addressIndex = (this.#addressIndex + 1) % this.#addresses.length;
+    }
     this.#connection = null;
     this.#phase = 'waiting';
     this.#cancelTimers();
     const maxDelayMs = this.#wasRejected ? maxRejectedDelayMs : maxReconnectDelayMs;
     this.#reconnectTimer = this.#ports.clock.setTimer(Math.min(this.#delayMs, maxDelayMs), () => this.#connect());
-    if (handshakeFailed) this.#delayMs = Math.min(2 * this.#delayMs, maxDelayMs);
+    if (handshakeFailed) {
+      this.#delayMs = Math.min(2 * this.#delayMs, maxDelayMs);
+    }
   }
 
   #cancelTimers(): void {

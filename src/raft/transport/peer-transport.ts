@@ -92,7 +92,9 @@ export class PeerTransport implements Transport {
           return;
         }
         this.#listener = outcome.value;
-        if (this.#stopped) this.#listener.close();
+        if (this.#stopped) {
+          this.#listener.close();
+        }
         this.#syncLinks();
         done(success(undefined));
       },
@@ -110,13 +112,17 @@ export class PeerTransport implements Transport {
     this.#rejectUnknownNodes();
     this.#syncLinks();
     // A peer that refused this node earlier may accept it now, so retry all links immediately.
-    for (const link of this.#links.values()) link.retryNow();
+    for (const link of this.#links.values()) {
+      link.retryNow();
+    }
   }
 
   joinLog(idInLog: number | null, leader: NodeId | null): boolean {
     const known = this.#identities.logId;
     const logId = known ?? idInLog ?? (leader === null ? null : this.#senders.get(leader)?.logId) ?? null;
-    if (known !== null || logId === null) return known !== null;
+    if (known !== null || logId === null) {
+      return known !== null;
+    }
     this.#identities.joinLog(logId, this.#saveCallback('the log ID'));
     for (const [from, sender] of this.#senders) {
       this.#disconnect(from, this.#identities.checkLogId({ from, logId: sender.logId }));
@@ -129,8 +135,11 @@ export class PeerTransport implements Transport {
     const events = present(this.#events, 'the transport must be started before it sends');
     const number = ++this.#lastMessageNumber;
     const name = messageId(id, boot, number);
-    if (this.#enqueue(to, message, number)) events.onSent(to, message, name);
-    else events.onDropped(to, message, name);
+    if (this.#enqueue(to, message, number)) {
+      events.onSent(to, message, name);
+    } else {
+      events.onDropped(to, message, name);
+    }
   }
 
   backloggedPeers(): readonly NodeId[] {
@@ -150,30 +159,44 @@ export class PeerTransport implements Transport {
   stop(): void {
     this.#stopped = true;
     this.#listener?.close();
-    for (const link of [...this.#links.values(), ...this.#leaving.values()]) link.stop();
-    for (const connection of [...this.#inbound]) connection.close();
+    for (const link of [...this.#links.values(), ...this.#leaving.values()]) {
+      link.stop();
+    }
+    for (const connection of [...this.#inbound]) {
+      connection.close();
+    }
   }
 
   #enqueue(to: NodeId, message: Message, number: number): boolean {
     const link = this.#links.get(to);
-    if (link === undefined) return false;
+    if (link === undefined) {
+      return false;
+    }
     const frame = encodeFrame({ kind: 'message', number, message });
-    if (frame.length - headerBytes <= maxFrameBytes) return link.send(frame, isUrgent(message));
+    if (frame.length - headerBytes <= maxFrameBytes) {
+      return link.send(frame, isUrgent(message));
+    }
     this.#notices.report(`dropped ${message.kind} message to ${to}: exceeds ${maxFrameBytes} bytes`, 'bad-message');
     return false;
   }
 
   /** Opens, closes and readdresses the outbound connections to match the current list of accepted peers. */
   #syncLinks(): void {
-    if (this.#listener === null || this.#stopped) return;
+    if (this.#listener === null || this.#stopped) {
+      return;
+    }
     const addresses = this.#roster.addresses();
     for (const [id, link] of this.#links) {
-      if (addresses.has(id)) continue;
+      if (addresses.has(id)) {
+        continue;
+      }
       this.#links.delete(id);
       this.#leaving.set(id, link);
       link.drainAndStop(() => this.#leaving.delete(id));
     }
-    for (const [id, candidates] of addresses) this.#syncLink(id, candidates);
+    for (const [id, candidates] of addresses) {
+      this.#syncLink(id, candidates);
+    }
   }
 
   #syncLink(id: NodeId, candidates: readonly string[]): void {
@@ -221,7 +244,9 @@ export class PeerTransport implements Transport {
   #onConnection(connection: Connection): void {
     const inbound = new InboundConnection(this.#clock, connection, this.#inboundEvents);
     this.#inbound.add(inbound);
-    if (this.#inbound.size - this.#admitted.size > maxPendingHandshakes) this.#evictPendingHandshake();
+    if (this.#inbound.size - this.#admitted.size > maxPendingHandshakes) {
+      this.#evictPendingHandshake();
+    }
   }
 
   /**
@@ -231,11 +256,15 @@ export class PeerTransport implements Transport {
   #evictPendingHandshake(): void {
     const byHost = new Map<string, InboundConnection[]>();
     for (const inbound of this.#inbound) {
-      if (inbound.from === null) addToList(byHost, inbound.host, inbound);
+      if (inbound.from === null) {
+        addToList(byHost, inbound.host, inbound);
+      }
     }
     const [largestGroup = []] = [...byHost.values()].sort((a, b) => b.length - a.length);
     const [oldest] = largestGroup;
-    if (oldest === undefined) return;
+    if (oldest === undefined) {
+      return;
+    }
     const text = `closed a connection from ${oldest.host}: more than ${maxPendingHandshakes} handshakes are pending`;
     this.#notices.report(text, 'too-many-connections');
     oldest.close();
@@ -254,7 +283,9 @@ export class PeerTransport implements Transport {
     onClose: (connection) => {
       this.#inbound.delete(connection);
       const { from } = connection;
-      if (from !== null && this.#admitted.get(from) === connection) this.#admitted.delete(from);
+      if (from !== null && this.#admitted.get(from) === connection) {
+        this.#admitted.delete(from);
+      }
     },
   };
 
@@ -271,24 +302,33 @@ export class PeerTransport implements Transport {
       this.#identities.checkDirectoryId(from, directoryId) ??
       this.#identities.checkLocalDirectoryId(hello) ??
       this.#identities.checkLogId(hello);
-    if (mismatch !== null) return mismatch;
+    if (mismatch !== null) {
+      return mismatch;
+    }
     const isAuthenticated = this.#identities.isAuthenticated(hello);
     if (!isAuthenticated && this.#roster.isPeer(from)) {
       // The sender uses a member's name, but could be an impostor, because its hello lacks this node's directory id. Close the connection and
       // send a hello to the member at its known address instead. That hello reveals this node's directory id, so only the genuine member can include it in
       // its next attempt.
       connection.close();
-      if (this.#identities.recordClaim(from, directoryId)) this.#links.get(from)?.restartHandshake();
+      if (this.#identities.recordClaim(from, directoryId)) {
+        this.#links.get(from)?.restartHandshake();
+      }
       return null;
     }
     const rejection =
       this.#roster.checkNewNode(hello, isAuthenticated, timeMs) ?? this.#identities.checkIncarnations(hello);
-    if (rejection !== null) return this.#refineRejection(from, rejection);
+    if (rejection !== null) {
+      return this.#refineRejection(from, rejection);
+    }
     this.#roster.admit(hello, isAuthenticated, timeMs);
-    if (!this.#identities.isKnown(from)) this.#identities.recordClaim(from, directoryId);
+    if (!this.#identities.isKnown(from)) {
+      this.#identities.recordClaim(from, directoryId);
+    }
     const sender = this.#senders.get(from);
-    if (sender?.boot === boot) sender.logId = logId;
-    else {
+    if (sender?.boot === boot) {
+      sender.logId = logId;
+    } else {
       const windows = { urgent: new ReplayWindow(), ordered: new ReplayWindow() };
       this.#senders.set(from, { boot, logId, windows, duplicateReportedOn: null, current: null });
     }
@@ -315,12 +355,13 @@ export class PeerTransport implements Transport {
       return;
     }
     connection.accept();
-    if (incarnation !== null)
+    if (incarnation !== null) {
       this.#identities.recordIncarnation(
         from,
         incarnation,
         this.#saveCallback(`the incarnation of ${formatName(from)}`),
       );
+    }
   }
 
   #addPeers(members: ReadonlyMap<NodeId, KnownPeer>, onSaved: () => void): void {
@@ -330,8 +371,11 @@ export class PeerTransport implements Transport {
 
   #saveCallback(text: string, onSaved: () => void = () => {}): Callback<void> {
     return (outcome) => {
-      if (outcome.ok) onSaved();
-      else if (!this.#stopped) this.#notices.report(`cannot persist ${text}: ${outcome.error.message}`, 'disk-error');
+      if (outcome.ok) {
+        onSaved();
+      } else if (!this.#stopped) {
+        this.#notices.report(`cannot persist ${text}: ${outcome.error.message}`, 'disk-error');
+      }
     };
   }
 
@@ -342,23 +386,34 @@ export class PeerTransport implements Transport {
    */
   #onPong(from: NodeId, { directoryId, peerDirectoryIds }: KnownDirectories): ConnectionRejection | null {
     const rejection = this.#identities.checkDirectoryId(from, directoryId);
-    if (rejection !== null) return rejection;
-    if (this.#identities.logId === null && (this.#senders.get(from)?.logId ?? null) !== null)
+    if (rejection !== null) {
+      return rejection;
+    }
+    if (this.#identities.logId === null && (this.#senders.get(from)?.logId ?? null) !== null) {
       this.#correctDirectoryIds(peerDirectoryIds);
+    }
     const unknown = [...peerDirectoryIds, [from, directoryId] as const].filter(([id]) => !this.#identities.isKnown(id));
     const newClaims = unknown.filter(([id, peerDirectoryId]) => this.#identities.recordClaim(id, peerDirectoryId));
     const members = this.#roster.isPeer(from) ? unknown.filter(([id]) => this.#roster.isPeer(id)) : [];
-    if (members.length > 0) this.#addPeers(toKnownPeers(members), () => {});
-    for (const [id] of newClaims) this.#links.get(id)?.restartHandshake();
+    if (members.length > 0) {
+      this.#addPeers(toKnownPeers(members), () => {});
+    }
+    for (const [id] of newClaims) {
+      this.#links.get(id)?.restartHandshake();
+    }
     return null;
   }
 
   /** Tries the addresses that a member has relayed, but never gives up a working connection for them. */
   #onAddresses(sender: NodeId, members: readonly AdvertisedAddress[]): void {
-    if (!this.#roster.isPeer(sender)) return;
+    if (!this.#roster.isPeer(sender)) {
+      return;
+    }
     for (const member of members) {
       const link = this.#links.get(member.from);
-      if (link?.problems.length === 0 || !this.#roster.recordRelayed(member)) continue;
+      if (link?.problems.length === 0 || !this.#roster.recordRelayed(member)) {
+        continue;
+      }
       this.#syncLinks();
       link?.retryNow();
     }
@@ -376,13 +431,19 @@ export class PeerTransport implements Transport {
       ([id, peerDirectoryId]) => this.#identities.checkDirectoryId(id, peerDirectoryId) !== null,
     );
     const before = mismatched.map(([id]) => [id, this.#identities.idOf(id) ?? 0] as const);
-    if (mismatched.length > 0) this.#addPeers(toKnownPeers(mismatched), () => {});
-    for (const [id, directoryId] of before) this.#disconnect(id, this.#identities.checkDirectoryId(id, directoryId));
+    if (mismatched.length > 0) {
+      this.#addPeers(toKnownPeers(mismatched), () => {});
+    }
+    for (const [id, directoryId] of before) {
+      this.#disconnect(id, this.#identities.checkDirectoryId(id, directoryId));
+    }
   }
 
   /** Refuses a previously accepted node and closes the connections to and from it. Does nothing if `rejection` is null. */
   #disconnect(id: NodeId, rejection: ConnectionRejection | null): void {
-    if (rejection === null) return;
+    if (rejection === null) {
+      return;
+    }
     this.#notices.report(`rejected connection: ${rejection.description}`, rejection.code);
     this.#admitted.get(id)?.sendRejection(rejection);
     this.#links.get(id)?.stop();
@@ -392,17 +453,23 @@ export class PeerTransport implements Transport {
 
   /** Turns an `unknown-node` rejection into the more precise `former-member` if the node used to be a member. */
   #refineRejection(from: NodeId, rejection: ConnectionRejection): ConnectionRejection {
-    if (rejection.code !== 'unknown-node' || !this.#identities.isKnown(from)) return rejection;
+    if (rejection.code !== 'unknown-node' || !this.#identities.isKnown(from)) {
+      return rejection;
+    }
     return { code: 'former-member', description: `${formatName(from)} was removed from the cluster` };
   }
 
   #rejectUnknownNodes(): void {
     for (const [from, connection] of this.#admitted) {
       const rejection = this.#roster.checkAdmittedNode(from);
-      if (rejection !== null) connection.sendRejection(this.#refineRejection(from, rejection));
+      if (rejection !== null) {
+        connection.sendRejection(this.#refineRejection(from, rejection));
+      }
     }
     for (const from of this.#senders.keys()) {
-      if (!this.#roster.hasAdmitted(from)) this.#senders.delete(from);
+      if (!this.#roster.hasAdmitted(from)) {
+        this.#senders.delete(from);
+      }
     }
   }
 
@@ -413,8 +480,9 @@ export class PeerTransport implements Transport {
     const id = messageId(from, sender.boot, number);
     assert(this.#events !== null, 'the transport must be started');
     const window = isUrgent(message) ? sender.windows.urgent : sender.windows.ordered;
-    if (window.accept(number)) this.#events.onReceived(from, message, id);
-    else if (sender.duplicateReportedOn !== connection) {
+    if (window.accept(number)) {
+      this.#events.onReceived(from, message, id);
+    } else if (sender.duplicateReportedOn !== connection) {
       sender.duplicateReportedOn = connection;
       this.#events.onNotice(`dropped message ${id}: duplicate or too old`, 'bad-message', 1);
     }

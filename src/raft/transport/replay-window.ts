@@ -14,9 +14,13 @@ export class ReplayWindow {
   /** Records the number and returns true if it is new. */
   accept(number: number): boolean {
     const slot = number % windowSize;
-    if (number <= this.#highest - windowSize || this.#received[slot] === number) return false;
+    if (number <= this.#highest - windowSize || this.#received[slot] === number) {
+      return false;
+    }
     this.#received[slot] = number;
-    if (number > this.#highest) this.#highest = number;
+    if (number > this.#highest) {
+      this.#highest = number;
+    }
     return true;
   }
 }

@@ -89,7 +89,11 @@ export class Roster {
     this.#hasMoved = addresses.get(localId) !== localAddress;
     addresses.delete(localId);
     this.#peers = addresses;
-    for (const id of this.#relayed.keys()) if (!addresses.has(id)) this.#relayed.delete(id);
+    for (const id of this.#relayed.keys()) {
+      if (!addresses.has(id)) {
+        this.#relayed.delete(id);
+      }
+    }
     this.#configurationIndex = configurationIndex;
     this.#evictUnknownNodes();
   }
@@ -104,15 +108,18 @@ export class Roster {
     if (clusterId !== localCluster) {
       return { code: 'cluster-mismatch', description: `the peer belongs to another cluster, ${formatName(clusterId)}` };
     }
-    if (to !== localId)
+    if (to !== localId) {
       return { code: 'wrong-node', description: `${formatName(from)} is trying to reach ${formatName(to)}` };
+    }
     return from === localId ? { code: 'wrong-node', description: `another node claims to be ${localId}` } : null;
   }
 
   /** Returns a rejection if the node is not accepted. `isAuthenticated` is true if the hello is proven to come from a member. */
   checkNewNode(info: NodeInfo, isAuthenticated: boolean, nowMs: number): ConnectionRejection | null {
     const { from, boot } = info;
-    if (!this.#isAllowed({ info, isAuthenticated })) return rejectUnknownNode(from);
+    if (!this.#isAllowed({ info, isAuthenticated })) {
+      return rejectUnknownNode(from);
+    }
     const admitted = this.#admitted.get(from);
     // A hello with a lower boot count than the previous one was probably delayed from before a restart. Refuse it, but only for a few seconds. The
     // higher count may have come from some other process using the node's name, which must not lock the real node out forever.
@@ -142,7 +149,9 @@ export class Roster {
 
   /** Returns the address of a node's application, or null if it is unknown. */
   clientAddressOf(id: NodeId): string | null {
-    if (id === this.#self.from) return this.#self.clientAddress;
+    if (id === this.#self.from) {
+      return this.#self.clientAddress;
+    }
     return this.#admitted.get(id)?.info.clientAddress ?? null;
   }
 
@@ -171,7 +180,9 @@ export class Roster {
    */
   addressesToRelay(to: NodeId): readonly AdvertisedAddress[] {
     const hasMoved = (id: NodeId): boolean => this.#admitted.get(id)?.info.address !== this.#peers.get(id);
-    if (!this.isPeer(to)) return [];
+    if (!this.isPeer(to)) {
+      return [];
+    }
     return [...this.#admitted]
       .filter(([id, { isAuthenticated }]) => isAuthenticated && id !== to && this.isPeer(id))
       .filter(([id]) => hasMoved(id) || hasMoved(to))
@@ -182,7 +193,9 @@ export class Roster {
   recordRelayed(relayed: AdvertisedAddress): boolean {
     const { from, boot, address } = relayed;
     const known = this.#relayed.get(from) ?? this.#admitted.get(from)?.info;
-    if (!this.isPeer(from) || boot <= (known?.boot ?? 0)) return false;
+    if (!this.isPeer(from) || boot <= (known?.boot ?? 0)) {
+      return false;
+    }
     const isNew = !this.addressesOf(from).includes(address);
     this.#relayed.set(from, relayed);
     return isNew;
@@ -193,14 +206,20 @@ export class Roster {
     const addresses = new Map<NodeId, readonly string[]>();
     for (const id of [...this.#peers.keys(), ...this.#admitted.keys()]) {
       const candidates = this.addressesOf(id);
-      if (candidates.length > 0) addresses.set(id, candidates);
+      if (candidates.length > 0) {
+        addresses.set(id, candidates);
+      }
     }
     return addresses;
   }
 
   #isAllowed({ info: { from, configurationIndex }, isAuthenticated }: Omit<AdmittedNode, 'admittedMs'>): boolean {
-    if (this.#peers.has(from)) return true;
-    if (configurationIndex <= (this.#configurationIndex ?? 0)) return false;
+    if (this.#peers.has(from)) {
+      return true;
+    }
+    if (configurationIndex <= (this.#configurationIndex ?? 0)) {
+      return false;
+    }
     return (
       isAuthenticated ||
       (this.#configurationIndex === null &&
@@ -210,7 +229,9 @@ export class Roster {
 
   #evictUnknownNodes(): void {
     const unknown = [...this.#admitted.keys()].filter((id) => !this.#peers.has(id));
-    for (const id of unknown.slice(0, -maxUnknownNodes)) this.#admitted.delete(id);
+    for (const id of unknown.slice(0, -maxUnknownNodes)) {
+      this.#admitted.delete(id);
+    }
   }
 }
 

@@ -72,7 +72,9 @@ export class SendQueue {
     const lane = isUrgent ? this.#urgent : this.#ordered;
     const waitingBytes = lane.bytes + bufferedBytes;
     // If nothing is queued, accept a frame of any length.
-    if (waitingBytes > 0 && waitingBytes + frame.length > maxQueuedBytes) return false;
+    if (waitingBytes > 0 && waitingBytes + frame.length > maxQueuedBytes) {
+      return false;
+    }
     lane.frames.push(frame);
     lane.bytes += frame.length;
     return true;
@@ -85,7 +87,9 @@ export class SendQueue {
     const isPaced = !isLast;
     const isBacklogged = this.isBacklogged;
     const urgent = this.#urgent.frames;
-    while (urgent.length > framesPerWrite) writes.push(urgent.splice(0, framesPerWrite));
+    while (urgent.length > framesPerWrite) {
+      writes.push(urgent.splice(0, framesPerWrite));
+    }
     let batch = urgent.splice(0);
     this.#urgent.bytes = 0;
     let sentFrames = 0;
@@ -94,14 +98,22 @@ export class SendQueue {
         writes.push([...batch, this.#ping(isBacklogged)]);
         batch = [];
       }
-      if (sentFrames === frames.length || (isPaced && this.#window.freeBytes <= 0)) break;
+      if (sentFrames === frames.length || (isPaced && this.#window.freeBytes <= 0)) {
+        break;
+      }
       const frame = present(frames[sentFrames], 'the send queue must not be empty');
       batch.push(...this.#nextPart(frame, isPaced && isBacklogged ? this.#window.fragmentBytes : frame.length));
-      if (this.#offset === 0) sentFrames++;
-      if (batch.length >= framesPerWrite) writes.push(batch.splice(0));
+      if (this.#offset === 0) {
+        sentFrames++;
+      }
+      if (batch.length >= framesPerWrite) {
+        writes.push(batch.splice(0));
+      }
     }
     frames.splice(0, sentFrames);
-    if (batch.length > 0) writes.push(batch);
+    if (batch.length > 0) {
+      writes.push(batch);
+    }
     return writes;
   }
 
@@ -112,8 +124,12 @@ export class SendQueue {
     this.#offset = (offset + bytes) % frame.length;
     this.#ordered.bytes -= bytes;
     this.#window.onSent(bytes);
-    if (bytes === frame.length) return [frame];
-    if (offset === 0) this.#stream = this.#nextStream();
+    if (bytes === frame.length) {
+      return [frame];
+    }
+    if (offset === 0) {
+      this.#stream = this.#nextStream();
+    }
     return [
       encodeFrame({ kind: 'fragment', stream: this.#stream, offset, bytes }),
       frame.subarray(offset, offset + bytes),
@@ -128,7 +144,9 @@ export class SendQueue {
   tick(): Uint8Array {
     this.#window.decay(nowMs(this.#clock));
     // A peer that acknowledges nothing is not slow but unreachable, which has its own notice.
-    if (this.#tickBytes > 0) this.#sampleSaturation();
+    if (this.#tickBytes > 0) {
+      this.#sampleSaturation();
+    }
     return this.#ping(this.isBacklogged);
   }
 
@@ -139,8 +157,12 @@ export class SendQueue {
     period.elapsedMs += pingIntervalMs;
     period.acknowledgedBytes += this.#tickBytes;
     this.#tickBytes = 0;
-    if (period.scoreMs <= 0) this.#saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
-    if (period.scoreMs < saturationNoticeMs || period.isReported) return;
+    if (period.scoreMs <= 0) {
+      this.#saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
+    }
+    if (period.scoreMs < saturationNoticeMs || period.isReported) {
+      return;
+    }
     period.isReported = true;
     const rate = `${((8 * period.acknowledgedBytes) / period.elapsedMs / 1000).toFixed(1)} Mbit/s`;
     this.#onSaturated(

@@ -87,7 +87,9 @@ export class SendWindow {
   /** Handles a pong, which also acknowledges all earlier pings. Returns the number of bytes that it acknowledges. */
   onPong(sequence: number, nowMs: number, isBacklogged: boolean): number {
     const ping = this.#pings.splice(0, this.#pings.findIndex((sent) => sent.sequence === sequence) + 1).at(-1);
-    if (ping === undefined) return 0;
+    if (ping === undefined) {
+      return 0;
+    }
     const { position, inFlightBytes, wasBacklogged } = ping;
     const rttMs = nowMs - ping.sentMs;
     // Delay at the minimum window size is not caused by this sender, so use it as the base round-trip time. This also adapts to a longer route.
@@ -103,8 +105,11 @@ export class SendWindow {
       : (bytes * this.#queueDelayMs) / (nowMs - this.#acknowledgedMs + 1);
     const neededBytes = wanBytesPerMs * (isIdle ? rttMs : this.#baseRttMs);
     const maxBytes = Math.max(3 * this.#queueDelayMs * degradedBytesPerMs, neededBytes, this.#sustainedBytes);
-    if (factor < 1) this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
-    else this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));
+    if (factor < 1) {
+      this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
+    } else {
+      this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));
+    }
     this.#acknowledgedMs = nowMs;
     this.#acknowledged = position;
     return bytes;
@@ -113,7 +118,9 @@ export class SendWindow {
   /** Shrinks a window that has not been used for a while, because the link may have become slower (RFC 7661). */
   decay(nowMs: number): void {
     const elapsedMs = nowMs - this.#lastDecay.atMs;
-    if (elapsedMs < idleRoundTrips * this.#baseRttMs) return;
+    if (elapsedMs < idleRoundTrips * this.#baseRttMs) {
+      return;
+    }
     this.#sustainedBytes = (15 * (this.#acknowledged - this.#lastDecay.position)) / Math.max(1, elapsedMs);
     this.#lastDecay = { atMs: nowMs, position: this.#acknowledged };
     this.#resize(Math.min(this.#limitBytes, 4 * this.#peakBytes));

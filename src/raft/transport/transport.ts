@@ -49,7 +49,9 @@ export interface TransportEvents {
  * the heartbeats that refer to entries sent before them, which a follower would reject if they came early.
  */
 export function isUrgent(message: Message): boolean {
-  if (message.kind === 'append-entries') return message.prevLogIndex === 0 && message.entries.length === 0;
+  if (message.kind === 'append-entries') {
+    return message.prevLogIndex === 0 && message.entries.length === 0;
+  }
   return message.kind !== 'install-snapshot' && message.kind !== 'forward';
 }
 

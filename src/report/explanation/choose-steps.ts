@@ -58,7 +58,9 @@ function countMessages(steps: readonly ExplanationStep[]): number {
 function findStartNs(allSteps: readonly ExplanationStep[], { fromNs, rule }: AnomalyFocus): number {
   const elected = allSteps.filter(({ election, timeNs }) => election === 'won' && timeNs <= fromNs);
   const winningStep = elected.at(rule === null ? -1 : -2) ?? elected[0];
-  if (winningStep === undefined) return 0;
+  if (winningStep === undefined) {
+    return 0;
+  }
   const campaignStart = allSteps.findLast(
     ({ election, timeNs, nodes }) =>
       election === 'started' && timeNs <= winningStep.timeNs && nodes[0] === winningStep.nodes[0],

@@ -39,7 +39,9 @@ export class ExplanationBuilder {
   /** Adds the start of a fault to the explanation. `index` is the fault's index in the results. */
   addFaultStart(fault: FaultRecord, index: number): void {
     const { nemesis, description, hit = [], startTime, effective } = fault;
-    if (effective) this.#activeFaults.set(index, fault);
+    if (effective) {
+      this.#activeFaults.set(index, fault);
+    }
     const kind = stoppingFaults.includes(nemesis) ? 'crash' : 'event';
     const text = `Fault ${faultId(index)} begins: ${nemesis} ${description}`;
     this.#addStep({ timeNs: startTime, kind, nodes: hit, text, priority: 2, fault: index });
@@ -47,7 +49,11 @@ export class ExplanationBuilder {
 
   addFaultEnd({ nemesis, description, hit = [] }: FaultRecord, index: number, timeNs: number): void {
     this.#activeFaults.delete(index);
-    if (nemesis === 'power') for (const node of hit) this.#traces?.addPowerLoss?.(node);
+    if (nemesis === 'power') {
+      for (const node of hit) {
+        this.#traces?.addPowerLoss?.(node);
+      }
+    }
     const kind = stoppingFaults.includes(nemesis) ? 'start' : 'event';
     const text = `Healing of fault ${faultId(index)} begins: ${nemesis} ${description}`;
     this.#addStep({ timeNs, kind, nodes: hit, text, priority: 2, fault: index });
@@ -70,7 +76,9 @@ export class ExplanationBuilder {
 
   /** Notes that a node was running at this time. The history does not record when a crashed node is restarted. */
   addSignOfLife(node: string, timeNs: number): void {
-    if (timeNs <= (this.#crashedNs.get(node) ?? Number.POSITIVE_INFINITY)) return;
+    if (timeNs <= (this.#crashedNs.get(node) ?? Number.POSITIVE_INFINITY)) {
+      return;
+    }
     this.#addStep({
       timeNs,
       kind: 'start',
@@ -87,14 +95,20 @@ export class ExplanationBuilder {
     const step = { timeNs, kind: 'event', nodes: [node] } as const;
     const text = `${node} reports that it is ${describeRole(reported)}`;
     this.#roles.set(node, role);
-    if (role === 'silent') this.#addStep({ ...step, text: `${node} does not answer status requests`, priority: 3 });
-    else if (role === 'leader') this.#addStep({ ...step, text, priority: 2, election: 'won' });
-    else this.#addStep({ ...step, text, priority: 3 });
+    if (role === 'silent') {
+      this.#addStep({ ...step, text: `${node} does not answer status requests`, priority: 3 });
+    } else if (role === 'leader') {
+      this.#addStep({ ...step, text, priority: 2, election: 'won' });
+    } else {
+      this.#addStep({ ...step, text, priority: 3 });
+    }
   }
 
   addInvocation(pair: Pair): void {
     const step = requestStep(pair);
-    if (step !== null) this.#addStep({ ...step, priority: 1, isCited: true });
+    if (step !== null) {
+      this.#addStep({ ...step, priority: 1, isCited: true });
+    }
   }
 
   addCompletion(pair: Pair): void {
@@ -137,7 +151,9 @@ export class ExplanationBuilder {
   /** Describes the read that the checker proved stale, with its node's role and faults. Returns an empty string for any other operation. */
   #describeStaleRead(pair: Pair, { nodes: [node = ''] }: ExplanationStep): string {
     const { kind, details } = this.#focus.anomaly;
-    if (kind !== 'stale-read' || !indicesOf(pair).some((index) => index === details?.['unplaced'])) return '';
+    if (kind !== 'stale-read' || !indicesOf(pair).some((index) => index === details?.['unplaced'])) {
+      return '';
+    }
     const faults = [...this.#activeFaults].filter(([, { hit }]) => hit?.includes(node));
     const names = faults.map(([index, { nemesis }]) => `${faultId(index)} (${nemesis})`).join(' and ');
     const role = this.#roles.get(node) ?? 'silent';
@@ -149,11 +165,15 @@ export class ExplanationBuilder {
   /** Of the steps that are reported after the anomaly, keeps those that began before it. */
   #addOutstanding(step: ExplanationStep): void {
     const { timeNs, sentNs = timeNs, kind, text } = step;
-    if (sentNs > this.#focus.untilNs) return;
+    if (sentNs > this.#focus.untilNs) {
+      return;
+    }
     const isLate = kind === 'message' && timeNs > this.#focus.untilNs;
-    if (!isLate) this.#steps.push(step);
-    else
+    if (!isLate) {
+      this.#steps.push(step);
+    } else {
       this.#steps.push({ ...step, kind: 'late', timeNs: sentNs, text: `${text} (arrives at ${formatTime(timeNs)})` });
+    }
   }
 
   /**
@@ -162,9 +182,17 @@ export class ExplanationBuilder {
    */
   #addStep(step: ExplanationStep): void {
     const { kind, isViolation, nodes, timeNs, from, sentNs = timeNs } = step;
-    if (kind === 'start') for (const node of nodes) this.#crashedNs.delete(node);
-    if (from !== undefined) this.addSignOfLife(from, sentNs);
-    if (kind === 'event' && isViolation === true) this.#emphasizeMessages(nodes[0] ?? '', 1, timeNs - 1e6);
+    if (kind === 'start') {
+      for (const node of nodes) {
+        this.#crashedNs.delete(node);
+      }
+    }
+    if (from !== undefined) {
+      this.addSignOfLife(from, sentNs);
+    }
+    if (kind === 'event' && isViolation === true) {
+      this.#emphasizeMessages(nodes[0] ?? '', 1, timeNs - 1e6);
+    }
     this.#steps.push(step);
   }
 
@@ -173,8 +201,12 @@ export class ExplanationBuilder {
     let remaining = count;
     for (let index = this.#steps.length - 1; index >= 0 && remaining > 0; index--) {
       const step = this.#steps[index];
-      if (step === undefined || step.timeNs <= sinceNs) return;
-      if (step.kind !== 'message' || step.nodes[0] !== node) continue;
+      if (step === undefined || step.timeNs <= sinceNs) {
+        return;
+      }
+      if (step.kind !== 'message' || step.nodes[0] !== node) {
+        continue;
+      }
       this.#steps[index] = { ...step, priority: 1, isCited: true };
       remaining--;
     }

@@ -79,14 +79,20 @@ function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: r
 
 function keysWritten(operation: Operation): readonly unknown[] {
   const { key, value } = operation;
-  if (isRead(operation)) return [];
-  if (key !== undefined || !Array.isArray(value)) return [key];
+  if (isRead(operation)) {
+    return [];
+  }
+  if (key !== undefined || !Array.isArray(value)) {
+    return [key];
+  }
   return value.flatMap((part: unknown) => (Array.isArray(part) && part[0] !== 'r' ? [part[1]] : []));
 }
 
 function parseRuleViolation({ kind }: Anomaly, pairs: readonly Pair[]): RuleViolation | null {
   const value = pairs[0]?.completion?.value;
-  if (!isProtocolRule(kind) || !isRecord(value) || typeof value['sentence'] !== 'string') return null;
+  if (!isProtocolRule(kind) || !isRecord(value) || typeof value['sentence'] !== 'string') {
+    return null;
+  }
   const { entry, term, nodes, timeNs } = value;
   return {
     rule: kind,

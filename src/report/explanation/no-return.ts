@@ -16,10 +16,13 @@ function isDecisive({ after, before }: PointOfNoReturn): boolean {
 /** Describes the point at which the failure became inevitable. */
 export function describeNoReturn(noReturn: PointOfNoReturn): string {
   const { after, before } = noReturn;
-  if (before === null) return `Point of no return: the beginning. From there on, ${formatFailedCount(after)} fail.`;
+  if (before === null) {
+    return `Point of no return: the beginning. From there on, ${formatFailedCount(after)} fail.`;
+  }
   const time = formatTime(after.fromMs * 1e6);
-  if (!isDecisive(noReturn))
+  if (!isDecisive(noReturn)) {
     return `No single event made the failure inevitable: from ${time} on, ${formatFailedCount(after)} fail.`;
+  }
   return `Point of no return: from ${time} on, ${formatFailedCount(after)} fail; from a millisecond earlier, ${before.failed} of ${before.count}.`;
 }
 
@@ -33,7 +36,9 @@ function formatFailedCount({ failed, count }: Continuations): string {
  */
 export function decisiveStep(steps: readonly ExplanationStep[], noReturn: PointOfNoReturn): ExplanationStep | null {
   const { after, before } = noReturn;
-  if (before === null || !isDecisive(noReturn)) return null;
+  if (before === null || !isDecisive(noReturn)) {
+    return null;
+  }
   const candidates = steps.filter(({ timeNs }) => timeNs >= before.fromMs * 1e6 && timeNs < after.fromMs * 1e6);
   const [mostImportant = null] = candidates.toSorted((a, b) => a.priority - b.priority);
   return mostImportant !== null && mostImportant.priority <= 3 ? mostImportant : null;

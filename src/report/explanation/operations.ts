@@ -15,7 +15,9 @@ const slowReadNs = 200e6;
 /** Returns the step in which a client sends its request, or null for a fast read. */
 export function requestStep({ invocation, completion }: Pair): ExplanationStep | null {
   const { index, node, time = 0 } = invocation;
-  if (isRead(invocation) && completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs) return null;
+  if (isRead(invocation) && completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs) {
+    return null;
+  }
   return { ...operationStep(index, time, node), client: 'request', text: describeRequest(invocation) };
 }
 
@@ -51,11 +53,16 @@ function describeResponse(pair: Pair, anomaly: Anomaly): string {
   const responder = responderOf(pair) ?? 'the node';
   const node = asked === undefined || asked === responder ? responder : `${responder}, in place of ${asked},`;
   const error = completion?.error?.code ?? 'no response';
-  if (completion === null || completion.type === 'info')
+  if (completion === null || completion.type === 'info') {
     return `The outcome for client ${process} is unknown: ${error}`;
-  if (completion.type === 'fail') return `The request of client ${process} fails: ${error}`;
+  }
+  if (completion.type === 'fail') {
+    return `The request of client ${process} fails: ${error}`;
+  }
   const result = formatResult({ invocation, completion });
-  if (!isRead(invocation)) return `${node} responds to client ${process}: ${result}`;
+  if (!isRead(invocation)) {
+    return `${node} responds to client ${process}: ${result}`;
+  }
   const subject = key === undefined ? '' : `, who reads ${key}`;
   return `${node} responds to client ${process}${subject}: ${[result, ...resultHighlights(completion.value, anomaly)].join('; ')}`;
 }
@@ -66,9 +73,13 @@ function formatResult({ invocation, completion }: Pair): string {
     const first = truncateText(JSON.stringify(value.messages[0] ?? ''), maxValueLength);
     return `${plural(value.messages.length, 'message')} from position ${value.from} on, the first of them ${first}`;
   }
-  if (isRecord(value) && typeof value['position'] === 'number') return `ok, at position ${value['position']}`;
+  if (isRecord(value) && typeof value['position'] === 'number') {
+    return `ok, at position ${value['position']}`;
+  }
   const hasResult = value !== undefined && JSON.stringify(value) !== JSON.stringify(invocation.value);
-  if (!hasResult) return 'ok';
+  if (!hasResult) {
+    return 'ok';
+  }
   return truncateText(
     invocation.f === 'txn' ? formatTransaction(value) : previewValue(value, maxValueLength),
     2 * maxValueLength,

@@ -55,9 +55,17 @@ export async function readDiagram(
   const lastAnomalyNs = Math.max(-1, ...explained.map(({ focus }) => focus.untilNs));
   let line = await traces?.next();
   for (let count = 1, extra = 0; line && extra < maxExtraLines; count++) {
-    if (line.event !== null) for (const each of replays) each.addTraceEvent(line.timeNs, line.event);
-    if (line.timeNs > lastAnomalyNs) extra++;
-    if (count % 10_000 === 0) sampler.add(wholeRun.builder.takeSteps());
+    if (line.event !== null) {
+      for (const each of replays) {
+        each.addTraceEvent(line.timeNs, line.event);
+      }
+    }
+    if (line.timeNs > lastAnomalyNs) {
+      extra++;
+    }
+    if (count % 10_000 === 0) {
+      sampler.add(wholeRun.builder.takeSteps());
+    }
     line = await traces?.next();
   }
   sampler.add(wholeRun.finish(!line));
@@ -99,12 +107,16 @@ class Replay {
   }
 
   addTraceEvent(timeNs: number, event: TracedEvent): void {
-    while ((this.#pending.at(-1)?.timeNs ?? timeNs) + this.#delayNs < timeNs) this.#pending.pop()?.apply(this.builder);
+    while ((this.#pending.at(-1)?.timeNs ?? timeNs) + this.#delayNs < timeNs) {
+      this.#pending.pop()?.apply(this.builder);
+    }
     this.builder.addTraceEvent(timeNs, event);
   }
 
   finish(isComplete: boolean): ReturnType<ExplanationBuilder['finish']> {
-    while (this.#pending.length > 0) this.#pending.pop()?.apply(this.builder);
+    while (this.#pending.length > 0) {
+      this.#pending.pop()?.apply(this.builder);
+    }
     return this.builder.finish(isComplete);
   }
 }
@@ -112,7 +124,9 @@ class Replay {
 function operationEvents(pair: Pair): HistoryEvent[] {
   const { invocation, completion } = pair;
   const request: HistoryEvent = { timeNs: invocation.time ?? 0, apply: (builder) => builder.addInvocation(pair) };
-  if (completion === null || completion === invocation) return [request];
+  if (completion === null || completion === invocation) {
+    return [request];
+  }
   return [request, { timeNs: completion.time ?? 0, apply: (builder) => builder.addCompletion(pair) }];
 }
 
@@ -123,19 +137,26 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[], tra
   for (const [index, fault] of results.faults.entries()) {
     const { startTime, endTime, stopTime = endTime } = fault;
     add(startTime, (builder) => builder.addFaultStart(fault, index));
-    if (stopTime !== undefined) add(stopTime, (builder) => builder.addFaultEnd(fault, index, stopTime));
+    if (stopTime !== undefined) {
+      add(stopTime, (builder) => builder.addFaultEnd(fault, index, stopTime));
+    }
   }
   for (const { time = 0, value } of nemesisEvents(operations, 'node-crash')) {
-    if (!isCrash(value)) continue;
+    if (!isCrash(value)) {
+      continue;
+    }
     add(time, (builder) => builder.addCrash(value, time));
     const servedNs = pairs.find(
       ({ invocation, completion }) =>
         invocation.node === value.node && (invocation.time ?? 0) > time && completion?.type === 'ok',
     )?.completion?.time;
-    if (servedNs !== undefined) add(servedNs, (builder) => builder.addSignOfLife(value.node, servedNs));
+    if (servedNs !== undefined) {
+      add(servedNs, (builder) => builder.addSignOfLife(value.node, servedNs));
+    }
   }
-  for (const { time = 0, value } of tracesRoles ? [] : nemesisEvents(operations, 'node-role'))
+  for (const { time = 0, value } of tracesRoles ? [] : nemesisEvents(operations, 'node-role')) {
     add(time, (builder) => builder.addRole(value as NodeRole, time));
+  }
   return events;
 }
 

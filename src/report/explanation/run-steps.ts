@@ -34,8 +34,9 @@ export class StepSampler {
   }
 
   add(steps: readonly ExplanationStep[]): void {
-    for (const step of steps)
+    for (const step of steps) {
       (isRoutine(step) ? this.#routine : this.#important).add(step, this.#distanceNs(step.timeNs));
+    }
   }
 
   /** Adds the clients' requests and responses, except for those of the focus, which its builder has added. */
@@ -43,10 +44,16 @@ export class StepSampler {
     const isNear = (timeNs = 0): boolean => this.#distanceNs(timeNs) < this.#routine.radiusNs;
     for (const pair of pairs) {
       const { invocation, completion } = pair;
-      if (invocation.process === 'nemesis' || this.#focus.cited.has(invocation.index)) continue;
+      if (invocation.process === 'nemesis' || this.#focus.cited.has(invocation.index)) {
+        continue;
+      }
       const request = isNear(invocation.time) ? requestStep(pair) : null;
-      if (request !== null) this.add([request]);
-      if (completion !== null && isNear(completion.time)) this.add([responseStep(pair, this.#focus.anomaly)]);
+      if (request !== null) {
+        this.add([request]);
+      }
+      if (completion !== null && isNear(completion.time)) {
+        this.add([responseStep(pair, this.#focus.anomaly)]);
+      }
     }
   }
 
@@ -73,8 +80,12 @@ class NearestSteps {
   #entries: { readonly step: ExplanationStep; readonly distanceNs: number }[] = [];
 
   add(step: ExplanationStep, distanceNs: number): void {
-    if (distanceNs < this.radiusNs) this.#entries.push({ step, distanceNs });
-    if (this.#entries.length >= 2 * maxStepsPerLevel) this.keep(maxStepsPerLevel);
+    if (distanceNs < this.radiusNs) {
+      this.#entries.push({ step, distanceNs });
+    }
+    if (this.#entries.length >= 2 * maxStepsPerLevel) {
+      this.keep(maxStepsPerLevel);
+    }
   }
 
   keep(limit: number): ExplanationStep[] {

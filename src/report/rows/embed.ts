@@ -36,7 +36,9 @@ export function embedRows(source: RowSource): { readonly packed: string; readonl
     const json = JSON.stringify({ noun, rows, faults } satisfies PanelData);
     const packed = gzipSync(json).toString('base64');
     const excess = Math.max(packed.length, json.length / maxCompression) / maxBytes;
-    if (excess <= 1 || count === minCount) return { packed, count };
+    if (excess <= 1 || count === minCount) {
+      return { packed, count };
+    }
     count = Math.max(minCount, Math.floor((count * 0.95) / excess));
   }
 }
@@ -47,8 +49,11 @@ export function positionAt(times: RowSource['times'], time: number): number {
   let high = times.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((times[middle] ?? time) < time) low = middle + 1;
-    else high = middle;
+    if ((times[middle] ?? time) < time) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
   }
   return low;
 }
@@ -98,7 +103,9 @@ function withNotes({ noun, times, rowAt }: RowSource, kept: ReadonlySet<number>,
       continue;
     }
     const first = position;
-    while (position + 1 < times.length && !kept.has(position + 1)) position++;
+    while (position + 1 < times.length && !kept.has(position + 1)) {
+      position++;
+    }
     const end = times[position] ?? null;
     const text = `Not in this page: ${plural(position - first + 1, noun)}${end === null ? '' : `, up to ${end.toFixed(3)} s`}`;
     rows.push({ items: [`${noun}-gap${first}`], time, ...(end !== null && { end }), cells: { text }, note: 'gap' });

@@ -28,9 +28,15 @@ export function operationsPanel(history: AnalyzedHistory, file: string): Html {
   const { anomalies, findings, faults } = history.results;
   const pairs = clientOperations(history.operations);
   const labels = new Map<number, string[]>();
-  for (const finding of findings) for (const index of finding.operations) addToList(labels, index, markKind(finding));
+  for (const finding of findings) {
+    for (const index of finding.operations) {
+      addToList(labels, index, markKind(finding));
+    }
+  }
   for (const [at, { operations }] of anomalies.entries()) {
-    for (const index of operations) addToList(labels, index, anomalyId(at));
+    for (const index of operations) {
+      addToList(labels, index, anomalyId(at));
+    }
   }
   const positionsOf = (indices: { has(index: number): boolean }): number[] =>
     pairs.flatMap((pair, position) => (indicesOf(pair).some((index) => indices.has(index)) ? position : []));
@@ -74,7 +80,9 @@ function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonl
 }
 
 function keysOf({ f, key, value }: Operation): string[] {
-  if (f !== 'txn' || !Array.isArray(value)) return key === undefined ? [] : [String(key)];
+  if (f !== 'txn' || !Array.isArray(value)) {
+    return key === undefined ? [] : [String(key)];
+  }
   return value.filter(Array.isArray).map(([, microKey]: unknown[]) => previewValue(microKey));
 }
 
@@ -88,12 +96,16 @@ export function logsPanel(input: ReportInput): Html {
   const labels = new Map<number, string[]>();
   for (const at of listedAnomalies(input.results).flat()) {
     const { nodes, details } = anomalies[at] ?? {};
-    if (typeof details?.['line'] !== 'number') continue;
+    if (typeof details?.['line'] !== 'number') {
+      continue;
+    }
     const position = lines.findIndex(
       ({ node, stream, line }) =>
         line === details['line'] && node === nodes?.[0] && `${stream}.log` === details['source'],
     );
-    if (position >= 0) addToList(labels, position, anomalyId(at));
+    if (position >= 0) {
+      addToList(labels, position, anomalyId(at));
+    }
   }
   const source: RowSource = {
     noun: 'line',
@@ -106,7 +118,9 @@ export function logsPanel(input: ReportInput): Html {
   };
   const untimed = times.filter((time) => time === null).length;
   const notes = [...problems];
-  if (untimed > 0) notes.push(`No time was recorded for ${plural(untimed, 'line')}, listed last and in every range.`);
+  if (untimed > 0) {
+    notes.push(`No time was recorded for ${plural(untimed, 'line')}, listed last and in every range.`);
+  }
   // The simulator writes both streams to one file, so its lines must not be labelled `stdout`.
   const filters = input.test.options.backend === 'sim' ? ['node'] : ['node', 'stream'];
   const columns = ['time', ...filters, 'text', 'source', 'anomaly', 'faults'];

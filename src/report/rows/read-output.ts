@@ -50,5 +50,7 @@ function parseOrigin(json: unknown): Pick<LogLine, 'time' | 'source'> {
 
 function* linesOf(folder: string, path: string): Generator<string, void> {
   const file = resolveFile(folder, path);
-  if (file !== null) yield* readLines(file);
+  if (file !== null) {
+    yield* readLines(file);
+  }
 }

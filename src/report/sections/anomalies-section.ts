@@ -43,7 +43,9 @@ export function findingsSection(
   explanations: readonly Explanation[] = [],
   twoLeaders: readonly TwoLeaders[] = [],
 ): Content {
-  if (results.findings.length === 0) return null;
+  if (results.findings.length === 0) {
+    return null;
+  }
   const context = { results, pairOf: indexPairs(operations), timeline, twoLeaders };
   const listed = listedAnomalies(results);
   const entries = results.findings.slice(0, listed.length).map((finding, index) => {
@@ -60,7 +62,9 @@ ${rest > 0 && html`<p class="note">And ${plural(rest, 'more finding')}: see resu
 /** Explains a finding by its best example. If no cause is known, the proof is all there is, so it is shown at once. */
 function example(finding: Finding, index: number, cause: ExplanationStep | null, context: AnomalyContext): Content {
   const anomaly = context.results.anomalies[index];
-  if (anomaly === undefined) return null;
+  if (anomaly === undefined) {
+    return null;
+  }
   const id = anomalyId(index);
   const mark = context.timeline.marks.find((candidate) => candidate.id === id);
   const atNs = cause?.timeNs ?? mark?.atNs;
@@ -84,7 +88,9 @@ function describeCause({ text, source, timeNs }: ExplanationStep, id: string): H
 
 function timeLink(id: string, { timeline }: AnomalyContext): Content {
   const mark = timeline.marks.find((candidate) => candidate.id === id);
-  if (mark === undefined) return null;
+  if (mark === undefined) {
+    return null;
+  }
   return html`<a class="nowrap" href="${anomalyLink(mark, timeline.endNs)}">${id} at ${formatTime(mark.atNs)}</a>`;
 }
 
@@ -110,7 +116,9 @@ function faultsAt(
   const near = nearby?.faults.slice(0, maxLinkedFaults).flatMap((index) => bands[index] ?? []);
   const named = active.length > 0 ? active : (near ?? [...before.slice(0, 1), ...after.slice(0, 1)]);
   const when = (band: FaultSpan): string => {
-    if (band.toNs < atNs) return `ended ${formatDuration(atNs - band.toNs)} earlier`;
+    if (band.toNs < atNs) {
+      return `ended ${formatDuration(atNs - band.toNs)} earlier`;
+    }
     return band.fromNs > atNs ? `began ${formatDuration(band.fromNs - atNs)} later` : faultPeriod(band.fault);
   };
   const others = faults.flatMap((index) => bands[index] ?? []).filter((band) => !named.includes(band));
@@ -128,14 +136,18 @@ ${precedesFaults === true && html`<div><b>${named.length + others.length > 0 ? '
 function moreExamples(finding: Finding, indices: readonly number[], context: AnomalyContext): Content {
   const entries = indices.flatMap((index) => {
     const anomaly = context.results.anomalies[index];
-    if (anomaly === undefined) return [];
+    if (anomaly === undefined) {
+      return [];
+    }
     const id = anomalyId(index);
     return html`<details class="anomaly" data-kind="${anomaly.kind}" id="${id}"><summary><span class="id">${id}</span> <b class="kind">${anomaly.kind}</b> ${anomaly.sentence}</summary>
 <p>${timeLink(id, context)} <span class="note">${describeAnomalyKind(anomaly.kind)}</span></p>${proof(anomaly, id, context.pairOf)}</details>`;
   });
   const rest = finding.anomalies.length - 1 - entries.length;
   const related = describeRelated(finding);
-  if (entries.length === 0) return null;
+  if (entries.length === 0) {
+    return null;
+  }
   return html`<details class="cited"><summary>More examples${related !== null && `, and related anomalies: ${related}`}</summary>${entries}
 ${rest > 0 && html`<p class="note">And ${plural(rest, 'further anomaly', 'further anomalies')}: see results.json.</p>`}</details>`;
 }
@@ -153,7 +165,9 @@ function details({ details: facts = {} }: Anomaly, hasDiagram: boolean): Content
   const extra = Object.entries(facts).filter(
     ([name, value]) => !isBlank(value) && !(hasDiagram && detailsInDiagram.includes(name)),
   );
-  if (extra.length === 0) return null;
+  if (extra.length === 0) {
+    return null;
+  }
   const entries = extra.map(([name, value]) => html`<div><dt>${name}</dt><dd>${previewValue(value, 2000)}</dd></div>`);
   return html`<details class="cited"><summary>Raw details</summary><dl class="facts code">${entries}</dl></details>`;
 }
@@ -166,7 +180,9 @@ const maxCycleTransactions = 12;
 /** Draws a cycle of transactions, showing what each one did and why it precedes the next. Returns null if there is no cycle. */
 export function cycleDiagram(anomaly: Anomaly, pairOf: PairLookup): Html | null {
   const members = cycleMembers(anomaly, pairOf);
-  if (members.length === 0) return null;
+  if (members.length === 0) {
+    return null;
+  }
   const listed = members.slice(0, maxCycleTransactions);
   const omitted = members.length - listed.length;
   const last = members.at(-1);
@@ -197,10 +213,14 @@ interface CycleMember {
 
 function cycleMembers({ details }: Anomaly, pairOf: PairLookup): CycleMember[] {
   const { transactions, edges } = details ?? {};
-  if (!Array.isArray(transactions) || !Array.isArray(edges) || transactions.length !== edges.length) return [];
+  if (!Array.isArray(transactions) || !Array.isArray(edges) || transactions.length !== edges.length) {
+    return [];
+  }
   return transactions.flatMap((entry: unknown, position): CycleMember[] => {
     const next: unknown = edges[position];
-    if (!isRecord(entry) || !isRecord(next)) return [];
+    if (!isRecord(entry) || !isRecord(next)) {
+      return [];
+    }
     const index = entry['completion'] ?? entry['invocation'];
     const pair = typeof index === 'number' ? pairOf(index) : undefined;
     return [{ name: `T${entry['transaction']}`, pair, kind: String(next['kind']), reason: String(next['reason']) }];

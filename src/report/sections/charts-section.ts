@@ -46,7 +46,9 @@ ${dataElement(data)}`;
 export function rolesFigure(input: ReportInput, timeline: Timeline): Content {
   const traces = [...input.traces.values()];
   const notes = traceNotes(input).map((note) => html`<p class="note">${note}</p>`);
-  if (traces.every(({ roles }) => roles.length === 0)) return notes;
+  if (traces.every(({ roles }) => roles.length === 0)) {
+    return notes;
+  }
   const overlaps = findTwoLeaders(input, timeline).map(
     ({ fromNs, sentence }) => html`<li><a href="${momentLink(fromNs)}">${sentence}</a></li>`,
   );
@@ -80,6 +82,8 @@ function chart(id: string, title: string, description: string, series: readonly 
 }
 
 function sampleNote({ plotted, total }: Scatter): string {
-  if (plotted === total) return `all ${formatCount(total)} completed operations, at the time they began`;
+  if (plotted === total) {
+    return `all ${formatCount(total)} completed operations, at the time they began`;
+  }
   return `a sample of ${formatCount(plotted)} of ${formatCount(total)} operations, including the slowest ones and those that anomalies cite`;
 }

@@ -24,7 +24,9 @@ export type PairLookup = (index: number) => Pair | undefined;
 export function indexPairs(operations: readonly Operation[]): PairLookup {
   const pairs = new Map<number, Pair>();
   for (const pair of pairOperations(operations)) {
-    for (const index of indicesOf(pair)) pairs.set(index, pair);
+    for (const index of indicesOf(pair)) {
+      pairs.set(index, pair);
+    }
   }
   return (index) => {
     const unpaired = operations[index];
@@ -42,7 +44,9 @@ export function describeClient(pair: Pair): string {
 
 /** Renders a table of the operations that an anomaly cites, showing each one's client, request and outcome, and how they overlapped. */
 export function citedOperations(anomaly: Anomaly, id: string, pairOf: PairLookup): Html | null {
-  if (anomaly.operations.length === 0) return null;
+  if (anomaly.operations.length === 0) {
+    return null;
+  }
   const cited = anomaly.operations.slice(0, maxCitedOperations);
   const pairs = new Set(cited.flatMap((index) => pairOf(index) ?? []));
   const missing = cited.filter((index) => pairOf(index) === undefined);
@@ -79,7 +83,9 @@ function row(pair: Pair, bars: TimeBars, anomaly: Anomaly): Html {
 /** Describes an operation, for example as `write x 1` or `read x → 2`. For a transaction, lists its parts. */
 export function describeOperation(pair: Pair): string {
   const { f, key } = pair.invocation;
-  if (f === 'txn') return describeValues(pair);
+  if (f === 'txn') {
+    return describeValues(pair);
+  }
   return `${key === undefined ? f : `${f} ${key}`} ${describeValues(pair)}`.trimEnd();
 }
 
@@ -87,9 +93,13 @@ export function describeOperation(pair: Pair): string {
 export function describeValues({ invocation, completion }: Pair, maxLength?: number): string {
   const { f, value: input } = invocation;
   const returned = completion?.type === 'ok' ? completion.value : undefined;
-  if (f === 'txn') return formatTransaction(returned ?? input);
+  if (f === 'txn') {
+    return formatTransaction(returned ?? input);
+  }
   const argument = previewValue(input ?? undefined, maxLength);
-  if (returned === undefined || isDeepStrictEqual(returned, input ?? undefined)) return argument;
+  if (returned === undefined || isDeepStrictEqual(returned, input ?? undefined)) {
+    return argument;
+  }
   return `${argument} → ${previewValue(returned, maxLength)}`.trimStart();
 }
 
@@ -97,18 +107,24 @@ export function describeValues({ invocation, completion }: Pair, maxLength?: num
  * Returns short statements that highlight the relevant part of a long result, such as whether a list contains the element that the anomaly is about.
  */
 export function resultHighlights(value: unknown, { details: facts }: Anomaly): string[] {
-  if (!isRecord(facts)) return [];
+  if (!isRecord(facts)) {
+    return [];
+  }
   const { element } = facts;
   if (Array.isArray(value) && (typeof element === 'number' || typeof element === 'string')) {
     const count = value.filter((each) => each === element).length;
     return [`${quoted(element)} is ${count === 0 ? 'not ' : ''}among them${count > 1 ? ` ${count} times` : ''}`];
   }
-  if (!isDeliveries(value)) return [];
+  if (!isDeliveries(value)) {
+    return [];
+  }
   const { message, position } = facts;
   const notes: string[] = [];
   if (typeof position === 'number') {
     const delivered = value.messages[position - value.from];
-    if (delivered !== undefined) notes.push(`at position ${position}: ${quoted(delivered)}`);
+    if (delivered !== undefined) {
+      notes.push(`at position ${position}: ${quoted(delivered)}`);
+    }
   }
   if (typeof message === 'string') {
     const index = value.messages.indexOf(message);

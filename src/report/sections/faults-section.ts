@@ -7,7 +7,9 @@ import { type FaultSpan, faultLink, type Timeline } from '../timeline/timeline.t
 
 /** Renders a table of the faults, with what clients noticed of each and the evidence that it took effect. `map` shows the system's connections. */
 export function faultsSection({ results }: AnalyzedHistory, timeline: Timeline, map: Content = null): Content {
-  if (timeline.bands.length === 0 && map === null) return null;
+  if (timeline.bands.length === 0 && map === null) {
+    return null;
+  }
   // A majority only matters to a system that elects a leader.
   const hasLeader = results.faults.some(({ leader }) => typeof leader === 'string');
   const rows = timeline.bands.map((band, index) => {

@@ -48,12 +48,16 @@ function readableOptions({ test }: ReportInput): Readonly<Record<string, unknown
 
 function factList(facts: Readonly<Record<string, unknown>>, depth = 0): Html {
   const entries = Object.entries(facts).filter(([, value]) => !isBlank(value));
-  if (entries.length === 0) return html`<p class="note">Nothing was recorded.</p>`;
+  if (entries.length === 0) {
+    return html`<p class="note">Nothing was recorded.</p>`;
+  }
   return html`<dl class="environment">${entries.map(([name, value]) => html`<dt>${name}</dt><dd>${factValue(value, depth)}</dd>`)}</dl>`;
 }
 
 function factValue(value: unknown, depth: number): Html {
-  if (isRecord(value) && Object.keys(value).length > 0 && depth < maxFactDepth) return factList(value, depth + 1);
+  if (isRecord(value) && Object.keys(value).length > 0 && depth < maxFactDepth) {
+    return factList(value, depth + 1);
+  }
   if (Array.isArray(value) && value.every((item) => typeof item === 'string' || typeof item === 'number')) {
     return html`${truncateText(value.join(' '), 1000)}`;
   }
@@ -61,10 +65,14 @@ function factValue(value: unknown, depth: number): Html {
 }
 
 function traceTable({ test, traces }: ReportInput): Content {
-  if ([...traces.values()].every(({ lines }) => lines === 0)) return null;
+  if ([...traces.values()].every(({ lines }) => lines === 0)) {
+    return null;
+  }
   const rows = test.options.nodes.map((node) => {
     const trace = traces.get(node);
-    if (trace === undefined || trace.lines === 0) return html`<tr><td>${node}</td><td colspan="6">no trace</td></tr>`;
+    if (trace === undefined || trace.lines === 0) {
+      return html`<tr><td>${node}</td><td colspan="6">no trace</td></tr>`;
+    }
     const counts = [trace.boots.length, trace.lines, trace.sent, trace.received, trace.dropped, trace.malformedLines];
     return html`<tr><td>${node}</td>${counts.map((count) => html`<td class="num">${formatCount(count)}</td>`)}</tr>`;
   });

@@ -13,14 +13,18 @@ const meanings = { ok: 'happened', fail: 'certainly did not happen', info: 'may 
 
 /** Renders tables of client operations, by function and by outcome. */
 export function statisticsSection({ results }: AnalyzedHistory, pairs: readonly ClientOperation[]): Content {
-  if (pairs.length === 0) return null;
+  if (pairs.length === 0) {
+    return null;
+  }
   return html`<section id="statistics" aria-labelledby="statistics-title"><h2 id="statistics-title">Statistics</h2>
 ${functionTable(results.stats, pairs)}${outcomeTable(results.stats, pairs)}</section>`;
 }
 
 function functionTable(stats: HistoryStats, pairs: readonly ClientOperation[]): Html {
   const byFunction = new Map<string, ClientOperation[]>();
-  for (const pair of pairs) addToList(byFunction, pair.invocation.f, pair);
+  for (const pair of pairs) {
+    addToList(byFunction, pair.invocation.f, pair);
+  }
   const rows = Object.entries(stats.byFunction).map(([f, counts]) => functionRow(f, counts, byFunction.get(f) ?? []));
   return html`<div class="scroll" role="group" aria-label="Operations by function" tabindex="0"><table class="compact">
 <thead><tr><th>function</th><th class="num">operations</th><th class="num">ok</th><th class="num">fail</th><th class="num">info</th><th>errors</th></tr></thead>
@@ -31,7 +35,9 @@ function functionRow(f: string, { ok, fail, info }: OutcomeCounts, pairs: readon
   const errors = new Map<string, number>();
   for (const { completion } of pairs) {
     const code = completion?.error?.code;
-    if (code !== undefined) errors.set(code, (errors.get(code) ?? 0) + 1);
+    if (code !== undefined) {
+      errors.set(code, (errors.get(code) ?? 0) + 1);
+    }
   }
   const cells = [ok + fail + info, ok, fail, info].map((count) => html`<td class="num">${formatCount(count)}</td>`);
   return html`<tr><td class="code">${f}</td>${cells}<td class="code wide">${formatCounts(errors)}</td></tr>
@@ -46,7 +52,9 @@ function outcomeTable(stats: HistoryStats, pairs: readonly ClientOperation[]): H
 }
 
 function outcomeRow(outcome: keyof OutcomeCounts, count: number, pairs: readonly ClientOperation[]): Content {
-  if (count === 0) return null;
+  if (count === 0) {
+    return null;
+  }
   const sorted = sortedLatencies(pairs, outcome);
   const cells = [0.5, 0.95, 0.99, 1].map((q) => {
     const ns = quantile(sorted, q);

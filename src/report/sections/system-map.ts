@@ -33,7 +33,9 @@ interface Box {
  */
 export function systemMap({ test, operations }: RunData, timeline: Timeline): Content {
   const connections = recordedConnections(operations);
-  if (connections.length === 0) return null;
+  if (connections.length === 0) {
+    return null;
+  }
   const { nodes, system } = test.options;
   const outside = [...new Set(connections.flatMap(({ to, isOutside }) => (isOutside ? [to] : [])))];
   const dependencies = [...system.dependencies, ...outside];
@@ -64,14 +66,18 @@ function hasPeerConnections(nodes: readonly string[], connections: readonly Node
 function uniqueLinks(connections: readonly NodeConnection[]): readonly Link[] {
   const pairs = new Map<string, Link>();
   for (const { from, to } of connections) {
-    if (!pairs.has(`${to} ${from}`)) pairs.set(`${from} ${to}`, { from, to });
+    if (!pairs.has(`${to} ${from}`)) {
+      pairs.set(`${from} ${to}`, { from, to });
+    }
   }
   return [...pairs.values()];
 }
 
 function describeConnections(connections: readonly NodeConnection[]): string {
   const peers = new Map<string, Set<string>>();
-  for (const { from, to } of connections) addToSet(peers, from, to);
+  for (const { from, to } of connections) {
+    addToSet(peers, from, to);
+  }
   return [...peers].map(([from, to]) => `${from} connects to ${[...to].join(', ')}`).join('; ');
 }
 
@@ -86,15 +92,21 @@ function faultsByLink(
   const linkFaults = new Map<string, FaultSpan[]>();
   for (const band of bands.filter(({ fault }) => fault.effective)) {
     const target = recordOf(recordOf(operations[band.fault.operations[0] ?? -1]?.value)['target']);
-    for (const link of faultLinks(band.fault.nemesis, target)) getOrCreate(linkFaults, link, () => []).push(band);
+    for (const link of faultLinks(band.fault.nemesis, target)) {
+      getOrCreate(linkFaults, link, () => []).push(band);
+    }
   }
   return linkFaults;
 }
 
 /** Returns the links affected by a fault, each as `FROM TO`. A bare node name means all of that node's links. */
 function faultLinks(nemesis: string, { shape, groups, nodes }: Readonly<Record<string, unknown>>): readonly string[] {
-  if (nemesis === 'network' && isTexts(nodes)) return nodes;
-  if (nemesis !== 'partition' || !Array.isArray(groups) || !groups.every(isTexts)) return [];
+  if (nemesis === 'network' && isTexts(nodes)) {
+    return nodes;
+  }
+  if (nemesis !== 'partition' || !Array.isArray(groups) || !groups.every(isTexts)) {
+    return [];
+  }
   return cutLinks(shape as PartitionShape, groups).map(({ from, to }) => `${from} ${to}`);
 }
 
@@ -105,7 +117,9 @@ function drawConnection(
 ): Content {
   const fromBox = boxes.get(from);
   const toBox = boxes.get(to);
-  if (fromBox === undefined || toBox === undefined) return null;
+  if (fromBox === undefined || toBox === undefined) {
+    return null;
+  }
   const faults = new Set([`${from} ${to}`, `${to} ${from}`, from, to].flatMap((link) => linkFaults.get(link) ?? []));
   const colours = [...new Set([...faults].map(({ colour }) => colour))];
   const ids = [...faults].map(({ id, fault }) => `${id} ${fault.nemesis}`).join(', ');
@@ -122,7 +136,9 @@ function drawConnection(
 /** Returns a straight line between boxes in different columns, or an arc between boxes in the same column. */
 function pathBetween(fromBox: Box, toBox: Box, shift: number): string {
   const [fromY, toY] = [fromBox, toBox].map(({ y }) => y + boxHeight / 2 + shift);
-  if (fromBox.x !== toBox.x) return `M${fromBox.x + fromBox.width},${fromY} L${toBox.x},${toY}`;
+  if (fromBox.x !== toBox.x) {
+    return `M${fromBox.x + fromBox.width},${fromY} L${toBox.x},${toY}`;
+  }
   const controlX = Math.max(0, fromBox.x - Math.min(arcsWidth, 20 + Math.abs(fromBox.y - toBox.y) / 2));
   return `M${fromBox.x},${fromY} C${controlX},${fromY} ${controlX},${toY} ${toBox.x},${toY}`;
 }

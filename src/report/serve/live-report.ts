@@ -11,9 +11,13 @@ const maxStartupMs = 300_000;
 
 /** Whether a run has no report yet, and has written to its folder recently. */
 export function isRunning(folder: string): boolean {
-  if (modifiedAtMs(folder, runFiles.report) !== null) return false;
+  if (modifiedAtMs(folder, runFiles.report) !== null) {
+    return false;
+  }
   const historyMs = modifiedAtMs(folder, runFiles.history);
-  if (historyMs !== null) return Date.now() - historyMs < maxSilenceMs;
+  if (historyMs !== null) {
+    return Date.now() - historyMs < maxSilenceMs;
+  }
   return Date.now() - (modifiedAtMs(folder, runFiles.test) ?? 0) < maxStartupMs;
 }
 

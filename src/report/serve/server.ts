@@ -36,10 +36,13 @@ export function serveRuns(port: number, directories: Directories): Promise<Loopb
 
 async function respond(pathname: string, directories: Directories): Promise<LoopbackResponse> {
   // The index carries its own policy for styles. This one only prevents other pages from embedding it.
-  if (pathname === '/')
+  if (pathname === '/') {
     return { status: 200, type: htmlType, body: renderIndex(directories), policy: "frame-ancestors 'none'" };
+  }
   const [, root, encodedPath = ''] = /^\/([^/]*)\/(.*)$/s.exec(pathname) ?? [];
-  if (root !== 'runs' && root !== 'nightly') throw notFound(pathname);
+  if (root !== 'runs' && root !== 'nightly') {
+    throw notFound(pathname);
+  }
   const path = decodePath(encodedPath);
   const type = path.endsWith('.html') ? htmlType : 'text/plain; charset=utf-8';
   return { status: 200, type, body: await readBody(directories[root], path), policy: sandboxPolicy };
@@ -48,10 +51,14 @@ async function respond(pathname: string, directories: Directories): Promise<Loop
 /** A live report has the URL of the stored one, so that it turns into that when it reloads. */
 async function readBody(directory: string, path: string): Promise<LoopbackResponse['body']> {
   const file = resolveFile(directory, path);
-  if (file !== null) return { path: file, bytes: lstatSync(file).size };
+  if (file !== null) {
+    return { path: file, bytes: lstatSync(file).size };
+  }
   const isReport = posix.basename(path) === runFiles.report;
   const testFile = isReport ? resolveFile(directory, posix.join(path, '..', runFiles.test)) : null;
-  if (testFile === null) throw notFound(path);
+  if (testFile === null) {
+    throw notFound(path);
+  }
   return renderLiveReport(dirname(testFile));
 }
 

@@ -41,7 +41,9 @@ interface LaneOperation {
  */
 export function clientLanes(anomaly: Anomaly, pairOf: PairLookup): Html | null {
   const linearization = parseLinearization(anomaly.details ?? {});
-  if (linearization === null) return null;
+  if (linearization === null) {
+    return null;
+  }
   const operations = laneOperations(linearization, pairOf);
   const axis = new Axis(operations.map(({ pair }) => pair));
   return html`<div class="scroll from-end" role="group" aria-label="Operations by client" tabindex="0"><table class="client-lanes"><tbody>
@@ -63,7 +65,9 @@ interface PartialLinearization {
 }
 
 function parseLinearization({ order }: Readonly<Record<string, unknown>>): PartialLinearization | null {
-  if (!isRecord(order)) return null;
+  if (!isRecord(order)) {
+    return null;
+  }
   const { earlier: skippedSteps, steps, stuck, source, newer } = order;
   return {
     skippedSteps: Number(skippedSteps),
@@ -97,7 +101,9 @@ function laneOperations(
 function legend({ steps }: PartialLinearization): string {
   const time = 'Time runs from left to right, not to scale.';
   const last = steps.at(-1);
-  if (last === undefined) return time;
+  if (last === undefined) {
+    return time;
+  }
   return `The numbers show the longest valid linearization. The state after it is ${last.state}. ${time}`;
 }
 
@@ -152,8 +158,11 @@ function assignLanes(operations: readonly LaneOperation[], axis: Axis): LaneOper
       const { pair } = lane.at(-1)!;
       return describeClient(pair) === client && axis.span(pair)[1] <= from;
     });
-    if (freeLane === undefined) lanes.push([operation]);
-    else freeLane.push(operation);
+    if (freeLane === undefined) {
+      lanes.push([operation]);
+    } else {
+      freeLane.push(operation);
+    }
   }
   return lanes;
 }
@@ -176,7 +185,11 @@ function formatCall({ invocation: { f, value: input }, completion }: Pair): stri
   const isRead = /^(read|get)/.test(f);
   const hasInput = input !== null && input !== undefined && !(isRead && isSame);
   const call = `${f}(${hasInput ? format(input) : ''})`;
-  if (completion === null || completion.type === 'info') return `${call} → ?`;
-  if (completion.type === 'fail') return `${call} → ${completion.error?.code ?? 'failed'}`;
+  if (completion === null || completion.type === 'info') {
+    return `${call} → ?`;
+  }
+  if (completion.type === 'fail') {
+    return `${call} → ${completion.error?.code ?? 'failed'}`;
+  }
   return completion.value !== undefined && (isRead || !isSame) ? `${call} → ${format(completion.value)}` : call;
 }

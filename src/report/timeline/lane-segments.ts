@@ -42,13 +42,18 @@ export function roleSegments(trace: NodeTrace, offsetNs: number, endNs: number):
     const fromNs = Math.max(0, change.time + offsetNs);
     const next = trace.roles[index + 1];
     const toNs = Math.min(traceEndNs, next === undefined ? traceEndNs : next.time + offsetNs);
-    if (toNs <= fromNs) continue;
+    if (toNs <= fromNs) {
+      continue;
+    }
     const segment = { role: change.role, term: change.term, fromNs, toNs, changes: 1 };
     const last = segments.at(-1);
     const isContinuation =
       last !== undefined && last.role === segment.role && last.term === segment.term && last.toNs === fromNs;
-    if (isContinuation) segments[segments.length - 1] = { ...last, toNs };
-    else segments.push(segment);
+    if (isContinuation) {
+      segments[segments.length - 1] = { ...last, toNs };
+    } else {
+      segments.push(segment);
+    }
   }
   return mergeShort(segments, endNs);
 }
@@ -99,7 +104,9 @@ export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): 
   for (const { time, commitIndex } of trace.commits) {
     const atNs = Math.min(endNs, Math.max(0, time + offsetNs));
     const currentSlice = Math.floor((atNs / endNs) * commitSlices);
-    if (currentSlice === slice) steps.pop();
+    if (currentSlice === slice) {
+      steps.pop();
+    }
     slice = currentSlice;
     steps.push([atNs, commitIndex]);
   }
@@ -113,7 +120,9 @@ export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): La
   const marks = new Map<string, LaneMark>();
   for (const { time, kind, detail: description } of trace.milestones) {
     const atNs = time + offsetNs;
-    if (atNs < 0 || atNs > endNs) continue;
+    if (atNs < 0 || atNs > endNs) {
+      continue;
+    }
     const slice = `${kind} ${Math.floor((atNs / endNs) * commitSlices)}`;
     marks.set(slice, { kind, atNs, description, count: (marks.get(slice)?.count ?? 0) + 1 });
   }

@@ -51,9 +51,15 @@ export const cursorLine = html`<line class="cursor" x1="-100%" x2="-100%" y1="0"
 function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: number): Html {
   const trace = input.traces.get(node);
   const offsetNs = ownValue(input.test.traceOffsetsNs, node);
-  if (trace === undefined) return emptyLane(node, 'the node never reported its role');
-  if (offsetNs === undefined) return emptyLane(node, 'its clock offset was not measured, so its roles cannot be drawn');
-  if (trace.roles.length === 0) return emptyLane(node, 'its trace records no Raft role');
+  if (trace === undefined) {
+    return emptyLane(node, 'the node never reported its role');
+  }
+  if (offsetNs === undefined) {
+    return emptyLane(node, 'its clock offset was not measured, so its roles cannot be drawn');
+  }
+  if (trace.roles.length === 0) {
+    return emptyLane(node, 'its trace records no Raft role');
+  }
   const segments = roleSegments(trace, offsetNs, timeline.endNs);
   const silentRanges = silentPeriods(trace, offsetNs, timeline.endNs);
   const lastCommitIndex = trace.commits.at(-1)?.commitIndex;
@@ -89,10 +95,14 @@ function roleBar(node: string, segment: RoleSegment, endNs: number): Html {
  */
 function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], endNs: number): Content {
   const { role, term, fromNs, toNs } = segment;
-  if (role === 'mixed' || term === null) return null;
+  if (role === 'mixed' || term === null) {
+    return null;
+  }
   const silentRange = silentRanges.find((range) => range.toNs > fromNs && range.fromNs < toNs);
   const until = silentRange === undefined ? toNs : silentRange.fromNs;
-  if (until <= fromNs) return null;
+  if (until <= fromNs) {
+    return null;
+  }
   return label([`term ${term}`, String(term)], { fromNs, toNs: until }, endNs, 14, role);
 }
 
@@ -112,7 +122,9 @@ const markPrefixes: Readonly<Record<LaneMark['kind'], string>> = {
 
 function describeRole(segment: RoleSegment): string {
   const term = segment.term === null ? '' : `, term ${segment.term}`;
-  if (segment.role !== 'mixed') return `${segment.role}${term}`;
+  if (segment.role !== 'mixed') {
+    return `${segment.role}${term}`;
+  }
   return `${plural(segment.changes, 'change')} of role or term, up to${term.slice(1)}`;
 }
 
@@ -121,7 +133,9 @@ function describeRole(segment: RoleSegment): string {
  * jumps when the node catches up.
  */
 function commitLine(steps: readonly (readonly [number, number])[], endNs: number, maxCommit: number): Content {
-  if (steps.length === 0 || maxCommit === 0) return null;
+  if (steps.length === 0 || maxCommit === 0) {
+    return null;
+  }
   const height = (index: number): string => String(Math.round((1 - index / maxCommit) * 1000) / 10);
   let points = '';
   let previousY = height(0);
@@ -146,7 +160,9 @@ const minOverlapNs = 300e6;
 export function findTwoLeaders({ traces, test }: ReportInput, { endNs }: Timeline): TwoLeaders[] {
   const terms = [...traces].flatMap(([node, trace]) => {
     const offsetNs = ownValue(test.traceOffsetsNs, node);
-    if (offsetNs === undefined) return [];
+    if (offsetNs === undefined) {
+      return [];
+    }
     const silences = silentPeriods(trace, offsetNs, endNs);
     return roleSegments(trace, offsetNs, endNs)
       .filter(({ role }) => role === 'leader')
@@ -162,7 +178,9 @@ export function findTwoLeaders({ traces, test }: ReportInput, { endNs }: Timelin
     terms.slice(0, index).flatMap((earlier) => {
       const fromNs = later.fromNs;
       const toNs = Math.min(earlier.toNs, later.toNs);
-      if (toNs - fromNs < minOverlapNs) return [];
+      if (toNs - fromNs < minOverlapNs) {
+        return [];
+      }
       const period = `from ${formatTime(fromNs)} to ${formatTime(toNs)}`;
       return {
         fromNs,
@@ -178,11 +196,15 @@ export function traceNotes(input: ReportInput): string[] {
   const notes: string[] = [];
   for (const node of input.test.options.nodes) {
     const trace = input.traces.get(node);
-    if (trace === undefined) continue;
-    if (trace.malformedLines > 0)
+    if (trace === undefined) {
+      continue;
+    }
+    if (trace.malformedLines > 0) {
       notes.push(`${node}: ${plural(trace.malformedLines, 'line')} of its trace could not be read.`);
-    if (trace.truncatedAt !== null)
+    }
+    if (trace.truncatedAt !== null) {
       notes.push(`${node}: its trace is too long to be read completely, so its lane has gaps.`);
+    }
   }
   return notes;
 }

@@ -20,7 +20,11 @@ const scatterSlices = 300;
 
 export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: OperationOutcome): Float64Array {
   const latencies: number[] = [];
-  for (const pair of pairs) if (pair.outcome === outcome && pair.latencyNs !== null) latencies.push(pair.latencyNs);
+  for (const pair of pairs) {
+    if (pair.outcome === outcome && pair.latencyNs !== null) {
+      latencies.push(pair.latencyNs);
+    }
+  }
   return Float64Array.from(latencies).sort();
 }
 
@@ -31,7 +35,9 @@ export function throughput(pairs: readonly ClientOperation[], timeline: Timeline
   const zeros = () => new Array<number>(slices).fill(0);
   const counts = { ok: zeros(), fail: zeros(), info: zeros() };
   for (const { outcome, completion } of pairs) {
-    if (outcome === 'open' || completion?.time === undefined) continue;
+    if (outcome === 'open' || completion?.time === undefined) {
+      continue;
+    }
     const slice = sliceIndex(completion.time, slices, timeline.endNs);
     counts[outcome][slice] = (counts[outcome][slice] ?? 0) + 1;
   }
@@ -45,7 +51,9 @@ export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Ti
   const bySlice: ClientOperation[][] = Array.from({ length: slices }, () => []);
   for (const pair of pairs) {
     const { time } = pair.invocation;
-    if (time !== undefined) bySlice[sliceIndex(time, slices, timeline.endNs)]?.push(pair);
+    if (time !== undefined) {
+      bySlice[sliceIndex(time, slices, timeline.endNs)]?.push(pair);
+    }
   }
   const sorted = bySlice.map((inSlice) => sortedLatencies(inSlice, 'ok'));
   const seriesFor = (q: number): (number | null)[] => {
@@ -73,7 +81,9 @@ export function latencyScatter(
   const points: Record<keyof LatencyPoints, LatencyPoint[]> = { ok: [], fail: [], info: [] };
   for (const pair of sampled) {
     const { invocation, outcome, latencyNs } = pair;
-    if (outcome === 'open' || latencyNs === null) continue;
+    if (outcome === 'open' || latencyNs === null) {
+      continue;
+    }
     const node = nodeOf(pair);
     const description = `${truncateText(describeOperation(pair), 44)}${node === undefined ? '' : ` on ${node}`}`;
     const time = Math.round((invocation.time ?? 0) / 1e5) / 1e4;
@@ -89,13 +99,19 @@ function sample(pairs: readonly ClientOperation[], timeline: Timeline, cited: Re
     getOrCreate(groups, `${slice} ${pair.outcome}`, () => []).push(pair);
   }
   const sampled = new Set<ClientOperation>();
-  for (const pair of pairs) if (indicesOf(pair).some((index) => cited.has(index))) sampled.add(pair);
+  for (const pair of pairs) {
+    if (indicesOf(pair).some((index) => cited.has(index))) {
+      sampled.add(pair);
+    }
+  }
   for (const group of groups.values()) {
     const ranked = group.sort((a, b) => (b.latencyNs ?? 0) - (a.latencyNs ?? 0));
     const count = Math.ceil((ranked.length * maxPoints) / pairs.length);
     for (let i = 0; i < count; i++) {
       const pair = ranked[Math.floor((i * ranked.length) / count)];
-      if (pair !== undefined) sampled.add(pair);
+      if (pair !== undefined) {
+        sampled.add(pair);
+      }
     }
   }
   return [...sampled];

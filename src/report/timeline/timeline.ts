@@ -85,14 +85,20 @@ export function buildTimeline(run: AnalyzedHistory): Timeline {
 /** Returns the latest timestamp in a run's data, in nanoseconds. Falls back to one second if there are no timestamps. */
 function lastTime({ operations, results }: AnalyzedHistory): number {
   let last = 0;
-  for (const operation of operations) last = Math.max(last, operation.time ?? 0);
-  for (const fault of results.faults) last = Math.max(last, fault.startTime, fault.endTime ?? 0);
+  for (const operation of operations) {
+    last = Math.max(last, operation.time ?? 0);
+  }
+  for (const fault of results.faults) {
+    last = Math.max(last, fault.startTime, fault.endTime ?? 0);
+  }
   return last > 0 ? last : nsPerSecond;
 }
 
 function bucketFor(endNs: number): number {
   const seconds = bucketsS.find((width) => endNs / (width * nsPerSecond) <= maxBuckets);
-  if (seconds !== undefined) return seconds * nsPerSecond;
+  if (seconds !== undefined) {
+    return seconds * nsPerSecond;
+  }
   const day = 86_400 * nsPerSecond;
   return Math.ceil(endNs / maxBuckets / day) * day;
 }
@@ -126,7 +132,9 @@ function placeAnomalies({ operations, results }: AnalyzedHistory): AnomalyMark[]
       const times = (anomaly?.operations ?? []).flatMap((cited) => operations[cited]?.time ?? []).sort((a, b) => a - b);
       const firstNs = times[0];
       const lastNs = times.at(-1);
-      if (anomaly === undefined || firstNs === undefined || lastNs === undefined) return [];
+      if (anomaly === undefined || firstNs === undefined || lastNs === undefined) {
+        return [];
+      }
       const { kind, operations: marked = [] } = results.findings[finding] ?? {};
       const at = anomaly.kind === kind ? marked[rank] : anomaly.operations.at(-1);
       return [{ id: anomalyId(index), anomaly, firstNs, lastNs, atNs: operations[at ?? -1]?.time ?? firstNs }];
@@ -176,7 +184,9 @@ export function faultLink({ id, fromNs, toNs }: FaultSpan, endNs: number): strin
  */
 function anomalyZoomRange(mark: AnomalyMark, endNs: number): readonly [number, number] {
   const span = mark.lastNs - mark.firstNs;
-  if (span > endNs / 2) return padRange(mark.atNs, mark.atNs, endNs / 12, endNs);
+  if (span > endNs / 2) {
+    return padRange(mark.atNs, mark.atNs, endNs / 12, endNs);
+  }
   return padRange(mark.firstNs, mark.lastNs, Math.max(span / 4, endNs / 30), endNs);
 }
 

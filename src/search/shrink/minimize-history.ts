@@ -30,7 +30,9 @@ export async function minimizeHistory(
   // Choose the anomaly to preserve, preferring one that clients can see. A Raft rule violation is a poor choice, because it would remain even with
   // every client operation removed.
   const failure = results.anomalies.find(({ kind }) => !isProtocolRule(kind)) ?? results.anomalies[0];
-  if (failure === undefined) return null;
+  if (failure === undefined) {
+    return null;
+  }
   const pairs = clientPairs(history).map(({ invocation, completion }) => [invocation.index, completion?.index ?? -1]);
   const known = results.anomalies.map((anomaly) => signatureOf(anomaly, history));
   const target = signatureOf(failure, history);
@@ -41,7 +43,9 @@ export async function minimizeHistory(
     pairs,
   };
   const tryCandidate = (candidate: readonly number[][]): boolean => {
-    if (candidate.length >= smallest.pairs.length || shouldStop()) return false;
+    if (candidate.length >= smallest.pairs.length || shouldStop()) {
+      return false;
+    }
     const indices = new Set(candidate.flat());
     // Always keep nemesis operations. Only client operations are removed.
     const originals = history.filter(({ index, process }) => process === 'nemesis' || indices.has(index));
@@ -49,7 +53,9 @@ export async function minimizeHistory(
     const newResults = check(operations);
     const signatures = newResults.anomalies.map((anomaly) => signatureOf(anomaly, originals));
     const isKnown = signatures.every((signature) => known.some((other) => isDeepStrictEqual(signature, other)));
-    if (!isKnown || !signatures.some((signature) => isDeepStrictEqual(signature, target))) return false;
+    if (!isKnown || !signatures.some((signature) => isDeepStrictEqual(signature, target))) {
+      return false;
+    }
     smallest = { operations, results: newResults, count: candidate.length, pairs: candidate };
     return true;
   };
@@ -59,7 +65,9 @@ export async function minimizeHistory(
   const keyOf = ([invocation = -1]: readonly number[]): Operation['key'] => history[invocation]?.key;
   const keys = new Set(pairs.filter(isWitness).map(keyOf));
   // Try the smallest candidate first: just the operations that prove the anomaly. These are often enough.
-  if (!tryCandidate(pairs.filter(isWitness))) tryCandidate(pairs.filter((pair) => keys.has(keyOf(pair))));
+  if (!tryCandidate(pairs.filter(isWitness))) {
+    tryCandidate(pairs.filter((pair) => keys.has(keyOf(pair))));
+  }
   for (
     let chunkSize = Math.ceil(smallest.pairs.length / 2);
     chunkSize >= 1;
@@ -70,7 +78,9 @@ export async function minimizeHistory(
       const candidate = smallest.pairs.filter(
         (pair, index) => index < offset || index >= offset + chunkSize || isWitness(pair),
       );
-      if (!tryCandidate(candidate)) offset += chunkSize;
+      if (!tryCandidate(candidate)) {
+        offset += chunkSize;
+      }
     }
   }
   return smallest;

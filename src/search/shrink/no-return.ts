@@ -1,8 +1,8 @@
 import { type SeekableRandom, seekableRandom } from '../../base/random.ts';
 import { defaultMaxOutageMs } from '../../checker/health/progress.ts';
-import type { PlannedFault } from '../../nemesis/plan.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
 import type { Reseed } from '../../controller/simulation.ts';
+import type { PlannedFault } from '../../nemesis/plan.ts';
 import type { SimulationPool } from '../pool.ts';
 import { renameFaultNodes, type ScriptedRun, withScript } from './reductions.ts';
 import { runTrialIn } from './trial.ts';
@@ -82,12 +82,23 @@ export async function findPointOfNoReturn(request: NoReturnRequest): Promise<Poi
   for (let atMs = 0; earliestMs <= latestMs && !shouldStop(); atMs = Math.floor((earliestMs + latestMs) / 2)) {
     const point: BranchPoint = { atMs, outcomes: [] };
     await sample(point, initialSamples);
-    if (!isAvoidable(point)) await sample(point, minSamples);
-    if (isAvoidable(point)) [before, earliestMs] = [point, atMs + 1];
-    else [after, latestMs] = [point, atMs - 1];
+    if (!isAvoidable(point)) {
+      await sample(point, minSamples);
+    }
+    if (isAvoidable(point)) {
+      [before, earliestMs] = [point, atMs + 1];
+    } else {
+      [after, latestMs] = [point, atMs - 1];
+    }
   }
-  for (const point of [before, after]) if (point !== null) await sample(point, finalSamples);
-  if (after === null || shouldStop()) return null;
+  for (const point of [before, after]) {
+    if (point !== null) {
+      await sample(point, finalSamples);
+    }
+  }
+  if (after === null || shouldStop()) {
+    return null;
+  }
   const noReturn = { after: countOutcomes(after), before: before === null ? null : countOutcomes(before) };
   const minCount = Math.min(noReturn.after.count, noReturn.before?.count ?? minSamples);
   return minCount < minSamples ? null : noReturn;
@@ -98,7 +109,9 @@ async function isFailing(
   atMs: number,
   branch: number,
 ): Promise<boolean | null> {
-  if (shouldStop()) return null;
+  if (shouldStop()) {
+    return null;
+  }
   const reseed = { atMs, branch };
   const options = createContinuation(run, reseed);
   const trial = runTrialIn(pool, { options, failure, reseed });
@@ -131,7 +144,9 @@ const clientsPerNode = 5;
  */
 export function createContinuation(run: ScriptedRun, { atMs, branch }: Reseed): ScriptedRun {
   // At or after the time limit, the script has no operations or faults left to change, so return it as it is.
-  if (atMs >= run.timeLimitMs) return run;
+  if (atMs >= run.timeLimitMs) {
+    return run;
+  }
   const { faults, operations } = run.script;
   const random = seekableRandom(run.seed).fork(`future ${branch}`);
   const fromNs = Math.ceil(atMs * 1e6);

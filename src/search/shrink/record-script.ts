@@ -1,13 +1,13 @@
 import { firstOperations } from '../../checker/health/healthy-windows.ts';
 import type { Results } from '../../checker/verdict.ts';
+import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
+import { simulateUnchecked } from '../../controller/simulation.ts';
+import type { Definitions } from '../../controller/spec/definitions.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { extractFaultPlan } from '../../nemesis/plan.ts';
-import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
-import { simulateUnchecked } from '../../controller/simulation.ts';
 import type { SimulationPool } from '../pool.ts';
-import type { Definitions } from '../../controller/spec/definitions.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { type ScriptedRun, toScriptedRun, withScript } from './reductions.ts';
 import { detectionTimeMs, failureName, failureOf } from './trial.ts';
 
@@ -57,13 +57,19 @@ export default async function recordScript(
     ...definitions,
     onNextOperation: (operation, isEmptyCall) => {
       recorded.push(operation);
-      if (isEmptyCall) emptyCalls.add(operation);
+      if (isEmptyCall) {
+        emptyCalls.add(operation);
+      }
     },
   });
-  if (history.map(formatOperation).join('') !== lines.join('')) return null;
+  if (history.map(formatOperation).join('') !== lines.join('')) {
+    return null;
+  }
   const anomaly = failureOf(results);
   const atMs = anomaly === null ? null : detectionTimeMs(failureName(anomaly), results, history);
-  if (anomaly === null || atMs === null) return null;
+  if (anomaly === null || atMs === null) {
+    return null;
+  }
   const ending = options.script?.ending ?? fullEnding;
   const loadStartNs = history.find(({ f, type }) => f === firstOperations && type === 'info')?.time ?? 0;
   const offsetByLoadStart = (requests: readonly ScriptedOperation[]): readonly ScriptedOperation[] =>

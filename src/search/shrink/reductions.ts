@@ -1,11 +1,11 @@
 import { nodeNames } from '../../base/node-names.ts';
+import type { Script, ScriptedOperation } from '../../controller/script.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { nonVoters } from '../../nemesis/faults/membership-shapes.ts';
 import { cutLinks, type PartitionShape } from '../../nemesis/faults/partition-shapes.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
-import type { Script, ScriptedOperation } from '../../controller/script.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
 
 export interface ScriptedRun extends RunSpec {
   readonly script: Script;
@@ -37,7 +37,9 @@ export function withSystemOptions(run: ScriptedRun, change: SystemOptions): Scri
  */
 export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
   const { faults, operations, ending } = run.script;
-  if (ending.kind !== 'cut-off') return run;
+  if (ending.kind !== 'cut-off') {
+    return run;
+  }
   const timeLimitMs = Math.min(run.timeLimitMs, Math.ceil(detectedMs) + 1);
   const isBefore = (atNs: number): boolean => atNs <= timeLimitMs * 1e6;
   const truncatedRun = {
@@ -52,7 +54,9 @@ export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
 /** Keeps only the last `durationMs` of a run. Earlier faults are kept if they are still active in that window. */
 export function tailOf(run: ScriptedRun, durationMs: number): ScriptedRun {
   const fromMs = run.timeLimitMs - durationMs;
-  if (fromMs <= 0) return run;
+  if (fromMs <= 0) {
+    return run;
+  }
   const { faults, operations } = run.script;
   const late = withScript(run, {
     faults: faults.filter(({ stopNs }) => stopNs > fromMs * 1e6),
@@ -115,9 +119,12 @@ export function withNodes(run: ScriptedRun, remaining: readonly string[]): Scrip
 
 /** Whether a fault still does anything after nodes have been removed from the run. It must still hit a node, cut a link or change the membership. */
 function hasEffect({ nodes: targets, shape, groups, stages }: Target, nodes: readonly string[]): boolean {
-  if (Array.isArray(groups)) return cutLinks(shape as PartitionShape, groups).length > 0;
-  if (Array.isArray(stages))
+  if (Array.isArray(groups)) {
+    return cutLinks(shape as PartitionShape, groups).length > 0;
+  }
+  if (Array.isArray(stages)) {
     return stages.every(({ voters }) => voters.length > 0) && nonVoters(nodes, stages).length > 0;
+  }
   return !Array.isArray(targets) || targets.length > 0;
 }
 
@@ -128,9 +135,15 @@ export function renameFaultNodes(fault: PlannedFault, names: ReadonlyMap<string,
 /** Renames the nodes in a JSON value. Names that map to null are removed from arrays and objects. */
 function renameNodes(value: unknown, names: ReadonlyMap<string, string | null>): unknown {
   const nameOf = (name: string): string | null => names.get(name) ?? (names.has(name) ? null : name);
-  if (typeof value === 'string') return nameOf(value);
-  if (Array.isArray(value)) return value.map((item) => renameNodes(item, names)).filter((item) => item !== null);
-  if (typeof value !== 'object' || value === null) return value;
+  if (typeof value === 'string') {
+    return nameOf(value);
+  }
+  if (Array.isArray(value)) {
+    return value.map((item) => renameNodes(item, names)).filter((item) => item !== null);
+  }
+  if (typeof value !== 'object' || value === null) {
+    return value;
+  }
   const fields = Object.entries(value).map(([name, field]) => [nameOf(name), renameNodes(field, names)] as const);
   return Object.fromEntries(fields.filter(([name]) => name !== null));
 }
@@ -148,12 +161,17 @@ type Target = PlannedFault['target'];
 /** Variants of a target, each with one node removed. Empty if the target does not list its nodes. */
 function smallerTargets(target: Target): readonly Target[] {
   const { nodes, groups, shape } = target;
-  if (Array.isArray(nodes) && nodes.length > 1)
+  if (Array.isArray(nodes) && nodes.length > 1) {
     return nodes.map((_, index) => removeTargetNode(target, nodes.length, index));
-  if (!Array.isArray(groups) || shape === 'ring') return [];
+  }
+  if (!Array.isArray(groups) || shape === 'ring') {
+    return [];
+  }
   return groups.flatMap((group: unknown, groupIndex) => {
     // The middle group of a `bridge` partition can reach all nodes. Skip it, since removing a node from it changes nothing.
-    if (!Array.isArray(group) || group.length < 2 || (shape === 'bridge' && groupIndex === 1)) return [];
+    if (!Array.isArray(group) || group.length < 2 || (shape === 'bridge' && groupIndex === 1)) {
+      return [];
+    }
     return group.map((_, index) => ({ ...target, groups: groups.with(groupIndex, without(group, index, 1)) }));
   });
 }

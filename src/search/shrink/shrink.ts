@@ -124,12 +124,16 @@ class Shrinker {
   }
 
   async run(): Promise<ShrinkOutcome> {
-    if (!(await this.#trySuspects())) await this.#findStartingRun();
+    if (!(await this.#trySuspects())) {
+      await this.#findStartingRun();
+    }
     this.#skipConfirmation = true;
     for (let index = 0; index < stepBudgets.length && !this.#shouldStop(); ) {
       this.#budget = present(stepBudgets[index], 'index out of range');
       const before = this.#smallest;
-      for (const reduce of this.#reductions) await this.#reduceAndConfirm(reduce);
+      for (const reduce of this.#reductions) {
+        await this.#reduceAndConfirm(reduce);
+      }
       index = this.#smallest === before ? index + 1 : 0;
     }
     return { smallest: this.#smallest, attempts: this.#attempts, isMinimal: !this.#shouldStop() };
@@ -158,18 +162,25 @@ class Shrinker {
     const before = this.#smallest;
     this.#accepted.length = 0;
     await reduce();
-    if (!this.#skipConfirmation || this.#accepted.length === 0) return;
+    if (!this.#skipConfirmation || this.#accepted.length === 0) {
+      return;
+    }
     this.#skipConfirmation = false;
     const last = this.#accepted.at(-1);
     this.#smallest = before;
     for (const { run } of this.#accepted.toReversed()) {
       const trial = await this.#runTrial(run);
-      if (!isFailing(trial)) continue;
+      if (!isFailing(trial)) {
+        continue;
+      }
       this.#smallest = { run, size: trial.size };
       break;
     }
-    if (this.#smallest?.run === last?.run) this.#skipConfirmation = true;
-    else await reduce();
+    if (this.#smallest?.run === last?.run) {
+      this.#skipConfirmation = true;
+    } else {
+      await reduce();
+    }
   }
 
   /**
@@ -178,10 +189,15 @@ class Shrinker {
    */
   async #trySuspects(): Promise<boolean> {
     const { withoutEmptyCalls: run, suspectTimesNs = [], pool } = this.#request;
-    if (suspectTimesNs.length === 0 || pool.code.system.definition.program === undefined) return false;
+    if (suspectTimesNs.length === 0 || pool.code.system.definition.program === undefined) {
+      return false;
+    }
     const candidates = focusedRuns(run, suspectTimesNs);
-    for (let round = 0; round < suspectRounds; round++)
-      if (await this.#tryCandidates(candidates, 0, round)) return true;
+    for (let round = 0; round < suspectRounds; round++) {
+      if (await this.#tryCandidates(candidates, 0, round)) {
+        return true;
+      }
+    }
     return false;
   }
 
@@ -202,7 +218,9 @@ class Shrinker {
     const cutOffRuns = isDetectedEarly ? endingWith({ kind: 'cut-off' }) : [];
     const truncated = cutOffRuns.map((candidate) => truncateRun(candidate, detectedMs));
     const healed = [...endingWith({ kind: 'recovery' }), ...endingWith({ kind: 'reads', readIndexes: null })];
-    if (run.finalRestart === 'all') healed.push(...runs.map((each) => ({ ...each, finalRestart: 'none' as const })));
+    if (run.finalRestart === 'all') {
+      healed.push(...runs.map((each) => ({ ...each, finalRestart: 'none' as const })));
+    }
     healed.push(...runs);
     // Try the shortest ending first, then those that include recovery or the final reads. Some anomalies appear only with a longer ending. For
     // example, a write counts as lost only if no later read returns it.
@@ -222,12 +240,15 @@ class Shrinker {
           const cheapCandidates = candidates.filter(
             (candidate) => simulationCost(candidate) <= maxCost() && (hasFaults(candidate) || !hasFaults(run)),
           );
-          if (cheapCandidates.length > 0) await this.#tryCandidates(cheapCandidates, budget, round);
+          if (cheapCandidates.length > 0) {
+            await this.#tryCandidates(cheapCandidates, budget, round);
+          }
           if (
             this.#shouldStop() ||
             (this.#smallest !== null && simulationCost(this.#smallest.run) <= targetSimulationCost)
-          )
+          ) {
             return;
+          }
         }
       }
     }
@@ -243,7 +264,7 @@ class Shrinker {
   }
 
   async #reduceTargets(): Promise<void> {
-    while (!this.#shouldStop() && (await this.#tryCandidates(this.#candidates(withSmallerTargets))));
+    while (!this.#shouldStop() && (await this.#tryCandidates(this.#candidates(withSmallerTargets)))) {}
   }
 
   async #reduceOperations(): Promise<void> {
@@ -259,13 +280,17 @@ class Shrinker {
       const candidates = this.#candidates((run) =>
         [0, 1 / 16, 1 / 8, 1 / 4, 1 / 2].map((fraction) => sampleOperations(run, fraction)),
       );
-      if (countOperations(this.#smallest) === 0 || !(await this.#tryCandidates(candidates))) return;
+      if (countOperations(this.#smallest) === 0 || !(await this.#tryCandidates(candidates))) {
+        return;
+      }
     }
   }
 
   /** Switches to the simpler options that the system suggests, as long as the run still fails. */
   async #simplifySettings(): Promise<void> {
-    if (this.#smallest === null) return;
+    if (this.#smallest === null) {
+      return;
+    }
     const { tuning } = this.#request.pool.code.system.definition;
     for (const changes of tuning?.simplify?.(this.#smallest.run.system.options) ?? []) {
       await this.#tryCandidates(this.#candidates((run) => changes.map((change) => withSystemOptions(run, change))));
@@ -302,14 +327,16 @@ class Shrinker {
           gaps.map(({ fromMs, toMs }) => removeInterval(run, fromMs, fromMs + fraction * (toMs - fromMs))),
         );
       });
-    while (!this.#shouldStop() && (await this.#tryCandidates(candidates())));
+    while (!this.#shouldStop() && (await this.#tryCandidates(candidates()))) {}
   }
 
   async #reduceReads(): Promise<void> {
     await this.#tryCandidates(
       this.#candidates((run) => {
         const { ending } = run.script;
-        if (ending.kind === 'cut-off') return [];
+        if (ending.kind === 'cut-off') {
+          return [];
+        }
         const choices = [[], ...Array.from({ length: 20 }, (_, index) => [index])];
         const fewerReads = ending.kind === 'reads' && (ending.readIndexes?.length ?? 2) > 1 ? choices : [];
         return fewerReads.map((readIndexes) => withScript(run, { ending: { kind: 'reads', readIndexes } }));
@@ -362,7 +389,9 @@ class Shrinker {
         runs.map((run) => ({ run, seed: (run.seed + round * maxSeeds + offset) % 2 ** 32 })),
       ).flat(),
     );
-    if (found === null) return false;
+    if (found === null) {
+      return false;
+    }
     this.#smallest = await this.#truncateAtFailure(found.run, found.trial);
     this.#accepted.push(this.#smallest);
     this.#request.onProgress({ size: this.#smallest.size, attempts: this.#attempts });
@@ -381,11 +410,16 @@ class Shrinker {
         const index = next++;
         const { run: unseeded, seed } = present(candidates[index], 'index out of range');
         const name = `${getOrCreate(hashes, unseeded, () => hashOf(unseeded))} ${seed}`;
-        if (this.#passedRuns.has(name)) continue;
+        if (this.#passedRuns.has(name)) {
+          continue;
+        }
         const run = { ...unseeded, seed };
         const trial = await this.#runTrial(run);
-        if (isFailing(trial)) failing[index] = { run, trial };
-        else this.#passedRuns.add(name);
+        if (isFailing(trial)) {
+          failing[index] = { run, trial };
+        } else {
+          this.#passedRuns.add(name);
+        }
       }
     };
     await Promise.all(Array.from({ length: this.#request.pool.size }, runWorker));

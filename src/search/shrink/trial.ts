@@ -2,13 +2,13 @@ import { formatDuration, plural } from '../../base/format.ts';
 import { familyOf } from '../../checker/findings.ts';
 import { convergenceOpName } from '../../checker/invariants/convergence.ts';
 import { type Anomaly, lastOutputLine, type Results } from '../../checker/verdict.ts';
-import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import { convergenceTimeoutMsOf } from '../../controller/convergence.ts';
-import type { FindingSummary } from '../../nightly/record.ts';
 import { type Reseed, simulateRun } from '../../controller/simulation.ts';
-import type { SimulationPool } from '../pool.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
+import type { FindingSummary } from '../../nightly/record.ts';
+import type { SimulationPool } from '../pool.ts';
 
 export interface TrialTask {
   readonly options: RunSpec;
@@ -87,7 +87,9 @@ export function failureOf({ anomalies }: Pick<Results, 'anomalies'>): Anomaly | 
 
 /** A name that identifies a failure's cause. It consists of the anomaly kind and, for a crash, the last line of output with numbers masked. */
 export function failureName({ kind, details }: Anomaly): string {
-  if (kind !== 'node-crash') return kind;
+  if (kind !== 'node-crash') {
+    return kind;
+  }
   return `${kind}: ${lastOutputLine(String(details?.output ?? ''))?.replaceAll(/\w*\d\w*/g, '#')}`;
 }
 
@@ -95,7 +97,9 @@ export function failureName({ kind, details }: Anomaly): string {
 export function summarizeFindings({ findings, anomalies }: Pick<Results, 'findings' | 'anomalies'>): FindingSummary[] {
   return findings.map(({ kind, title, anomalies: [index = -1] }) => {
     const example = anomalies[index];
-    if (example?.kind !== 'node-crash') return { name: familyOf(kind) ?? kind, title };
+    if (example?.kind !== 'node-crash') {
+      return { name: familyOf(kind) ?? kind, title };
+    }
     // The data that an error quotes differs from run to run.
     return { name: failureName(example).replace(/(: .*?): [[{].*/, '$1'), title };
   });
@@ -107,7 +111,9 @@ export function summarizeFindings({ findings, anomalies }: Pick<Results, 'findin
  */
 export function detectionTimeMs(failure: string, results: Results, history: readonly Operation[]): number | null {
   const anomaly = failureOf(results);
-  if (anomaly === null || failureName(anomaly) !== failure) return null;
+  if (anomaly === null || failureName(anomaly) !== failure) {
+    return null;
+  }
   const witnesses = new Set(anomaly.operations);
   const times = pairOperations(history)
     .filter(({ invocation, completion }) => witnesses.has(invocation.index) || witnesses.has(completion?.index ?? -1))

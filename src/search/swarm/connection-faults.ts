@@ -1,12 +1,12 @@
 import { present } from '../../base/assert.ts';
 import { type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
+import { type SystemConfig, swarmFaults } from '../../controller/spec/default-faults.ts';
+import type { RunRequest } from '../../controller/spec/resolve.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { type SystemConfig, swarmFaults } from '../../controller/spec/default-faults.ts';
-import type { RunRequest } from '../../controller/spec/resolve.ts';
 
 /* Chooses the runs of a swarm that aim at drivers and pools. One run with the right fault shows most of their bugs, so the faults take turns. */
 
@@ -60,14 +60,21 @@ export function drawConnectionRun(
   const { system, nodeCount } = config;
   const hasDependencies = dependenciesOf(system).size > 0;
   const hasPeers = system.program !== undefined && nodeCount > 1;
-  if (request.nemeses !== undefined || system.tuning?.swarm !== undefined || !(hasDependencies || hasPeers))
+  if (request.nemeses !== undefined || system.tuning?.swarm !== undefined || !(hasDependencies || hasPeers)) {
     return null;
+  }
   const turns = stubsOf(system).length > 0 ? stubTurns : hasDependencies ? dependencyTurns : peerTurns;
   const turn = cycle(turns, seed);
   const round = Math.floor(seed / turns.length);
-  if (turn === 'random') return null;
-  if (turn === 'http-errors') return drawHttpErrors(random, config, request.timeLimitMs);
-  if (turn !== 'refusing' && turn !== 'silent') return drawResets(random, turn, round, config, request.timeLimitMs);
+  if (turn === 'random') {
+    return null;
+  }
+  if (turn === 'http-errors') {
+    return drawHttpErrors(random, config, request.timeLimitMs);
+  }
+  if (turn !== 'refusing' && turn !== 'silent') {
+    return drawResets(random, turn, round, config, request.timeLimitMs);
+  }
   // A long outage needs its own duration and load.
   return request.timeLimitMs === undefined && request.rate === undefined ? outage(turn, round, config) : null;
 }
@@ -79,7 +86,9 @@ function drawResets(
   config: SystemConfig,
   timeLimitMs = 10_000,
 ): ConnectionRun | null {
-  if (!tolerates(config, 'network')) return null;
+  if (!tolerates(config, 'network')) {
+    return null;
+  }
   const dependencies = [...dependenciesOf(config.system)];
   const hasCommits = dependencies.some(([, { acknowledgesCommit }]) => acknowledgesCommit !== undefined);
   const possible = resetFaults.filter((fault) => fault !== 'drop-commits' || hasCommits);
@@ -106,7 +115,9 @@ function drawResets(
 }
 
 function drawHttpErrors(random: Random, config: SystemConfig, timeLimitMs = 15_000): ConnectionRun | null {
-  if (!tolerates(config, httpErrors.name)) return null;
+  if (!tolerates(config, httpErrors.name)) {
+    return null;
+  }
   // SDKs retry for a second or two. Only errors that outlast those retries reach the service's own code.
   const options = { percent: random.pick([70, 100]), every: timeLimitMs / 3000, for: timeLimitMs / 6000 };
   return { nemeses: [nemesisSpec(httpErrors.name, options)], rate: 30, timeLimitMs };
@@ -126,7 +137,9 @@ function outage(turn: 'refusing' | 'silent', round: number, config: SystemConfig
       ? nemesisSpec('network', { fault: 'reset-handshakes', percent: 100, ...options })
       : nemesisSpec('partition', options);
   const spec = canStop && (turn === 'refusing' || round % 3 === 2) ? nemesisSpec(stop, options) : onLinks;
-  if (!tolerates(config, spec.name)) return null;
+  if (!tolerates(config, spec.name)) {
+    return null;
+  }
   return {
     nemeses: [spec],
     // The load is low, but 80 operations come before the outage, which is enough for a verdict.

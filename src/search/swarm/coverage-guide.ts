@@ -30,7 +30,9 @@ export class CoverageGuide {
   chooseSeeds(seed: number): OptionSeeds {
     // A stream's first draw follows the low bits of its seed. Unmixed, only seeds of one parity would get new options, and so only half of the options.
     const random = seededRandom(mixBits(seed) >>> 0).fork('steering');
-    if (this.#seedsByState.size === 0 || random.integer(1, 2) === 1) return { faults: seed, others: seed };
+    if (this.#seedsByState.size === 0 || random.integer(1, 2) === 1) {
+      return { faults: seed, others: seed };
+    }
     // Favour rare states: a state reached by half as many runs is chosen twice as often.
     const states = [...this.#seedsByState.values()].map((candidates) => ({
       candidates,
@@ -48,8 +50,12 @@ export class CoverageGuide {
   recordCoverage(seeds: OptionSeeds, states: readonly string[]): void {
     for (const [index, state] of states.entries()) {
       addToList(this.#seedsByState, state, seeds);
-      if (states.length > maxStatesForPairs) continue;
-      for (const other of states.slice(index + 1)) addToList(this.#seedsByState, `${state}; ${other}`, seeds);
+      if (states.length > maxStatesForPairs) {
+        continue;
+      }
+      for (const other of states.slice(index + 1)) {
+        addToList(this.#seedsByState, `${state}; ${other}`, seeds);
+      }
     }
   }
 }

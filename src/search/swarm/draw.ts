@@ -1,5 +1,14 @@
 import { UsageError } from '../../base/errors.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
+import {
+  isAllowedInProfile,
+  type SystemConfig,
+  swarmFaults,
+  withNemesisOptions,
+} from '../../controller/spec/default-faults.ts';
+import { type RunRequest, resolveSpec, resolveSystemOptions, systemOverrides } from '../../controller/spec/resolve.ts';
+import { plainOptions } from '../../controller/spec/run-options.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { kill } from '../../nemesis/faults/kill.ts';
 import { membership } from '../../nemesis/faults/membership.ts';
 import { network } from '../../nemesis/faults/network.ts';
@@ -20,15 +29,6 @@ import { stepKinds } from '../../system/observer.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
 import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload/workloads.ts';
-import {
-  isAllowedInProfile,
-  type SystemConfig,
-  swarmFaults,
-  withNemesisOptions,
-} from '../../controller/spec/default-faults.ts';
-import { type RunRequest, resolveSpec, resolveSystemOptions, systemOverrides } from '../../controller/spec/resolve.ts';
-import { plainOptions } from '../../controller/spec/run-options.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { drawConnectionRun } from './connection-faults.ts';
 import type { OptionSeeds } from './coverage-guide.ts';
 
@@ -96,7 +96,9 @@ export function drawSpec(
   const unsupported = system.survives?.filter(
     (fault) => getNemesisKind(parseNemesis(fault).name).randomOptions === undefined,
   );
-  if (userRequest.nemeses !== undefined || !unsupported?.length) return spec;
+  if (userRequest.nemeses !== undefined || !unsupported?.length) {
+    return spec;
+  }
   throw new UsageError('bad-option', `survives: cannot generate random faults for ${unsupported.join(', ')}`, {
     remedy: 'Specify the faults with --nemesis, or use --backend docker.',
   });
@@ -114,7 +116,9 @@ interface Scenario {
 /** Chooses the first scenario that applies. */
 function chooseScenario(request: RunRequest, config: SystemConfig, seed: number): Scenario {
   const { nemeses: requested } = request;
-  if (requested !== undefined) return { nemeses: () => requested };
+  if (requested !== undefined) {
+    return { nemeses: () => requested };
+  }
 
   const random = seededRandom(seed).fork('swarm');
   const oneIn = (count: number, label: string) => random.fork(label).integer(1, count) === 1;
@@ -137,7 +141,9 @@ function chooseScenario(request: RunRequest, config: SystemConfig, seed: number)
   }
 
   // One long fault tests liveness. Many short ones reach rare states.
-  if (isSingleFault) return { nemeses: randomFaults };
+  if (isSingleFault) {
+    return { nemeses: randomFaults };
+  }
   return { nemeses: randomFaults, timeLimitMs: mixedDurationMs };
 }
 
@@ -155,7 +161,9 @@ function divergence(timeLimitMs: number): NemesisSpec {
 
 function drawWorkload(random: Random, system: SystemDefinition): string {
   const favored = system.tuning?.swarm?.favoredWorkload;
-  if (favored !== undefined && random.fork('sessions').integer(1, 10) === 1) return favored;
+  if (favored !== undefined && random.fork('sessions').integer(1, 10) === 1) {
+    return favored;
+  }
   const all = supportedWorkloads(system);
   return (all.length === 0 ? defaultWorkload(system) : random.fork('workload').pick(all)).name;
 }
@@ -175,7 +183,9 @@ function ordersMessages(workload: string): boolean {
  */
 function withBugFaults(request: RunRequest, random: Random): RunRequest {
   const { bug, overrides } = systemOverrides(request);
-  if (bug === undefined || request.nemeses !== undefined || random.integer(1, 2) === 1) return request;
+  if (bug === undefined || request.nemeses !== undefined || random.integer(1, 2) === 1) {
+    return request;
+  }
   return { ...request, nemeses: bug.nemeses.map(parseNemesis), systemOptions: overrides };
 }
 
@@ -201,7 +211,9 @@ function isFeasible(userRequest: RunRequest): boolean {
     resolveSpec(userRequest, 0);
     return true;
   } catch (error) {
-    if (error instanceof UsageError) return false;
+    if (error instanceof UsageError) {
+      return false;
+    }
     throw error;
   }
 }
@@ -273,8 +285,9 @@ function drawNemeses(
   const allowed = swarmFaults(config);
   const feasible = nemesisKinds.flatMap((kind) => {
     const tolerated = allowed.filter(({ name }) => name === kind.name);
-    if (tolerated.length === 0 || kind.randomOptions === undefined || (kind.needsMultipleNodes && machineCount < 2))
+    if (tolerated.length === 0 || kind.randomOptions === undefined || (kind.needsMultipleNodes && machineCount < 2)) {
       return [];
+    }
     // If the `survives` entry has options, such as `kill:target=one`, they are not randomized.
     const { options } = random.fork(`survives ${kind.name}`).pick(tolerated);
     return nemesisSpec(
@@ -283,9 +296,13 @@ function drawNemeses(
     );
   });
   const chosen = feasible.filter(() => !isSingleFault && random.integer(1, 3) === 1);
-  if (chosen.length === 0 && feasible.length > 0) chosen.push(random.pick(feasible));
+  if (chosen.length === 0 && feasible.length > 0) {
+    chosen.push(random.pick(feasible));
+  }
   const specs = (toleratesNoFailure ? random.shuffle(chosen).slice(0, 2) : chosen).map((spec) => {
-    if (hasSchedule(spec)) return spec;
+    if (hasSchedule(spec)) {
+      return spec;
+    }
     // Cap the interval between faults at half the run's duration, so that at least one fault occurs.
     const drawnMs = random.pick(isSingleFault ? [6000, 10_000, 14_000] : periodsMs);
     const everyMs = Math.min(drawnMs, Math.ceil(timeLimitMs / 2));
@@ -301,13 +318,19 @@ function drawNemeses(
   const supportsStepTriggers = [system.observer?.createMonitor, changeMembers, transferLeadership].every(
     (part) => part !== undefined,
   );
-  if (isSingleFault || !canTargetLeader || diceRoll > (supportsStepTriggers ? 9 : 4)) return specs;
-  if (diceRoll === 9) return drawPlannedChanges(random, timeLimitMs);
+  if (isSingleFault || !canTargetLeader || diceRoll > (supportsStepTriggers ? 9 : 4)) {
+    return specs;
+  }
+  if (diceRoll === 9) {
+    return drawPlannedChanges(random, timeLimitMs);
+  }
   if (diceRoll === 8) {
     const target = random.pick(['leader', 'one', 'all']);
     return [nemesisSpec(power.name, { target, call: random.integer(1, 4), every: 0.6, for: 0.1 })];
   }
-  if (diceRoll > 4) return drawStepNemeses(random, specs);
+  if (diceRoll > 4) {
+    return drawStepNemeses(random, specs);
+  }
   const leaderNemeses = nemesisKinds.filter(({ leaderOptions }) => leaderOptions !== undefined);
   const { name, leaderOptions } = random.integer(1, 2) === 1 ? partition : random.pick(leaderNemeses);
   const spec = nemesisSpec(name, { ...leaderOptions, every: 'election' });
@@ -351,6 +374,8 @@ function drawStepNemeses(random: Random, specs: readonly NemesisSpec[]): readonl
     start: nemesisSpec(random.pick([kill, power]).name, { every: 1.2, for: 0.6 }),
     'catch-up': nemesisSpec(partition.name, { shape: 'isolate-one', every: 1.2, for: 0.8 }),
   }[step];
-  if (cause !== null) return [spec, cause];
+  if (cause !== null) {
+    return [spec, cause];
+  }
   return random.integer(1, 2) === 1 ? [spec] : [spec, random.pick(specs)];
 }

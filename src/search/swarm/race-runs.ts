@@ -1,8 +1,8 @@
 import { seededRandom } from '../../base/random.ts';
+import type { RunRequest } from '../../controller/spec/resolve.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf } from '../../system/definition.ts';
-import type { RunRequest } from '../../controller/spec/resolve.ts';
 import { dependencyTurns } from './connection-faults.ts';
 
 /** The number of race runs with which a swarm begins. Races are the most common bugs of services, and the cheapest to find. */
@@ -15,9 +15,13 @@ export const firstAimedRuns = firstRaceRuns + dependencyTurns.length;
  * the user has set are kept.
  */
 export function withRaceSearch(request: RunRequest, index: number, seed: number): RunRequest {
-  if (!searchesRaces(request)) return request;
+  if (!searchesRaces(request)) {
+    return request;
+  }
   const isDrawn = index >= firstAimedRuns && seededRandom(seed).fork('races').integer(1, 10) === 1;
-  if (index >= firstRaceRuns && !isDrawn) return request;
+  if (index >= firstRaceRuns && !isDrawn) {
+    return request;
+  }
   const { timeLimitMs = 3000 } = request;
   const system = request.system.definition;
   const isAllowed = system.survives?.includes(lateWrites.name) ?? true;

@@ -1,10 +1,10 @@
 import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
-import { dependenciesOf } from '../../system/definition.ts';
 import { simulationCost } from '../../controller/simulation.ts';
-import type { SimulationPool } from '../pool.ts';
 import type { RunRequest } from '../../controller/spec/resolve.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import { dependenciesOf } from '../../system/definition.ts';
+import type { SimulationPool } from '../pool.ts';
 import { CoverageGuide, type OptionSeeds } from './coverage-guide.ts';
 import { drawSpec } from './draw.ts';
 import { firstAimedRuns, withRaceSearch } from './race-runs.ts';
@@ -53,7 +53,9 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     } catch (thrown) {
       const { message, remedy } = asChaosError(thrown, 'its process');
       const summary = remedy === undefined ? message : `${message}. ${remedy}`;
-      if (thrown instanceof UsageError) return { ...failedRun(options, summary), isUsageError: true };
+      if (thrown instanceof UsageError) {
+        return { ...failedRun(options, summary), isUsageError: true };
+      }
       return { ...failedRun(options, summary), ...(thrown instanceof AbortedError && { abortCode: thrown.code }) };
     }
   };
@@ -67,8 +69,12 @@ export async function swarm(request: SwarmRequest): Promise<void> {
       index % verifyInterval === 0
         ? await runTwice((withHistory) => execute(options, withHistory), request)
         : await execute(options);
-    if (interrupt.forced) return null;
-    if (isFailure(run) && !keepGoing) stopped = true;
+    if (interrupt.forced) {
+      return null;
+    }
+    if (isFailure(run) && !keepGoing) {
+      stopped = true;
+    }
     request.onRun(run);
     return run;
   };
@@ -90,19 +96,29 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     const runWorker = async (): Promise<void> => {
       while (!stopped && !interrupt.requested) {
         const next = queue.shift();
-        if (next === undefined) return;
+        if (next === undefined) {
+          return;
+        }
         const run = await runOne(next);
-        if (run !== null) results.set(next, run);
+        if (run !== null) {
+          results.set(next, run);
+        }
       }
     };
     await Promise.all(Array.from({ length: pool.size }, runWorker));
-    for (const item of pending) coverageGuide.recordCoverage(item.optionSeeds, results.get(item)?.reachedStates ?? []);
+    for (const item of pending) {
+      coverageGuide.recordCoverage(item.optionSeeds, results.get(item)?.reachedStates ?? []);
+    }
   };
   const subscriptions = [interrupt.onRequest(() => pool.abortBlocked()), interrupt.onForce(() => void pool.close())];
   try {
-    for (let from = 0; from < count && !stopped && !interrupt.requested; from += runsPerBatch) await runBatch(from);
+    for (let from = 0; from < count && !stopped && !interrupt.requested; from += runsPerBatch) {
+      await runBatch(from);
+    }
   } finally {
-    for (const item of subscriptions) item();
+    for (const item of subscriptions) {
+      item();
+    }
   }
 }
 
@@ -124,11 +140,17 @@ async function runTwice(
   { onVerified, interrupt }: SwarmRequest,
 ): Promise<SwarmRun> {
   const run = await execute(false);
-  if (run.valid === null || interrupt.requested) return run;
+  if (run.valid === null || interrupt.requested) {
+    return run;
+  }
   const rerun = await execute(false);
-  if (interrupt.forced) return run;
+  if (interrupt.forced) {
+    return run;
+  }
   // The second run has no verdict if its process died or timed out. Report that failure rather than a difference between the histories.
-  if (rerun.valid === null) return rerun;
+  if (rerun.valid === null) {
+    return rerun;
+  }
   if (rerun.historySha256 !== run.historySha256) {
     const difference = firstDifference(await execute(true), await execute(true));
     return failedRun(run.options, `nondeterministic run: a rerun had a different history${difference}`);
@@ -144,7 +166,9 @@ async function runTwice(
 function firstDifference({ operations: a = [] }: SwarmRun, { operations: b = [] }: SwarmRun): string {
   const linesAt = (index: number) => [a, b].map((operations) => JSON.stringify(operations[index]) ?? 'none');
   const index = (a.length < b.length ? b : a).findIndex((_, i) => new Set(linesAt(i)).size > 1);
-  if (index === -1) return ', but two more reruns were identical';
+  if (index === -1) {
+    return ', but two more reruns were identical';
+  }
   return `. Two more reruns first differ at operation ${index}: ${linesAt(index).join(' and ')}`;
 }
 

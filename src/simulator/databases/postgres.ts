@@ -90,18 +90,22 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
   const { migrations } = options;
   const server = createServer(options, []);
-  if (migrations === undefined) return server;
+  if (migrations === undefined) {
+    return server;
+  }
   const problems = isText(migrations)
     ? []
     : fieldProblems({ ...migrations, command: migrations.command ?? null }, commandFields, 'migrations.');
-  if (problems.length > 0)
+  if (problems.length > 0) {
     throw new UsageError('bad-system', `postgres(): ${problems.join('; ')}`, {
       remedy: 'Give a folder, or { command }.',
     });
+  }
   const { database = 'postgres', user = 'postgres', image } = options;
   const load = async (request: PrepareRequest): Promise<readonly Migration[]> => {
-    if (isText(migrations))
+    if (isText(migrations)) {
       return (await import('./postgres/migration-folder.ts')).readMigrations(resolve(request.folder, migrations));
+    }
     const { dumpMigrated } = await import('./postgres/migration-command.ts');
     const isInstalled = image === undefined && options.server !== 'container' && problemWith('installed') === null;
     return [
@@ -130,10 +134,12 @@ function createServer(
 ): Required<Pick<Dependency, 'port' | 'files' | 'simulate'>> & Dependency {
   const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: inlineSql = '', image } = options;
   const { server = image === undefined ? undefined : 'container' } = options;
-  if (server !== undefined && !postgresServers.includes(server))
+  if (server !== undefined && !postgresServers.includes(server)) {
     throw unknownNameError('bad-system', 'the server of postgres()', String(server), postgresServers);
-  if (image !== undefined && server !== 'container')
+  }
+  if (image !== undefined && server !== 'container') {
     throw new UsageError('bad-system', `postgres(): the server '${server}' has no image`, { remedy: 'Omit `server`.' });
+  }
   const sql = [...files.map((file) => readFileSync(file, 'utf8')), inlineSql].join('\n');
   const isDurable = ['fsync', 'synchronous_commit', 'full_page_writes'].every(
     (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),

@@ -7,7 +7,9 @@ import { createTraceDecoder } from '../tracing/traffic.ts';
  * simulated sockets directly, such as Redis and PostgreSQL.
  */
 export function traceSockets({ sockets, trace }: Pick<SimulatedMachine, 'sockets' | 'trace'>): Sockets {
-  if (trace === null) return sockets;
+  if (trace === null) {
+    return sockets;
+  }
   const traceSocket = (socket: Socket): Socket => {
     const sent = createTraceDecoder(trace, 'sent', socket);
     const received = createTraceDecoder(trace, 'received', socket);

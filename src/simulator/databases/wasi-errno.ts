@@ -20,6 +20,8 @@ export const errno = {
 
 /** Returns the error number of a simulated OS error. Rethrows any other error. */
 export function toErrno(error: unknown): number {
-  if (!(error instanceof ChaosError)) throw error;
+  if (!(error instanceof ChaosError)) {
+    throw error;
+  }
   return errno[error.code as keyof typeof errno] ?? errno.EIO;
 }

@@ -30,7 +30,9 @@ export class CallSites {
   source(frames = currentFrames()): string | undefined {
     for (const frame of frames) {
       const location = sourceLocation(frame, this.#project);
-      if (location !== null) return location.replace(/:\d+$/, '');
+      if (location !== null) {
+        return location.replace(/:\d+$/, '');
+      }
     }
     return undefined;
   }
@@ -39,8 +41,12 @@ export class CallSites {
   announce(text: string, identity: object = {}): void {
     const frames = currentFrames();
     // The pool of `pg` is passing on a query that has been announced already.
-    if (this.#packagesCalled(frames).includes('pg-pool')) return;
-    if (!this.#sources.has(identity)) this.#sources.set(identity, this.source(frames));
+    if (this.#packagesCalled(frames).includes('pg-pool')) {
+      return;
+    }
+    if (!this.#sources.has(identity)) {
+      this.#sources.set(identity, this.source(frames));
+    }
     getOrCreate(this.#unsent, text, () => new Map()).set(identity, this.#sources.get(identity));
   }
 
@@ -52,10 +58,16 @@ export class CallSites {
       return this.#packagesCalled(frames).length === 0 ? this.source(frames) : undefined;
     }
     // Equal calls from different lines cannot be told apart, so none of them has a source.
-    if (new Set(calls.values()).size > 1) for (const identity of calls.keys()) calls.set(identity, undefined);
+    if (new Set(calls.values()).size > 1) {
+      for (const identity of calls.keys()) {
+        calls.set(identity, undefined);
+      }
+    }
     const [[identity, source] = [{}]] = calls;
     calls.delete(identity);
-    if (calls.size === 0) this.#unsent.delete(text);
+    if (calls.size === 0) {
+      this.#unsent.delete(text);
+    }
     return source;
   }
 
@@ -71,7 +83,9 @@ export class CallSites {
   /** Finds where an error ended the process. The stack of a socket's error has none of the user's code, so its connection is named instead. */
   crashOrigin({ stack }: Error): CrashOrigin {
     const source = this.source(parseStack(String(stack)));
-    if (source !== undefined) return { source };
+    if (source !== undefined) {
+      return { source };
+    }
     return this.connection === undefined ? {} : { connection: this.connection };
   }
 
@@ -130,12 +144,18 @@ type Driver = { readonly default?: Driver; readonly prototype?: Record<string, u
  */
 export function announceDriverCalls(file: string, exports: unknown, callSites: CallSites | null): void {
   const driver = driverMethods.find((method) => method.file.test(file));
-  if (driver === undefined) return;
+  if (driver === undefined) {
+    return;
+  }
   const { prototype = {} } = (exports as Driver).default ?? (exports as Driver);
   const method = prototype[driver.name];
-  if (typeof method !== 'function') return;
+  if (typeof method !== 'function') {
+    return;
+  }
   prototype[driver.name] = function (this: unknown, ...args: readonly unknown[]): unknown {
-    if (args[0]) callSites?.announce(...driver.describe(args[0] as never));
+    if (args[0]) {
+      callSites?.announce(...driver.describe(args[0] as never));
+    }
     return Reflect.apply(method, this, args);
   };
 }

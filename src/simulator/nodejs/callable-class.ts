@@ -37,7 +37,9 @@ export function legacyBaseClass<Base extends Constructor>(base: Base): Base {
     construct: (target, args, newTarget) => {
       const self = pendingThis;
       pendingThis = null;
-      if (self === null) return Reflect.construct(target, args, newTarget);
+      if (self === null) {
+        return Reflect.construct(target, args, newTarget);
+      }
       return (Reflect.apply(target as never, self, args) as object | undefined) ?? self;
     },
   });

@@ -10,11 +10,15 @@ import { replaceFile } from '../../base/real/folder-files.ts';
  */
 export function cachedCode(key: unknown, compile: () => string, isFresh = (_cached: string) => true): string {
   const folder = codeCacheFolder();
-  if (folder === null) return compile();
+  if (folder === null) {
+    return compile();
+  }
   const path = join(folder, `${createHash('sha256').update(JSON.stringify(key)).digest('hex')}.js`);
   try {
     const cached = readFileSync(path, 'utf8');
-    if (isFresh(cached)) return cached;
+    if (isFresh(cached)) {
+      return cached;
+    }
   } catch {
     // A cache miss.
   }
@@ -33,7 +37,9 @@ export function cachedCode(key: unknown, compile: () => string, isFresh = (_cach
  */
 export function codeCacheFolder(): string | null {
   const user = process.getuid?.();
-  if (user === undefined) return null;
+  if (user === undefined) {
+    return null;
+  }
   const folder = join(tmpdir(), `raft-chaos-translations-${user}`);
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });

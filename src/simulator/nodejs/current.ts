@@ -97,14 +97,18 @@ const { setImmediate } = globalThis;
  * calls one, it uses that program's virtual clock, seeded randomness and so on. For the harness and all other code, the behaviour is unchanged.
  */
 export function installPatches(): void {
-  if (isPatched) return;
+  if (isPatched) {
+    return;
+  }
   isPatched = true;
   patchProcessEmit();
   patchGlobals();
   patchRealm(globalThis);
   addNodeLocator(() => current?.name);
   patchBlob();
-  if (Number.parseInt(process.versions.node, 10) <= 22) speedUpHttpMessages();
+  if (Number.parseInt(process.versions.node, 10) <= 22) {
+    speedUpHttpMessages();
+  }
 }
 
 /** Routes uncaught errors and warnings to the simulated process that caused them. Node emits them as events on the real process. */
@@ -112,8 +116,12 @@ function patchProcessEmit(): void {
   const { emit } = process;
   const patchedEmit = (name: string | symbol, ...args: readonly unknown[]): boolean => {
     const owner = current;
-    if (owner !== null && name === 'rejectionHandled') return owner.emit(name, ...args);
-    if (owner !== null && name === 'uncaughtExceptionMonitor') return false;
+    if (owner !== null && name === 'rejectionHandled') {
+      return owner.emit(name, ...args);
+    }
+    if (owner !== null && name === 'uncaughtExceptionMonitor') {
+      return false;
+    }
     if (owner !== null && name === 'warning') {
       owner.warn(args[0] as Error);
       return true;
@@ -147,7 +155,9 @@ function patchGlobals(): void {
       configurable: true,
     });
   }
-  for (const name of ['process', 'performance', 'crypto', 'MessageChannel', 'BroadcastChannel']) forwardGlobal(name);
+  for (const name of ['process', 'performance', 'crypto', 'MessageChannel', 'BroadcastChannel']) {
+    forwardGlobal(name);
+  }
   // These methods of the real `process` would touch the real machine. Redirect calls from a simulated program to that program's own versions.
   // `path.resolve` calls the real `process.cwd`.
   for (const name of [
@@ -171,8 +181,11 @@ function patchGlobals(): void {
   for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate'] as const) {
     const clear = globalThis[name] as (timer: unknown) => void;
     const override = (timer: { [stopTimer]?: () => void } | undefined): void => {
-      if (timer?.[stopTimer] === undefined) clear(timer);
-      else timer[stopTimer]();
+      if (timer?.[stopTimer] === undefined) {
+        clear(timer);
+      } else {
+        timer[stopTimer]();
+      }
     };
     Object.defineProperty(globalThis, name, { value: override, writable: true, configurable: true });
   }
@@ -184,7 +197,9 @@ function patchGlobals(): void {
     const [options] = Array.isArray(args) ? args : [args];
     const port = Number((options as { readonly port?: unknown } | null)?.port ?? options);
     // If the port is invalid, fall through to Node's implementation, which throws the usual error.
-    if (current === null || !(port >= 0 && port < 65_536)) return undefined;
+    if (current === null || !(port >= 0 && port < 65_536)) {
+      return undefined;
+    }
     throw new Error(
       'a simulated program tried to use the real network: pass the system as a module path, so that its packages load inside the simulation',
     );
@@ -207,10 +222,16 @@ export function patchRealm(realm: typeof globalThis): void {
   // A context may have been given objects of the main realm, which are patched already.
   const needsPatch = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
     realm === globalThis || (realm[name] !== undefined && !(realm[name] instanceof Object));
-  if (needsPatch('Math')) intercept(realm.Math, 'random', () => current?.random.fraction());
-  if (!needsPatch('Date')) return;
+  if (needsPatch('Math')) {
+    intercept(realm.Math, 'random', () => current?.random.fraction());
+  }
+  if (!needsPatch('Date')) {
+    return;
+  }
   intercept(realm.Date, 'now', () => current?.machine.clock.wallMs());
-  if (needsPatch('Intl') && needsPatch('Number') && needsPatch('String')) patchLocale(realm, () => current);
+  if (needsPatch('Intl') && needsPatch('Number') && needsPatch('String')) {
+    patchLocale(realm, () => current);
+  }
   Object.defineProperty(realm, 'Date', {
     value: patchDateClass(realm.Date),
     writable: true,
@@ -254,10 +275,14 @@ function patchBlob(): void {
   }
   replace('stream', function () {
     const reader = current;
-    if (reader === null) return Reflect.apply(stream, this, []);
+    if (reader === null) {
+      return Reflect.apply(stream, this, []);
+    }
     const pull = async (controller: ReadableByteStreamController): Promise<void> => {
       const content = await readAll(this, reader);
-      if (content.byteLength > 0) controller.enqueue(new Uint8Array(content));
+      if (content.byteLength > 0) {
+        controller.enqueue(new Uint8Array(content));
+      }
       controller.close();
       (controller.byobRequest as unknown as ReadableStreamBYOBRequest | null)?.respond(0);
     };
@@ -277,8 +302,12 @@ function speedUpHttpMessages(): void {
   Object.setPrototypeOf = function setPrototypeOf(object: unknown, prototype: object | null): unknown {
     real(object, prototype);
     if (current !== null && (object instanceof IncomingMessage || object instanceof OutgoingMessage)) {
-      for (const key of dummyKeys) Reflect.set(object, key, null);
-      for (const key of dummyKeys) Reflect.deleteProperty(object, key);
+      for (const key of dummyKeys) {
+        Reflect.set(object, key, null);
+      }
+      for (const key of dummyKeys) {
+        Reflect.deleteProperty(object, key);
+      }
     }
     return object;
   };
@@ -289,7 +318,9 @@ function speedUpHttpMessages(): void {
  * identifiers are looked up on the real one. This adds an accessor there that forwards to the running program's value.
  */
 export function shareGlobal(name: string): void {
-  if (name in globalThis) return;
+  if (name in globalThis) {
+    return;
+  }
   Object.defineProperty(globalThis, name, {
     configurable: true,
     get: () => {

@@ -66,7 +66,9 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
   const globals: Record<string, unknown> = Object.create(globalThis);
   const globalProxy = new Proxy(globals, {
     defineProperty: (target, name, property) => {
-      if (typeof name === 'string') shareGlobal(name);
+      if (typeof name === 'string') {
+        shareGlobal(name);
+      }
       return Reflect.defineProperty(target, name, property);
     },
   });
@@ -102,16 +104,20 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
       return Reflect.apply(loadUndici('index.js')['fetch'] as () => unknown, undefined, args);
     },
   };
-  for (const [name, value] of Object.entries(values)) defineValue(globals, name, value);
-  for (const [name, file] of Object.entries(webClassFiles))
+  for (const [name, value] of Object.entries(values)) {
+    defineValue(globals, name, value);
+  }
+  for (const [name, file] of Object.entries(webClassFiles)) {
     defineValue(
       globals,
       name,
       lazyClass(() => loadUndici(file)[name] as Constructor),
     );
+  }
   // undici stores its settings in these globals, so each program needs its own copies.
-  for (const name of ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'undici.globalOrigin.1'])
+  for (const name of ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'undici.globalOrigin.1']) {
     defineValue(globals, Symbol.for(name), undefined);
+  }
   return globals as unknown as SimGlobals;
 }
 
@@ -168,7 +174,9 @@ function createSyncWebAssembly(): object {
     compile: { value: async (bytes: Uint8Array) => new Module(bytes) },
     instantiate: {
       value: async (source: object, imports: object) => {
-        if (source instanceof Module) return new Instance(source, imports);
+        if (source instanceof Module) {
+          return new Instance(source, imports);
+        }
         const module = new Module(source);
         return { module, instance: new Instance(module, imports) };
       },

@@ -27,13 +27,15 @@ export function isolateProcess(
     chdir: (path: string) => {
       const next = resolve(simProcess.cwd, path);
       const stats = files().statSync(next, { throwIfNoEntry: false });
-      if (stats?.isDirectory() !== true)
+      if (stats?.isDirectory() !== true) {
         throw fileError(stats === undefined ? 'ENOENT' : 'ENOTDIR', 'chdir', simProcess.cwd, path);
+      }
       simProcess.cwd = next;
     },
     loadEnvFile: (path = '.env') => {
-      for (const [name, value] of Object.entries(parseEnv(files().readFileSync(path, 'utf8'))))
+      for (const [name, value] of Object.entries(parseEnv(files().readFileSync(path, 'utf8')))) {
         target.env[name] ??= value;
+      }
     },
     getBuiltinModule: (name: string) => (isBuiltin(name) ? builtin(name.replace(/^node:/, '')) : undefined),
     // Packages such as `lodash.isdate` get Node's type checks from `process.binding('util')`.
@@ -53,9 +55,15 @@ export function isolateProcess(
     }),
   };
   // These properties exist only in a process forked by another Node.js process. The harness may be such a process, but a simulated program is not.
-  for (const name of ['send', 'disconnect', 'connected', 'channel', '_channel']) overrides[name] = undefined;
-  for (const name of ['getuid', 'geteuid', 'getgid', 'getegid']) overrides[name] = () => 0;
-  for (const [name, value] of Object.entries(overrides)) defineValue(target, name, value);
+  for (const name of ['send', 'disconnect', 'connected', 'channel', '_channel']) {
+    overrides[name] = undefined;
+  }
+  for (const name of ['getuid', 'geteuid', 'getgid', 'getegid']) {
+    overrides[name] = () => 0;
+  }
+  for (const [name, value] of Object.entries(overrides)) {
+    defineValue(target, name, value);
+  }
   stubRemaining(target as unknown as ModuleExports, process, 'process', safeProcessMethods);
 }
 

@@ -8,15 +8,22 @@ let timeZones: { readonly simulated: string; readonly host: string | undefined }
 
 /** Switches the real process to a simulated one's time zone. This clears V8's date caches, so it is not undone after each event. */
 export function useTimeZone({ TZ: simulated = 'UTC' }: Env): void {
-  if (timeZones?.simulated === simulated) return;
+  if (timeZones?.simulated === simulated) {
+    return;
+  }
   timeZones = { simulated, host: timeZones === null ? process.env['TZ'] : timeZones.host };
   process.env['TZ'] = simulated;
 }
 
 export function restoreTimeZone(): void {
-  if (timeZones === null) return;
-  if (timeZones.host === undefined) delete process.env['TZ'];
-  else process.env['TZ'] = timeZones.host;
+  if (timeZones === null) {
+    return;
+  }
+  if (timeZones.host === undefined) {
+    delete process.env['TZ'];
+  } else {
+    process.env['TZ'] = timeZones.host;
+  }
   timeZones = null;
 }
 
@@ -39,7 +46,9 @@ export function patchLocale(
   const patch = (owner: object, names: readonly string[], localeIndex: number): void => {
     const withLocale = (args: unknown[]): unknown[] => {
       const { env } = currentProcess() ?? {};
-      if (env === undefined) return args;
+      if (env === undefined) {
+        return args;
+      }
       // Append the process's default locale as a fallback for unsupported ones. Pass a single string where possible, because V8 has a fast path for it.
       const requested = args[localeIndex];
       const fallback = localeFromEnv(env);
@@ -60,18 +69,21 @@ export function patchLocale(
     Object.getOwnPropertyNames(realm.Intl).filter((name) => /^(?!Locale$)[A-Z]/.test(name)),
     0,
   );
-  for (const { prototype } of [realm.Date, realm.Number, realm.BigInt, realm.String])
+  for (const { prototype } of [realm.Date, realm.Number, realm.BigInt, realm.String]) {
     patch(
       prototype,
       Object.getOwnPropertyNames(prototype).filter((name) => name.startsWith('toLocale')),
       0,
     );
+  }
   patch(realm.String.prototype, ['localeCompare'], 1);
   // The results of these `Date` methods end with the time zone's name in the host's locale, which must not leak into the simulation.
   for (const name of ['toString', 'toTimeString'] as const) {
     const real = realm.Date.prototype[name];
     realm.Date.prototype[name] = function (this: Date): string {
-      if (currentProcess() === null) return real.call(this);
+      if (currentProcess() === null) {
+        return real.call(this);
+      }
       return real
         .call(this)
         .replace(

@@ -94,10 +94,14 @@ function resolveFile(id: string, importer: string, condition: Condition): string
     return (condition === 'import' && /^[@#\w]/.test(path) && resolveImport()) || realRequire.resolve(path);
   } catch (error) {
     // This version of Node does not have the module. Let Node throw its usual error, which packages recognize.
-    if (id.startsWith('node:')) realRequire(id);
+    if (id.startsWith('node:')) {
+      realRequire(id);
+    }
     // Node's `require` cannot resolve TypeScript files or ESM-only packages, so fall back to the `import` resolution rules.
     const resolved = resolveImport();
-    if (resolved !== undefined) return resolved;
+    if (resolved !== undefined) {
+      return resolved;
+    }
     const isMissingImport = condition === 'import' && errorCode(error) === 'MODULE_NOT_FOUND';
     throw isMissingImport ? Object.assign(error as Error, { code: 'ERR_MODULE_NOT_FOUND' }) : error;
   }
@@ -141,11 +145,17 @@ export class ModuleLoader {
   /** Runs the preloads and then the process's entry module. Resolves to its exports. */
   async runMain(path: string, cwd: string, { requires, imports }: Preloads): Promise<unknown> {
     const preloader = join(cwd, 'NODE_OPTIONS');
-    for (const id of requires) this.requireFrom(preloader)(id);
-    for (const id of imports) await this.import(id, preloader);
+    for (const id of requires) {
+      this.requireFrom(preloader)(id);
+    }
+    for (const id of imports) {
+      await this.import(id, preloader);
+    }
     const file = realpathSync(path);
     this.#mainFile = file;
-    if (!getSource(file).isAsync) return this.#load(file, null);
+    if (!getSource(file).isAsync) {
+      return this.#load(file, null);
+    }
     await this.#startLoading(file).done;
     return this.#modules[file]?.exports;
   }
@@ -159,7 +169,9 @@ export class ModuleLoader {
   /** Loads an import of an ES module that was itself loaded with `require`, and returns its namespace. */
   #importSync(id: string, importer: string): unknown {
     const provided = this.#findProvided(id);
-    if (provided !== undefined) return this.#namespaceOf(provided, importer);
+    if (provided !== undefined) {
+      return this.#namespaceOf(provided, importer);
+    }
     const file = this.#resolve(id, importer, 'import');
     const exports = this.#load(file, null);
     const hasNamespace = this.#modules[file] !== undefined && !isData(file) && getSource(file).hasNamespace;
@@ -168,21 +180,30 @@ export class ModuleLoader {
 
   /** Loads a module as `import` does, and resolves to its namespace. Rejects with a SyntaxError if an ES module lacks one of `names`. */
   async import(id: string, importer: string, names: readonly string[] = []): Promise<unknown> {
-    if (this.#findProvided(id) !== undefined) return this.#importSync(id, importer);
+    if (this.#findProvided(id) !== undefined) {
+      return this.#importSync(id, importer);
+    }
     const file = this.#resolve(id, importer, 'import');
     const isAsync = !this.#options.providedModules?.has(file) && !isData(file) && getSource(file).isAsync;
-    if (!isAsync || (file in this.#modules && !this.#loading.has(file))) return this.#importSync(id, importer);
+    if (!isAsync || (file in this.#modules && !this.#loading.has(file))) {
+      return this.#importSync(id, importer);
+    }
     if (!this.#isCircular(file, importer)) {
       const importerState = this.#loading.get(importer);
-      if (importerState !== undefined) importerState.waitsFor = file;
+      if (importerState !== undefined) {
+        importerState.waitsFor = file;
+      }
       // Loading starts only now, because the module's first import may already lead back to the importer.
       await (this.#loading.get(file) ?? this.#startLoading(file)).done;
-      if (importerState !== undefined) importerState.waitsFor = null;
+      if (importerState !== undefined) {
+        importerState.waitsFor = null;
+      }
       const missing = names.find((name) => !Object.hasOwn(this.#modules[file]?.exports ?? {}, name));
-      if (missing !== undefined)
+      if (missing !== undefined) {
         throw new SyntaxError(
           `The requested module '${id}' does not provide an export named '${missing}' (${importer})`,
         );
+      }
     }
     return this.#modules[file]?.exports;
   }
@@ -201,7 +222,9 @@ export class ModuleLoader {
    */
   #isCircular(file: string, importer: string): boolean {
     let waiting: string | null = file;
-    while (waiting !== null && waiting !== importer) waiting = this.#loading.get(waiting)?.waitsFor ?? null;
+    while (waiting !== null && waiting !== importer) {
+      waiting = this.#loading.get(waiting)?.waitsFor ?? null;
+    }
     return waiting === importer;
   }
 
@@ -226,11 +249,19 @@ export class ModuleLoader {
 
   #load(file: string, parent: ProgramModule | null): unknown {
     const cached = this.#modules[file];
-    if (cached !== undefined) return cached.exports;
-    if (this.#options.providedModules?.has(file) === true) return this.#options.providedModules.get(file);
-    if (file === headerTableFile) return getModuleInfo(file).realRequire(file);
+    if (cached !== undefined) {
+      return cached.exports;
+    }
+    if (this.#options.providedModules?.has(file) === true) {
+      return this.#options.providedModules.get(file);
+    }
+    if (file === headerTableFile) {
+      return getModuleInfo(file).realRequire(file);
+    }
     const substitute = this.#options.substitute(file);
-    if (substitute !== undefined) return substitute;
+    if (substitute !== undefined) {
+      return substitute;
+    }
     this.#evaluate(file, true, parent);
     return this.#modules[file]?.exports;
   }
@@ -254,7 +285,9 @@ export class ModuleLoader {
     module.require = require;
     try {
       const isJson = file.endsWith('.json');
-      if (isJson) module.exports = loadJson(file);
+      if (isJson) {
+        module.exports = loadJson(file);
+      }
       const result = isJson ? undefined : this.#runCode(module, require, mustBeSync);
       module.loaded = true;
       this.#options.onLoad(file, module.exports);
@@ -273,7 +306,9 @@ export class ModuleLoader {
     const code = factory(...globalNames.map((name) => globals[name]));
     const reported = new Set<number>();
     const report = (line: number): void => {
-      if (reached === null || reported.has(line)) return;
+      if (reached === null || reported.has(line)) {
+        return;
+      }
       reported.add(line);
       reached(`${basename(filename)}:${typeScriptLine(filename, line)}`);
     };
@@ -303,9 +338,13 @@ export class ModuleLoader {
   /** The namespace object that `import * as` returns for a CommonJS or built-in module. */
   #namespaceOf(exports: unknown, importer: string): unknown {
     const isTranspiled = (exports as { readonly __esModule?: unknown } | null | undefined)?.__esModule === true;
-    if (isTranspiled && importer in this.#modules && getSource(importer).usesEsModuleInterop) return exports;
+    if (isTranspiled && importer in this.#modules && getSource(importer).usesEsModuleInterop) {
+      return exports;
+    }
     const isObject = (typeof exports === 'object' && exports !== null) || typeof exports === 'function';
-    if (!isObject) return { __esModule: true, default: exports };
+    if (!isObject) {
+      return { __esModule: true, default: exports };
+    }
     return getOrCreate(this.#namespaces, exports, () => {
       // `export *` and `Object.keys` see only own properties.
       const names = Object.keys(exports).map((name) => [

@@ -14,13 +14,20 @@ export function parseNodeOptions(text = ''): Preloads & { readonly unsupported: 
   const words = (text.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) => word.replaceAll('"', ''));
   const [requires, imports, unsupported]: [string[], string[], string[]] = [[], [], []];
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
-    if (builtInFlag.test(word)) continue;
+    if (builtInFlag.test(word)) {
+      continue;
+    }
     const [, flag, inlineValue] = /^(-r|--require|--import|--loader)(?:=(.+))?$/.exec(word) ?? [];
     const specifier = flag && (inlineValue ?? words.shift());
-    if (specifier === undefined) unsupported.push(word);
-    else if (builtInLoader.test(specifier)) continue;
-    else if (flag === '--loader') unsupported.push(flag, specifier);
-    else (flag === '--import' ? imports : requires).push(specifier);
+    if (specifier === undefined) {
+      unsupported.push(word);
+    } else if (builtInLoader.test(specifier)) {
+      continue;
+    } else if (flag === '--loader') {
+      unsupported.push(flag, specifier);
+    } else {
+      (flag === '--import' ? imports : requires).push(specifier);
+    }
   }
   return { requires, imports, unsupported };
 }

@@ -72,8 +72,12 @@ export function createPlaceholder(): unknown {
     construct: (_, __, subclass) => (subclass === placeholder ? placeholder : Object.create(subclass.prototype)),
     set: () => true,
     get: (_, key) => {
-      if (key === Symbol.toPrimitive || key === 'toJSON') return () => '';
-      if (key === Symbol.iterator) return () => [].values();
+      if (key === Symbol.toPrimitive || key === 'toJSON') {
+        return () => '';
+      }
+      if (key === Symbol.iterator) {
+        return () => [].values();
+      }
       return key === 'then' || typeof key === 'symbol' ? undefined : placeholder;
     },
   });
@@ -95,8 +99,12 @@ export function stubRemaining(
   allowed: ReadonlySet<string>,
 ): void {
   for (const name of Object.getOwnPropertyNames(real)) {
-    if (Object.hasOwn(overrides, name) || allowed.has(name)) continue;
+    if (Object.hasOwn(overrides, name) || allowed.has(name)) {
+      continue;
+    }
     const value = (real as ModuleExports)[name];
-    if (typeof value === 'function') defineValue(overrides, name, stubFunction(`${prefix}.${name}`));
+    if (typeof value === 'function') {
+      defineValue(overrides, name, stubFunction(`${prefix}.${name}`));
+    }
   }
 }

@@ -8,7 +8,9 @@ export type ModuleExports = Record<string, unknown>;
 export function overrideModule(module: object, overrides: ModuleExports): ModuleExports {
   const copy: ModuleExports = {};
   for (const name of Object.getOwnPropertyNames(module)) {
-    if (Object.hasOwn(overrides, name)) continue;
+    if (Object.hasOwn(overrides, name)) {
+      continue;
+    }
     Object.defineProperty(copy, name, {
       enumerable: Object.prototype.propertyIsEnumerable.call(module, name),
       configurable: true,
@@ -16,7 +18,9 @@ export function overrideModule(module: object, overrides: ModuleExports): Module
       set: (value: unknown) => defineValue(copy, name, value),
     });
   }
-  for (const [name, value] of Object.entries(overrides)) defineValue(copy, name, value);
+  for (const [name, value] of Object.entries(overrides)) {
+    defineValue(copy, name, value);
+  }
   return copy;
 }
 

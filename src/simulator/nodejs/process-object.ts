@@ -50,17 +50,25 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
     stdout: createOutputStream(simProcess, 1),
     stderr: createOutputStream(simProcess, 2),
     exit: (code?: number) => {
-      if (code !== undefined) simProcess.exitCode = code;
+      if (code !== undefined) {
+        simProcess.exitCode = code;
+      }
       simProcess.exit('process.exit was called');
       throw new ProcessExitError('process.exit was called');
     },
     reallyExit: (code = 0) => terminate(`the program exited with status ${code}: process.reallyExit was called`),
     abort: () => terminate('the program called process.abort'),
     kill: (pid: number, signalArg: string | number = 'SIGTERM') => {
-      if (pid !== simPid) throw Object.assign(new Error('kill ESRCH'), { code: 'ESRCH', syscall: 'kill' });
-      if (signalArg === 0) return true;
+      if (pid !== simPid) {
+        throw Object.assign(new Error('kill ESRCH'), { code: 'ESRCH', syscall: 'kill' });
+      }
+      if (signalArg === 0) {
+        return true;
+      }
       const signal = Object.entries(signals).find((entry) => entry.includes(signalArg))?.[0] ?? String(signalArg);
-      if (emitter.listenerCount(signal) === 0) return terminate(`the program sent itself ${signal}`);
+      if (emitter.listenerCount(signal) === 0) {
+        return terminate(`the program sent itself ${signal}`);
+      }
       simProcess.schedule(0, () => emitter.emit(signal, signal, signals[signal as NodeJS.Signals]));
       return true;
     },
@@ -102,7 +110,9 @@ function createEnv({ name, env }: SimProcess, environment: Readonly<Record<strin
   return new Proxy(env, {
     set: (_, key, value) => {
       Reflect.set(env, key, String(value));
-      if (key === 'TZ') useTimeZone(env);
+      if (key === 'TZ') {
+        useTimeZone(env);
+      }
       return true;
     },
   });

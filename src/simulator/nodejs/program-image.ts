@@ -14,13 +14,20 @@ export function provideProgramFiles(files: FileSystem, folder: string, home: str
   // Modules see their real paths. Outer folders come first, because a folder that is already on the disk is not filled.
   const ancestors = [folder, realpathSync(folder)].flatMap((path) => ancestorFolders(path).slice(0, -1).reverse());
   const packages = ancestors.map((ancestor) => join(ancestor, 'node_modules')).filter((path) => existsSync(path));
-  for (const path of [...ancestors.filter(isMonorepo), folder, ...packages])
-    for (const alias of [path, realpathSync(path)]) files.provide(alias, createDiskImage(alias));
-  for (const path of ['/data', '/tmp', home]) files.provide(path, emptyDirectory);
+  for (const path of [...ancestors.filter(isMonorepo), folder, ...packages]) {
+    for (const alias of [path, realpathSync(path)]) {
+      files.provide(alias, createDiskImage(alias));
+    }
+  }
+  for (const path of ['/data', '/tmp', home]) {
+    files.provide(path, emptyDirectory);
+  }
 }
 
 function isMonorepo(folder: string): boolean {
-  if (['pnpm-workspace.yaml', 'nx.json', 'rush.json'].some((name) => existsSync(join(folder, name)))) return true;
+  if (['pnpm-workspace.yaml', 'nx.json', 'rush.json'].some((name) => existsSync(join(folder, name)))) {
+    return true;
+  }
   const manifest = join(folder, 'package.json');
   return existsSync(manifest) && /"workspaces"\s*:/.test(readFileSync(manifest, 'utf8'));
 }
@@ -33,10 +40,11 @@ function createDiskImage(folder: string): DiskImage {
       const path = join(folder, name);
       // `statSync` follows symlinks, so each link is replaced by its target. Links to an ancestor directory are skipped to avoid infinite recursion.
       const stats = statSync(path, { throwIfNoEntry: false });
-      if (stats?.isFile() === true)
+      if (stats?.isFile() === true) {
         images.push([name, { kind: 'file', size: () => stats.size, read: () => readFileSync(path) }]);
-      else if (stats?.isDirectory() === true && !path.startsWith(realpathSync(path) + sep))
+      } else if (stats?.isDirectory() === true && !path.startsWith(realpathSync(path) + sep)) {
         images.push([name, createDiskImage(path)]);
+      }
     }
     return images;
   };

@@ -12,7 +12,9 @@ export function validateEnvironment(
 ): void {
   for (const [name, value] of Object.entries(environment)) {
     const refused = name === 'NODE_OPTIONS' ? parseNodeOptions(value).unsupported.join(' ') : value;
-    if (!startupVariables.test(name) || refused === '') continue;
+    if (!startupVariables.test(name) || refused === '') {
+      continue;
+    }
     obstacles.add(node, {
       message: `environment: a simulation cannot honour ${name}=${refused}`,
       remedy: 'Remove it, or use --backend docker.',

@@ -75,7 +75,9 @@ export function loadJson(file: string): unknown {
     const text = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
     const parse = (): unknown => JSON.parse(text);
     // Parsing also rejects all text that is not JSON. In a literal, the key `__proto__` would set the prototype.
-    if (JSON.stringify(parse()).includes('"__proto__"')) return parse;
+    if (JSON.stringify(parse()).includes('"__proto__"')) {
+      return parse;
+    }
     return new Script(`() => (${text})`, { filename: file }).runInThisContext();
   })();
 }
@@ -95,12 +97,16 @@ function replaceImportsAt(code: string, offsets: readonly number[], replacement:
  * error in a keyword, but not in a property name, a string or a comment.
  */
 function findImportCalls(code: string, offsets: readonly number[]): readonly number[] {
-  if (offsets.length === 0) return [];
+  if (offsets.length === 0) {
+    return [];
+  }
   try {
     compileFunction(replaceImportsAt(code, offsets, '\\u0069mport'));
     return [];
   } catch {
-    if (offsets.length === 1) return offsets;
+    if (offsets.length === 1) {
+      return offsets;
+    }
     const half = offsets.length >> 1;
     return [...findImportCalls(code, offsets.slice(0, half)), ...findImportCalls(code, offsets.slice(half))];
   }
@@ -138,7 +144,9 @@ function compile(filename: string, { mustBeSync, isInstrumented }: CompileOption
   const isAsync = allowsAwait && !mustBeSync;
   const isTranspiled = hasNamespace || (isInstrumented && text.length <= maxInstrumentedChars);
   // The transpiler accepts more than Node does, such as `import` statements in CommonJS.
-  if (!hasNamespace && (isTranspiled || text.search(possibleImport) >= 0)) compileFunction(text, [], { filename });
+  if (!hasNamespace && (isTranspiled || text.search(possibleImport) >= 0)) {
+    compileFunction(text, [], { filename });
+  }
   const file = {
     source: text,
     filename,

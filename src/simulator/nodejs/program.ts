@@ -94,10 +94,11 @@ export class Program {
         void this.#modules
           .runMain(this.#file, this.process.cwd, parseNodeOptions(this.process.env['NODE_OPTIONS']))
           .then((exports) => {
-            if (prototype.require !== require)
+            if (prototype.require !== require) {
               this.process.machine.warn?.(
                 'hooks on `require`, with which OpenTelemetry and Sentry instrument packages, did not run',
               );
+            }
             resolve(exports);
           });
       });

@@ -45,14 +45,18 @@ export class Refusals {
     const index = sources.findIndex((source) => source !== null);
     const caller = packageOf((index < 0 ? frames[0] : frames[index - 1]) ?? '');
     const location = sources[index] ?? frames[0]?.replace(/.*\/node_modules\//, 'node_modules/');
-    if (location === undefined) return '';
+    if (location === undefined) {
+      return '';
+    }
     return ` (called${caller === undefined ? '' : ` by ${caller}`} at ${location})`;
   }
 
   /** Whether the run has already failed because of `error`, so that the program should get a placeholder instead. */
   bypasses(error: NotSimulatedError): boolean {
     const { obstacles, node } = this.#process.machine;
-    if (obstacles?.has(error) !== true) return false;
+    if (obstacles?.has(error) !== true) {
+      return false;
+    }
     obstacles.add(node, error);
     return true;
   }
@@ -60,33 +64,46 @@ export class Refusals {
   /** Notes a refusal that the program may survive. `text` is part of the error that the program receives. */
   note(error: NotSimulatedError, text = error.message): void {
     this.#errors.set(text, error);
-    if (error.remedy !== undefined) this.#process.machine.obstacles?.suspect(error);
+    if (error.remedy !== undefined) {
+      this.#process.machine.obstacles?.suspect(error);
+    }
   }
 
   /** Handles a call that is not simulated. It ends a program that serves clients, because the resulting failures would look like its bugs. */
   report(error: NotSimulatedError): void {
     const { machine, isServing, isDead } = this.#process;
-    if (isDead) return;
+    if (isDead) {
+      return;
+    }
     machine.log(error.message);
     this.note(error);
     // No program forks just to detect its environment.
-    if (isServing || /^\w+\.fork /.test(error.message)) this.#process.terminate(error);
-    else if (error.remedy !== undefined) machine.warn?.(`${error.message}, and the program went on without it`);
+    if (isServing || /^\w+\.fork /.test(error.message)) {
+      this.#process.terminate(error);
+    } else if (error.remedy !== undefined) {
+      machine.warn?.(`${error.message}, and the program went on without it`);
+    }
   }
 
   onOutput(text: string): void {
-    if (this.#errors.size === 0) return;
+    if (this.#errors.size === 0) {
+      return;
+    }
     const timeNs = this.#process.machine.clock.nowNs();
     this.#lastOutput = { text: this.#recentOutput().slice(-maxOutputChars) + text, timeNs };
   }
 
   /** Returns the refusal that made the program exit with `reason`, or else `reason`. Programs wrap errors, or print them and call `process.exit`. */
   explainExit(reason: Error): Error {
-    if (this.#errors.size === 0 || reason instanceof NotSimulatedError) return reason;
+    if (this.#errors.size === 0 || reason instanceof NotSimulatedError) {
+      return reason;
+    }
     const { exitCode } = reason as { readonly exitCode?: number };
     const { machine, isServing } = this.#process;
     // The first start has survived what this one printed, so the reason is another, such as a database that is down.
-    if (exitCode && this.#isRestart && !isServing && machine.obstacles?.isEmpty) return reason;
+    if (exitCode && this.#isRestart && !isServing && machine.obstacles?.isEmpty) {
+      return reason;
+    }
     const evidence = exitCode ? this.#recentOutput() : inspect(reason, { depth: 10 });
     const [, cause] = [...this.#errors].findLast(([text]) => evidence.includes(text)) ?? [];
     return cause ?? reason;

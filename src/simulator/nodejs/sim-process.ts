@@ -151,13 +151,20 @@ export class SimProcess {
    * `process.nextTick` and promise callbacks have all run.
    */
   endTurn(): void {
-    if (this.callSites !== null) this.callSites.connection = undefined;
-    if (!this.#exitsWhenIdle || this.isDead) return;
+    if (this.callSites !== null) {
+      this.callSites.connection = undefined;
+    }
+    if (!this.#exitsWhenIdle || this.isDead) {
+      return;
+    }
     const isIdle = this.#activeHandles.size === 0;
     const emittedBeforeExit = this.#emittedBeforeExit;
     this.#emittedBeforeExit = isIdle;
-    if (isIdle && emittedBeforeExit) this.exit('the event loop is empty');
-    else if (isIdle) this.machine.clock.setTimer(0, () => void this.emit('beforeExit', this.exitCode ?? 0));
+    if (isIdle && emittedBeforeExit) {
+      this.exit('the event loop is empty');
+    } else if (isIdle) {
+      this.machine.clock.setTimer(0, () => void this.emit('beforeExit', this.exitCode ?? 0));
+    }
   }
 
   /** The event loop phase of the current event. */
@@ -224,7 +231,9 @@ export class SimProcess {
    * program starts using TLS or HTTP/2, because Node's code for those may take three turns to finish handling one event.
    */
   enableExtraTurns(): void {
-    if (this.#needsExtraTurns) return;
+    if (this.#needsExtraTurns) {
+      return;
+    }
     this.#needsExtraTurns = true;
     this.#holdForExtraTurns();
     this.machine.eventLoop.wrapEvents((event) => {
@@ -248,12 +257,16 @@ export class SimProcess {
 
   /** Appends text to the node's output, which is line-buffered. Stack frames in it are translated to the user's source. */
   print(text: string, source = this.callSites?.source()): void {
-    if (this.isDead) return;
+    if (this.isDead) {
+      return;
+    }
     this.refusals.onOutput(text);
     const lines = (this.#partialLine + text).split('\n');
     this.#partialLine = lines.pop() ?? '';
     const log = this.machine.trace?.log ?? this.machine.log;
-    for (const line of lines) log(this.#translateFrame(line), source);
+    for (const line of lines) {
+      log(this.#translateFrame(line), source);
+    }
   }
 
   #translateFrame(line: string): string {
@@ -265,15 +278,23 @@ export class SimProcess {
 
   /** Handles an error that the program did not catch. For an unhandled rejection, `promise` is the rejected promise. */
   handleUncaught(error: unknown, origin: ErrorOrigin = 'uncaughtException', promise?: unknown): void {
-    if (this.isDead || error instanceof ProcessExitError) return;
+    if (this.isDead || error instanceof ProcessExitError) {
+      return;
+    }
     try {
-      if (origin === 'unhandledRejection' && this.emit(origin, error, promise)) return;
+      if (origin === 'unhandledRejection' && this.emit(origin, error, promise)) {
+        return;
+      }
       this.emit('uncaughtExceptionMonitor', error, origin);
-      if (this.emit('uncaughtException', error, origin)) return;
+      if (this.emit('uncaughtException', error, origin)) {
+        return;
+      }
       this.exitCode = 1;
       this.#emitExit();
     } catch (handlerError) {
-      if (handlerError instanceof ProcessExitError) return;
+      if (handlerError instanceof ProcessExitError) {
+        return;
+      }
       this.exitCode = 7;
       this.#fail(handlerError, 'uncaughtException');
       return;
@@ -285,7 +306,9 @@ export class SimProcess {
   warn(warning: NodeJS.ErrnoException): void {
     // Drop deprecation and experimental warnings. Node prints each only once per real process, so only the first simulated process to trigger one
     // would see it.
-    if (/^(Deprecation|Experimental)Warning$/.test(warning.name)) return;
+    if (/^(Deprecation|Experimental)Warning$/.test(warning.name)) {
+      return;
+    }
     this.print(`${warning.code === undefined ? '' : `[${warning.code}] `}${warning.name}: ${warning.message}\n`);
     this.emit('warning', warning);
   }
@@ -295,7 +318,9 @@ export class SimProcess {
     try {
       this.#emitExit();
     } catch (error) {
-      if (error instanceof ProcessExitError) return;
+      if (error instanceof ProcessExitError) {
+        return;
+      }
       this.exitCode ??= 1;
       this.#fail(error, 'uncaughtException');
       return;
@@ -306,8 +331,12 @@ export class SimProcess {
 
   /** Terminates the process immediately, without notifying the program. */
   terminate(reason: Error): void {
-    if (this.isDead) return;
-    if (this.#partialLine !== '') this.print('\n');
+    if (this.isDead) {
+      return;
+    }
+    if (this.#partialLine !== '') {
+      this.print('\n');
+    }
     this.isDead = true;
     const exit = this.machine.trace?.exit ?? this.machine.exit;
     exit(this.refusals.explainExit(reason), this.callSites?.crashOrigin(reason));
@@ -315,7 +344,9 @@ export class SimProcess {
   }
 
   #emitExit(): void {
-    if (this.#isExiting) return;
+    if (this.#isExiting) {
+      return;
+    }
     this.#isExiting = true;
     this.emit('exit', this.exitCode ?? 0);
   }
@@ -330,12 +361,16 @@ export class SimProcess {
 
 /** Closes every connection's HTTP parser. Otherwise Node would retain each parser and everything it references. */
 function closeParsers(streams: Iterable<{ readonly parser?: { close(): void } | null }>): void {
-  for (const { parser } of streams) parser?.close();
+  for (const { parser } of streams) {
+    parser?.close();
+  }
 }
 
 /** Returns an error's stack trace without this package's frames, which are irrelevant to the program. */
 function formatError(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
+  if (!(error instanceof Error)) {
+    return String(error);
+  }
   const lines = (error.stack ?? error.message).split('\n');
   return lines.filter((line) => !/^ +at /.test(line) || !line.includes(harnessFolder)).join('\n');
 }

@@ -37,8 +37,9 @@ export interface SystemModule {
 export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
   const createSimulate = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
     const system = node === null ? definition : programOf(definition, node);
-    if (node === null || dependenciesOf(definition).get(node)?.prepare === undefined)
+    if (node === null || dependenciesOf(definition).get(node)?.prepare === undefined) {
       return (machine) => start(system, module, machine);
+    }
     return async (machine) =>
       start(await runInRealTime(machine, () => prepareProgram(definition, node, machine.cluster)), null, machine);
   };
@@ -85,7 +86,9 @@ async function startProgram(
   });
   // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated immediately.
   const onTerminate = (end: () => void): void => {
-    if (!program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM)) end();
+    if (!program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM)) {
+      end();
+    }
   };
   machine.onTerminate(() => machine.clock.promise((resolve) => onTerminate(() => resolve(null))));
   const timeoutMs = system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
@@ -95,9 +98,13 @@ async function startProgram(
     : program.waitForUptime(Math.min(portlessStartMs, timeoutMs));
   void program.run();
   await started.catch((error: { readonly exitCode?: number }) => {
-    if (system.intervalMs === undefined || error.exitCode !== 0) throw error;
+    if (system.intervalMs === undefined || error.exitCode !== 0) {
+      throw error;
+    }
   });
-  if (stub !== null) await createProcessRunner(program.process, machine.clock)(() => stub.startProxy(program));
+  if (stub !== null) {
+    await createProcessRunner(program.process, machine.clock)(() => stub.startProxy(program));
+  }
 }
 
 /** Calls a system's or dependency's `simulate` function. Each node gets its own copy of the module, as if it were a separate program. */
@@ -176,7 +183,9 @@ function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Parti
       [name, { ...dependency, ...(dependency.ready && { ready: bindMethods(dependency.ready, run) }) }] as const,
   );
   const clientFactories = Object.entries(clients).flatMap(([workload, open]) => {
-    if (open === undefined) return [];
+    if (open === undefined) {
+      return [];
+    }
     const boundOpen: typeof open = async (...args) => bindMethods(await run(() => open(...args)), run);
     return [[workload, boundOpen]];
   });
@@ -195,7 +204,9 @@ function bindMethods<Methods extends object>(methods: Methods, run: RunInProcess
   return new Proxy(methods, {
     get: (target, name) => {
       const value = Reflect.get(target, name) as unknown;
-      if (typeof value !== 'function') return value;
+      if (typeof value !== 'function') {
+        return value;
+      }
       return (...args: readonly unknown[]) => run(() => Reflect.apply(value, target, args));
     },
   });

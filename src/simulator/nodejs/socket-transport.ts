@@ -19,14 +19,19 @@ export function getTransport(socket: object): SimSocket | null {
  * simulated socket's addresses and times out in virtual time.
  */
 export function attachTransport(socket: Socket, transport: SimSocket | null, timers: SimTimers): void {
-  if (getTransport(socket) !== null) return;
+  if (getTransport(socket) !== null) {
+    return;
+  }
   useIdleTimer(socket, transport, timers);
-  if (transport === null) return;
+  if (transport === null) {
+    return;
+  }
   transports.set(socket, transport);
   // Keep the simulated socket open after the peer half-closes the connection. Otherwise any data the program has not yet read would be lost.
   transport.allowHalfOpen = true;
-  for (const name of addressNames)
+  for (const name of addressNames) {
     Object.defineProperty(socket, name, { get: () => transport[name], configurable: true });
+  }
   socket.address = () => transport.address();
   for (const name of ['ref', 'unref', 'setKeepAlive'] as const) {
     socket[name] = (...args: readonly unknown[]) => {
@@ -46,13 +51,17 @@ export function useIdleTimer(
   timers: SimTimers,
 ): IdleTimer {
   const { timeout: initialTimeoutMs = 0 } = owner;
-  if (initialTimeoutMs > 0) owner.setTimeout(0);
+  if (initialTimeoutMs > 0) {
+    owner.setTimeout(0);
+  }
   const timer = new IdleTimer(owner, timers);
   owner.setTimeout = (delayMs: number, done?: () => void) => {
     timer.set(delayMs, done);
     return owner;
   };
-  if (initialTimeoutMs > 0) timer.set(initialTimeoutMs);
+  if (initialTimeoutMs > 0) {
+    timer.set(initialTimeoutMs);
+  }
   transport?.idleTimers.push(timer);
   return timer;
 }

@@ -23,7 +23,9 @@ const translations = new Map<string, { readonly toFile: Translate; readonly toSo
 
 /** Makes a loaded file's stack frames translatable. `positions` is the transpiler's `CodePositions` in JSON, which is empty if the file runs as it is. */
 export function registerSourceMaps(file: string, text: string, positions: string): void {
-  if (isInPackage(file) || !isUserCode(file)) return;
+  if (isInPackage(file) || !isUserCode(file)) {
+    return;
+  }
   const builtMap = [...text.matchAll(/^\/\/[#@] sourceMappingURL=(.+)$/gm)].at(-1)?.[1]?.trim() ?? null;
   translations.set(file, {
     toFile: lazily(() => readCodePositions(positions)),
@@ -38,12 +40,16 @@ export function registerSourceMaps(file: string, text: string, positions: string
 export function sourceLocation(location: string, project: string): string | null {
   const [, file = '', line, column] = /^(.*):(\d+):(\d+)$/.exec(location) ?? [];
   const { toFile, toSource } = translations.get(file) ?? {};
-  if (toFile === undefined || toSource === undefined) return null;
+  if (toFile === undefined || toSource === undefined) {
+    return null;
+  }
   const running = { file, line: Number(line), column: Number(column) };
   const inFile = toFile(running) ?? running;
   const source = toSource(inFile) ?? inFile;
   // A bundle also contains packages.
-  if (isInPackage(source.file)) return null;
+  if (isInPackage(source.file)) {
+    return null;
+  }
   // Node resolves the symbolic links in the paths of imported files, but the path of the program is as the user gave it.
   const root = source.file.startsWith(project) ? project : realpathSync(project);
   return `${isAbsolute(source.file) ? relative(root, source.file) : source.file}:${source.line}:${source.column}`;
@@ -75,7 +81,9 @@ function readCodePositions(json: string): Translate {
 }
 
 function readSourceMap(file: string, url: string | null): Translate {
-  if (url === null) return () => null;
+  if (url === null) {
+    return () => null;
+  }
   try {
     const [, base64] = /^data:[^,]*;base64,(.*)$/.exec(url) ?? [];
     const path = base64 === undefined ? resolve(dirname(file), decodeURIComponent(url)) : file;
@@ -84,7 +92,9 @@ function readSourceMap(file: string, url: string | null): Translate {
     const map = new SourceMap(payload);
     return ({ line, column }) => {
       const entry = map.findEntry(line - 1, column - 1);
-      if (!('originalLine' in entry) || entry.generatedLine !== line - 1 || !entry.originalSource) return null;
+      if (!('originalLine' in entry) || entry.generatedLine !== line - 1 || !entry.originalSource) {
+        return null;
+      }
       const name = entry.originalSource.replace(/^file:\/\//, '');
       // webpack names a file by its path in the project.
       const [, inProject] = /^webpack:\/\/(?:@[^/]+\/)?[^/]*\/(?:\.\/)?(.*)$/.exec(name) ?? [];

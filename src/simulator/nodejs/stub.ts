@@ -17,7 +17,9 @@ export function prepareStub(machine: SimulatedMachine, port: number) {
   const sockets: Sockets = {
     connect: (...args) => machine.sockets.connect(...args),
     listen: (requested, ...rest) => {
-      if (isProxy || requested !== port) return machine.sockets.listen(requested, ...rest);
+      if (isProxy || requested !== port) {
+        return machine.sockets.listen(requested, ...rest);
+      }
       const outcome = machine.sockets.listen(stubPort, ...rest);
       return outcome.ok ? success({ port, close: () => outcome.value.close() }) : outcome;
     },

@@ -35,7 +35,9 @@ export function transpile(file: SourceFile, isInstrumented: boolean): string {
 /** jiti does not throw for a syntax error. It returns a module that exports the error. */
 function throwOnSyntaxError(code: string, filename: string): string {
   const [, json] = /^exports\.__JITI_ERROR__ = (\{.*)$/s.exec(code) ?? [];
-  if (json === undefined) return code;
+  if (json === undefined) {
+    return code;
+  }
   const { message, line, column } = JSON.parse(json) as { message: string; line: number; column: number };
   throw new SyntaxError(`${message.trim()} (${filename}:${line}:${column + 1})`);
 }
@@ -69,7 +71,9 @@ function instrumentBlocks({ template }: Babel): object {
     visitor: {
       BlockStatement: ({ node: { loc, body } }: BlockPath) => {
         const first = loc && report(loc.start.line);
-        if (first !== undefined) body.unshift(first);
+        if (first !== undefined) {
+          body.unshift(first);
+        }
       },
     },
   };
@@ -132,10 +136,14 @@ interface ModulePath {
 function useLoader(): object {
   const visitor = {
     MetaProperty: (path: ModulePath) => {
-      if (path.node.meta?.name === 'import') path.replaceWithSourceString('raftChaosMeta()');
+      if (path.node.meta?.name === 'import') {
+        path.replaceWithSourceString('raftChaosMeta()');
+      }
     },
     CallExpression: ({ node: { callee, loc } }: ModulePath) => {
-      if (callee?.name === 'require' && !loc) callee.name = 'raftChaosImportSync';
+      if (callee?.name === 'require' && !loc) {
+        callee.name = 'raftChaosImportSync';
+      }
     },
   };
   return { post: (file: { path: { traverse(visitor: object): void } }) => file.path.traverse(visitor) };
@@ -156,7 +164,9 @@ function checkImports({ template }: Babel): object {
       ImportDeclaration: (path: ImportPath) => {
         const named = path.node.specifiers.filter(({ type }) => type !== 'ImportNamespaceSpecifier');
         const names = named.map(({ imported }) => imported?.name ?? imported?.value ?? 'default');
-        if (names.length === 0 || !path.node.source.value.startsWith('.')) return;
+        if (names.length === 0 || !path.node.source.value.startsWith('.')) {
+          return;
+        }
         path.insertAfter(
           template.statement.ast(`await jitiImport(...${JSON.stringify([path.node.source.value, names])});`),
         );

@@ -12,7 +12,9 @@ export function loadTypeScript(): typeof TypeScript {
 
 /** The nearest tsconfig.json above a file. Those of installed packages do not count, because what they extend is rarely installed. */
 export function findTsconfig(file: string): string | undefined {
-  if (isInPackage(file)) return undefined;
+  if (isInPackage(file)) {
+    return undefined;
+  }
   return ancestorFolders(dirname(file))
     .map((folder) => join(folder, 'tsconfig.json'))
     .find((path) => existsSync(path));
@@ -24,7 +26,9 @@ export function findTsconfig(file: string): string | undefined {
  */
 export function projectOptions(file: string, system: TypeScript.System): TypeScript.CompilerOptions {
   const path = findTsconfig(file);
-  if (path === undefined) return { experimentalDecorators: true, emitDecoratorMetadata: true };
+  if (path === undefined) {
+    return { experimentalDecorators: true, emitDecoratorMetadata: true };
+  }
   const ts = loadTypeScript();
   const nearest = parseTsconfig(path, system);
   const references = nearest.fileNames.includes(file) ? [] : (nearest.projectReferences ?? []);
@@ -41,7 +45,9 @@ function parseTsconfig(path: string, system: TypeScript.System): TypeScript.Pars
   const { config, error: syntaxError } = ts.readConfigFile(path, system.readFile);
   const parsed = ts.parseJsonConfigFileContent(config, system, dirname(path), undefined, path);
   const error = syntaxError ?? parsed.errors.find(({ code }) => code < 2000 || extendsErrorCodes.includes(code));
-  if (error === undefined) return parsed;
+  if (error === undefined) {
+    return parsed;
+  }
   const message = ts.flattenDiagnosticMessageText(error.messageText, ' ');
   throw new UsageError('bad-system', `${error.file?.fileName ?? path}: ${message}`, {
     remedy: 'Fix the file, or run `npm install` if it extends a package.',
@@ -59,6 +65,8 @@ function installedMajorVersion(tsconfig: string, system: TypeScript.System): num
 /** TypeScript 6 changed these defaults. Each affects the output: `strict`, for example, changes the metadata of `string | null`. */
 function withTypeScript5Defaults(options: TypeScript.CompilerOptions): TypeScript.CompilerOptions {
   const { ModuleKind, ScriptTarget } = loadTypeScript();
-  if ((options.module ?? 0) >= ModuleKind.Node16) return { strict: false, ...options };
+  if ((options.module ?? 0) >= ModuleKind.Node16) {
+    return { strict: false, ...options };
+  }
   return { strict: false, esModuleInterop: false, target: ScriptTarget.ES2015, ...options };
 }

@@ -46,26 +46,36 @@ export class TypeScriptCompiler {
    * there is neither a tsconfig.json nor a decorator. Throws a SyntaxError, or a UsageError for a broken tsconfig.json.
    */
   compile(file: string): string | null {
-    if (!isTypeScript(file)) return null;
+    if (!isTypeScript(file)) {
+      return null;
+    }
     const tsconfig = findTsconfig(file);
-    if (tsconfig === undefined && !decoratorPattern.test(readFileSync(file, 'utf8'))) return null;
+    if (tsconfig === undefined && !decoratorPattern.test(readFileSync(file, 'utf8'))) {
+      return null;
+    }
     if (!this.#outputs.has(file)) {
       const json = cachedCode(
         [compilerVersion(), file, tsconfig, packageType(file)],
         () => JSON.stringify(withoutWatchdog(() => this.#compileWithImports(file))),
         (cached) => Object.entries(JSON.parse(cached).inputs).every(([path, digest]) => this.#digest(path) === digest),
       );
-      for (const entry of Object.entries((JSON.parse(json) as Compilation).outputs)) this.#outputs.set(...entry);
+      for (const entry of Object.entries((JSON.parse(json) as Compilation).outputs)) {
+        this.#outputs.set(...entry);
+      }
     }
     // A declaration file has no output.
     const output = this.#outputs.get(file) ?? { code: '' };
-    if ('error' in output) throw new SyntaxError(output.error);
+    if ('error' in output) {
+      throw new SyntaxError(output.error);
+    }
     return output.code;
   }
 
   #digest(path: string): string | null {
     return getOrCreate(this.#digests, path, () => {
-      if (path.endsWith('/')) return existsSync(path) ? 'folder' : null;
+      if (path.endsWith('/')) {
+        return existsSync(path) ? 'folder' : null;
+      }
       try {
         return createHash('sha1').update(readFileSync(path)).digest('base64');
       } catch {
@@ -93,9 +103,13 @@ export class TypeScriptCompiler {
     const outputs: Record<string, Output> = {};
     for (const source of program.getSourceFiles()) {
       const { fileName, isDeclarationFile } = source;
-      if (isDeclarationFile || this.#outputs.has(fileName) || !isOfProject(fileName)) continue;
+      if (isDeclarationFile || this.#outputs.has(fileName) || !isOfProject(fileName)) {
+        continue;
+      }
       const output = emit(program, source, host, project);
-      if (output !== undefined) outputs[fileName] = output;
+      if (output !== undefined) {
+        outputs[fileName] = output;
+      }
     }
     return { inputs, outputs };
   }
@@ -189,8 +203,12 @@ function emit(
 function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFactory<TypeScript.SourceFile> {
   const ts = loadTypeScript();
   const specifierOf = (node: TypeScript.Node): TypeScript.Node | undefined => {
-    if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) return node.moduleSpecifier;
-    if (!ts.isCallExpression(node)) return undefined;
+    if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) {
+      return node.moduleSpecifier;
+    }
+    if (!ts.isCallExpression(node)) {
+      return undefined;
+    }
     const { expression: callee } = node;
     const isRequire = ts.isIdentifier(callee) && callee.text === 'require';
     return isRequire || callee.kind === ts.SyntaxKind.ImportKeyword ? node.arguments[0] : undefined;
@@ -217,11 +235,17 @@ function resolveAlias(
   host: TypeScript.CompilerHost,
 ): string | null {
   const isRelative = specifier.startsWith('.');
-  if (isBuiltin(specifier) || (!isRelative && (options.paths ?? options.baseUrl) === undefined)) return null;
+  if (isBuiltin(specifier) || (!isRelative && (options.paths ?? options.baseUrl) === undefined)) {
+    return null;
+  }
   const runtimeOptions = { ...options, noDtsResolution: true, resolveJsonModule: true };
   const { resolvedModule } = loadTypeScript().resolveModuleName(specifier, importer, runtimeOptions, host);
-  if (resolvedModule?.isExternalLibraryImport !== false) return null;
+  if (resolvedModule?.isExternalLibraryImport !== false) {
+    return null;
+  }
   const { resolvedFileName: file } = resolvedModule;
-  if (!isRelative) return realpathSync(file);
+  if (!isRelative) {
+    return realpathSync(file);
+  }
   return isTypeScript(file) ? file : null;
 }

@@ -50,7 +50,11 @@ export class FileCallExplainer {
   }
 
   addPowerLoss(node: string): void {
-    for (const [key, file] of this.#files) if (key.startsWith(`${node} `)) file.isAtRisk = file.isUnsynced;
+    for (const [key, file] of this.#files) {
+      if (key.startsWith(`${node} `)) {
+        file.isAtRisk = file.isUnsynced;
+      }
+    }
   }
 
   /** Describes a file system call as a step of the anomaly's explanation, or returns null to omit it. Calls must be passed in chronological order. */
@@ -65,8 +69,10 @@ export class FileCallExplainer {
       // Programs read until they get nothing, so an empty read matters only if it is the first.
       const isRoutine = error === undefined && (call === 'open' || (traced.bytes === 0 && !file.isUnread));
       file.isUnread = call === 'open';
-      if (tracked === undefined || isRoutine) return null;
-      if (loss !== null && (this.#suspectNodes.includes(node) || (file.isRelevant && !this.#isRelevant(text))))
+      if (tracked === undefined || isRoutine) {
+        return null;
+      }
+      if (loss !== null && (this.#suspectNodes.includes(node) || (file.isRelevant && !this.#isRelevant(text)))) {
         return {
           timeNs,
           kind: 'event',
@@ -76,14 +82,22 @@ export class FileCallExplainer {
           isViolation: true,
           isDataLoss: true,
         };
+      }
     } else if (error === undefined || error === 'interrupted') {
-      if (call === 'empty' || call === 'write' || call === 'truncate') file.isUnsynced = true;
-      if (error === undefined) file.size = sizeAfter(traced, file.size);
+      if (call === 'empty' || call === 'write' || call === 'truncate') {
+        file.isUnsynced = true;
+      }
+      if (error === undefined) {
+        file.size = sizeAfter(traced, file.size);
+      }
       file.isAtRisk = false;
-      if (call === 'sync' && error === undefined) file.isUnsynced = false;
+      if (call === 'sync' && error === undefined) {
+        file.isUnsynced = false;
+      }
       file.isRelevant = isRelevant && file.isUnsynced;
-      if (call === 'rename')
+      if (call === 'rename') {
         this.#files.set(`${node} ${path}`, { ...file, isUnsynced: false, isRelevant: false, size: 0 });
+      }
       this.#files.set(`${node} ${to ?? path}`, file);
     }
     const priority = isRelevant || error === 'interrupted' ? 2 : this.#suspectNodes.includes(node) ? 3 : 5;
@@ -92,14 +106,18 @@ export class FileCallExplainer {
 }
 
 function sizeAfter({ call, bytes = 0, end }: TracedFileCall, size: number): number {
-  if (call.startsWith('write')) return Math.max(size, end ?? size + bytes);
+  if (call.startsWith('write')) {
+    return Math.max(size, end ?? size + bytes);
+  }
   return ['empty', 'truncate', 'remove'].includes(call) ? bytes : size;
 }
 
 /** Returns a clause if the call proves that a power cut has shortened the file, or else null. */
 function describeLoss({ bytes, end, error }: TracedFileCall, { isAtRisk, isUnread, size }: ChangedFile): string | null {
   const left = end ?? (error === 'ENOENT' || (isUnread && bytes === 0) ? 0 : size);
-  if (!isAtRisk || left >= size) return null;
+  if (!isAtRisk || left >= size) {
+    return null;
+  }
   return `the power cut left ${left} of its ${plural(size, 'byte')}, because they were written without fsync`;
 }
 
@@ -124,9 +142,15 @@ function describeCall(
     removeDirectory: `removes the directory ${path}`,
   };
   const action = `${node} ${actions[call] ?? `${call} ${path}`}`;
-  if (error === 'interrupted') return `${action} (interrupted by process exit)`;
-  if (loss !== null) return `${action}${error === undefined ? '' : ` (${error})`}: ${loss}`;
-  if (error !== undefined) return `${action}, which fails: ${error}`;
+  if (error === 'interrupted') {
+    return `${action} (interrupted by process exit)`;
+  }
+  if (loss !== null) {
+    return `${action}${error === undefined ? '' : ` (${error})`}: ${loss}`;
+  }
+  if (error !== undefined) {
+    return `${action}, which fails: ${error}`;
+  }
   const warnings: typeof actions = {
     rename: ' without having synced its contents',
     read: ', whose last changes were never synced',

@@ -23,7 +23,9 @@ export function splitMessages(bytes: Buffer): { readonly messages: readonly Post
   let offset = 0;
   while (offset + 5 <= bytes.length) {
     const end = offset + 1 + bytes.readInt32BE(offset + 1);
-    if (end > bytes.length) break;
+    if (end > bytes.length) {
+      break;
+    }
     messages.push(bytes.subarray(offset, end));
     offset = end;
   }

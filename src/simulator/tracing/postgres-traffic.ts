@@ -40,12 +40,19 @@ export class PostgresDecoder {
 
   push(bytes: Uint8Array): void {
     this.#buffer = Buffer.concat([this.#buffer, bytes]);
-    while (!this.#hasStarted) if (!this.#skipHandshake()) return;
+    while (!this.#hasStarted) {
+      if (!this.#skipHandshake()) {
+        return;
+      }
+    }
     const { messages, rest } = splitMessages(this.#buffer);
     this.#buffer = rest;
     for (const message of messages) {
-      if (this.#isClient) this.#handleRequest(message);
-      else this.#handleResponse(message);
+      if (this.#isClient) {
+        this.#handleRequest(message);
+      } else {
+        this.#handleResponse(message);
+      }
     }
   }
 
@@ -55,14 +62,20 @@ export class PostgresDecoder {
    */
   #skipHandshake(): boolean {
     const bytes = this.#buffer;
-    if (bytes.length === 0) return false;
+    if (bytes.length === 0) {
+      return false;
+    }
     if (!this.#isClient) {
       // A lone `N` means that the server refused encryption.
       this.#hasStarted = messageType(bytes) !== 'N';
-      if (!this.#hasStarted) this.#buffer = bytes.subarray(1);
+      if (!this.#hasStarted) {
+        this.#buffer = bytes.subarray(1);
+      }
       return true;
     }
-    if (bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) return false;
+    if (bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) {
+      return false;
+    }
     this.#hasStarted = bytes.readInt16BE(4) === protocolVersion;
     this.#buffer = bytes.subarray(bytes.readInt32BE(0));
     return true;
@@ -86,12 +99,16 @@ export class PostgresDecoder {
       this.#call ??= sql;
       this.#summaries.push(sql.replace(/\$(\d+)/g, (_, index) => values[Number(index) - 1] ?? 'null'));
     }
-    if ((type === 'Q' || type === 'S') && this.#summaries.length > 0) this.#emit(this.#summaries.splice(0).join('; '));
+    if ((type === 'Q' || type === 'S') && this.#summaries.length > 0) {
+      this.#emit(this.#summaries.splice(0).join('; '));
+    }
   }
 
   #handleResponse(message: PostgresMessage): void {
     const type = messageType(message);
-    if (type === 'D' && this.#rows.length < 5) this.#rows.push(readColumns(message).join(', '));
+    if (type === 'D' && this.#rows.length < 5) {
+      this.#rows.push(readColumns(message).join(', '));
+    }
     if (type === 'C') {
       const rows = this.#rows.splice(0);
       this.#summaries.push(`${readStrings(message, 1)[0]}${rows.length === 0 ? '' : `: ${rows.join('; ')}`}`);
@@ -100,8 +117,9 @@ export class PostgresDecoder {
       const fields = readFields(message);
       this.#summaries.push(`${fields.get('V')} ${fields.get('C')}: ${fields.get('M')}`);
     }
-    if (type === 'Z' && this.#summaries.length > 0)
+    if (type === 'Z' && this.#summaries.length > 0) {
       this.#emit(`OK ${this.#summaries.splice(0).join('; ')}`.replace(/^OK (?=ERROR)/, ''));
+    }
   }
 
   #emit(text: string): void {
@@ -130,7 +148,9 @@ function readBindValues(bind: PostgresMessage, start: number): readonly string[]
     const length = bind.readInt32BE(offset);
     const value = bind.subarray(offset + 4, offset + 4 + Math.max(0, length));
     offset += 4 + value.length;
-    if (length < 0) return 'null';
+    if (length < 0) {
+      return 'null';
+    }
     return isBinary(index) ? `0x${value.toString('hex')}` : `'${value.toString('utf8').replaceAll("'", "''")}'`;
   });
 }

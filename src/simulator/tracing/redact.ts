@@ -11,7 +11,9 @@ const harmlessName = /idempoten|fenc|(timeout|ttl)([-_]?m?s)?$/i;
 const minApiKeyChars = 24;
 
 function isSecret(name: string, value: string): boolean {
-  if (harmlessName.test(name)) return false;
+  if (harmlessName.test(name)) {
+    return false;
+  }
   const words = name.replaceAll(/(?<=[a-z])(?=Pass$)/g, '-');
   return secretName.test(words) || (/(^|[-_])key$/i.test(name) && value.length >= minApiKeyChars);
 }
@@ -49,7 +51,9 @@ function redactJson(text: string): string {
   for (const { 0: field, 1: quote = '', 2: name = '', index } of text.matchAll(/(\\*")([^"\\]{1,64})\1\s*:\s*/g)) {
     const start = index + field.length;
     const value = leadingJsonValue(text.slice(start), quote);
-    if (index < end || name === 'key' || !isSecretSetting(name, value.trim())) continue;
+    if (index < end || name === 'key' || !isSecretSetting(name, value.trim())) {
+      continue;
+    }
     result += `${text.slice(end, start)}${quote}${redacted}${quote}`;
     end = start + value.length;
   }
@@ -61,11 +65,19 @@ function leadingJsonValue(text: string, quote: string): string {
   let depth = 0;
   let isInString = false;
   for (const { 0: token, index } of text.matchAll(/\\*"|[[\]{},]/g)) {
-    if (token.endsWith('"') && token.length % (2 * quote.length) === quote.length) isInString = !isInString;
-    if (isInString || token.endsWith('"')) continue;
-    if ('[{'.includes(token)) depth++;
-    else if (depth === 0) return text.slice(0, index);
-    else if (token !== ',') depth--;
+    if (token.endsWith('"') && token.length % (2 * quote.length) === quote.length) {
+      isInString = !isInString;
+    }
+    if (isInString || token.endsWith('"')) {
+      continue;
+    }
+    if ('[{'.includes(token)) {
+      depth++;
+    } else if (depth === 0) {
+      return text.slice(0, index);
+    } else if (token !== ',') {
+      depth--;
+    }
   }
   return text;
 }

@@ -33,7 +33,9 @@ export class RedisDecoder {
     this.#buffer = Buffer.concat([this.#buffer, bytes]);
     for (;;) {
       const value = parseValue(this.#buffer, 0);
-      if (value === null) return;
+      if (value === null) {
+        return;
+      }
       this.#buffer = this.#buffer.subarray(value.end);
       const text = this.#isClient ? value.text.slice(1, -1) : `OK ${value.text}`.replace(/^OK (?=OK$|ERROR)/, '');
       const redacted = text.replace(/^(auth|(?:hello|migrate) .*?\bauth2?) .*/i, '$1 [redacted]');
@@ -51,25 +53,37 @@ export function redisCall(command: string): string {
 /** Parses the value at offset `start`. Returns null if the value is incomplete. */
 function parseValue(bytes: Buffer, start: number): ParsedValue | null {
   const lineEnd = bytes.indexOf('\r\n', start);
-  if (lineEnd < 0) return null;
+  if (lineEnd < 0) {
+    return null;
+  }
   const kind = bytes.toString('latin1', start, start + 1);
   const line = bytes.toString('utf8', start + 1, lineEnd);
   const end = lineEnd + 2;
-  if (kind === '-') return { text: `ERROR ${line}`, end };
-  if (kind === '_' || line === '-1') return { text: 'nil', end };
+  if (kind === '-') {
+    return { text: `ERROR ${line}`, end };
+  }
+  if (kind === '_' || line === '-1') {
+    return { text: 'nil', end };
+  }
   if ('$=!'.includes(kind)) {
     const length = Number(line);
-    if (bytes.length < end + length + 2) return null;
+    if (bytes.length < end + length + 2) {
+      return null;
+    }
     const text = bytes.toString('utf8', end, end + Math.min(length, maxArgumentChars));
     const printable = text.replaceAll(/[^\p{L}\p{N}\p{P}\p{S}]+/gu, ' ').trim();
     return { text: length > maxArgumentChars ? `${printable}...` : printable, end: end + length + 2 };
   }
-  if (!'*~>%'.includes(kind)) return { text: line, end };
+  if (!'*~>%'.includes(kind)) {
+    return { text: line, end };
+  }
   const parts: string[] = [];
   let offset = end;
   for (let remaining = Number(line) * (kind === '%' ? 2 : 1); remaining > 0; remaining--) {
     const part = parseValue(bytes, offset);
-    if (part === null) return null;
+    if (part === null) {
+      return null;
+    }
     parts.push(part.text);
     offset = part.end;
   }

@@ -29,14 +29,18 @@ export function findSqlRace(requests: readonly Transmission[]): SqlRace | null {
   for (const statement of statements.filter(({ request, table }) => request.isRelevant && table).reverse()) {
     const rivals = statements.filter((other) => other !== statement && touchSameRow(statement, other));
     const text = describeDeadlock(statement, rivals) ?? describeMissedWrite(statement, rivals, statements);
-    if (text !== null) return { request: statement.request, text: `Two statements race: ${text}` };
+    if (text !== null) {
+      return { request: statement.request, text: `Two statements race: ${text}` };
+    }
   }
   return null;
 }
 
 function toStatement(request: Transmission, later: readonly Transmission[]): readonly Statement[] {
   const { message, response } = request;
-  if (response === null) return [];
+  if (response === null) {
+    return [];
+  }
   const { text } = message;
   const [, table] = /^(?:select\b.*?\bfrom|insert into|update|delete from) ([\w."]+)/i.exec(text) ?? [];
   // A statement is inside a transaction if its connection ends one before it begins one.
@@ -55,14 +59,18 @@ function isSelect(text: string): boolean {
 }
 
 function touchSameRow(one: Statement, other: Statement): boolean {
-  if (one.table !== other.table || one.request.receiver !== other.request.receiver) return false;
+  if (one.table !== other.table || one.request.receiver !== other.request.receiver) {
+    return false;
+  }
   const [literal, otherLiteral] = [one, other].map(({ text }) => /\bwhere\b.*?('[^']*'|\b\d+\b)/i.exec(text)?.[1]);
   return otherLiteral === undefined ? other.text.includes(literal ?? '') : (literal ?? otherLiteral) === otherLiteral;
 }
 
 function describeDeadlock(victim: Statement, rivals: readonly Statement[]): string | null {
   const abortedNs = victim.response.sentNs;
-  if (!victim.response.message.text.startsWith('ERROR 40P01')) return null;
+  if (!victim.response.message.text.startsWith('ERROR 40P01')) {
+    return null;
+  }
   const rival = rivals.findLast(({ request, response }) => request.sentNs < abortedNs && response.sentNs >= abortedNs);
   return rival === undefined ? null : `${quote(victim)} is aborted by a deadlock, and then ${quote(rival)} continues`;
 }
@@ -70,11 +78,15 @@ function describeDeadlock(victim: Statement, rivals: readonly Statement[]): stri
 function describeMissedWrite(read: Statement, rivals: readonly Statement[], all: readonly Statement[]): string | null {
   // A write with a subquery reads when it arrives, but may be answered much later.
   const isLone = !isSelect(read.text);
-  if (isLone && !/\bselect\b/i.test(read.text)) return null;
+  if (isLone && !/\bselect\b/i.test(read.text)) {
+    return null;
+  }
   const readNs = isLone ? (read.request.arrivedNs ?? 0) : read.response.sentNs;
   const own = isLone ? read : findWriteAfter(read, all);
   const untilNs = own?.committedNs;
-  if (own === undefined || untilNs == null) return null;
+  if (own === undefined || untilNs == null) {
+    return null;
+  }
   const missed = rivals.find(
     ({ request, committedNs }) =>
       request.message.from !== own.request.message.from &&
@@ -82,7 +94,9 @@ function describeMissedWrite(read: Statement, rivals: readonly Statement[], all:
       committedNs > readNs &&
       committedNs <= untilNs,
   );
-  if (missed === undefined) return null;
+  if (missed === undefined) {
+    return null;
+  }
   const ending = isLone ? 'while it is in progress' : `between that read and the commit of ${quote(own)}`;
   return `${quote(read)} overlaps with ${quote(missed)}, which commits ${ending}`;
 }

@@ -24,15 +24,23 @@ const untracedCalls = new Set<keyof FileSyscalls>(['close', 'status', 'setStatus
 /** Wraps a simulated machine's file system so that its calls are added to the node's trace and appear in reports. */
 export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' | 'trace' | 'eventLoop'>): FileSystem {
   const { node, files, trace } = machine;
-  if (trace === undefined || trace === null) return files;
+  if (trace === undefined || trace === null) {
+    return files;
+  }
   const openFiles = new Map<unknown, OpenFile>();
   const record = ({ name, args }: Call, result: unknown, error?: string): void => {
     const [first, second, third] = args;
     const file: OpenFile | undefined =
       name === 'open' ? { path: String(first), flags: second as OpenFlags, offset: 0 } : openFiles.get(first);
-    if (name === 'status' && file !== undefined && error === undefined) file.size = (result as FileStatus).bytes;
-    if (untracedCalls.has(name)) return;
-    if (name === 'open' && file !== undefined && error === undefined) openFiles.set(result, file);
+    if (name === 'status' && file !== undefined && error === undefined) {
+      file.size = (result as FileStatus).bytes;
+    }
+    if (untracedCalls.has(name)) {
+      return;
+    }
+    if (name === 'open' && file !== undefined && error === undefined) {
+      openFiles.set(result, file);
+    }
     const isTruncating = name === 'open' && file?.flags.truncate === true;
     const data = name === 'write' ? third : result;
     const entry: TracedFileCall = {
@@ -52,7 +60,9 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
   // A call that is pending when the process exits may still take effect, so it must be traced.
   const pendingCalls = new Set<Call>();
   machine.eventLoop.onEnd(() => {
-    for (const call of pendingCalls) record(call, undefined, 'interrupted');
+    for (const call of pendingCalls) {
+      record(call, undefined, 'interrupted');
+    }
     pendingCalls.clear();
   });
   return {
@@ -65,7 +75,9 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
         record(call, result);
         return result;
       } catch (error) {
-        if (pendingCalls.has(call)) record(call, undefined, (error as NodeJS.ErrnoException).code ?? 'EIO');
+        if (pendingCalls.has(call)) {
+          record(call, undefined, (error as NodeJS.ErrnoException).code ?? 'EIO');
+        }
         throw error;
       } finally {
         pendingCalls.delete(call);
@@ -76,8 +88,11 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
       pendingCalls.add(call);
       files.callAsync(name, args, (outcome) => {
         pendingCalls.delete(call);
-        if (outcome.ok) record(call, outcome.value);
-        else record(call, undefined, outcome.error.code);
+        if (outcome.ok) {
+          record(call, outcome.value);
+        } else {
+          record(call, undefined, outcome.error.code);
+        }
         done(outcome);
       });
     },
@@ -87,8 +102,12 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
 /** Follows the offset of a read or write, and returns what the call shows of the file's size. */
 function advance(file: OpenFile, { name, args: [, position, length] }: Call, bytes: number): { end?: number } {
   const end = Number(position ?? file.offset) + bytes;
-  if (position === null) file.offset = end;
-  if (name === 'write') return file.flags.append ? {} : { end };
+  if (position === null) {
+    file.offset = end;
+  }
+  if (name === 'write') {
+    return file.flags.append ? {} : { end };
+  }
   const size = file.size ?? (bytes < Number(length) && !file.flags.append ? end : undefined);
   return size === undefined ? {} : { end: size };
 }
@@ -102,6 +121,8 @@ function previewText(data: Uint8Array): string {
     .decode(data.subarray(-4 * maxPreviewChars))
     .replaceAll(/\s+/g, ' ')
     .trim();
-  if (/\p{Cc}/u.test(text)) return '';
+  if (/\p{Cc}/u.test(text)) {
+    return '';
+  }
   return text.length > maxPreviewChars ? `...${text.slice(-maxPreviewChars)}` : text;
 }

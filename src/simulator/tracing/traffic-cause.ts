@@ -38,23 +38,32 @@ export function findDuplicateCause(writes: readonly Transmission[]): TrafficCaus
   const retry = repeats.find((repeat) => !isAnsweredBefore(...repeat));
   // A request that is repeated after it succeeded may well be harmless, so it is not blamed.
   const [first, request] = retry ?? repeats.find(([{ response }]) => /^5\d\d/.test(response?.message.text ?? '')) ?? [];
-  if (first === undefined || request === undefined) return null;
+  if (first === undefined || request === undefined) {
+    return null;
+  }
   return { request, clause: ` a second time: ${describeAttempt(first, request)}` };
 }
 
 /** Finds the request that explains why an acknowledged element is missing. `writes` are as for `findDuplicateCause`. */
 export function findLossCause(writes: readonly Transmission[]): TrafficCause | null {
   const last = writes.at(-1);
-  if (last === undefined) return null;
+  if (last === undefined) {
+    return null;
+  }
   const [first] = findRepeats(writes).find(([earlier, later]) => later === last && mayHaveChangedData(earlier)) ?? [];
   const answer = last.response?.message.text ?? '';
-  if (first !== undefined && noEffect.test(answer) && !isAnsweredBefore(first, last))
+  if (first !== undefined && noEffect.test(answer) && !isAnsweredBefore(first, last)) {
     return {
       request: last,
       clause: ` a second time, gets ${answer}, and writes nothing more: ${describeAttempt(first, last)}`,
     };
-  if (last.arrivedNs === null) return { request: last, clause: ', and does not send it again' };
-  if (!/^(ERROR|[45]\d\d)/.test(answer) || first !== undefined) return null;
+  }
+  if (last.arrivedNs === null) {
+    return { request: last, clause: ', and does not send it again' };
+  }
+  if (!/^(ERROR|[45]\d\d)/.test(answer) || first !== undefined) {
+    return null;
+  }
   return { request: last, clause: `, gets ${answer}, and does not send it again` };
 }
 
@@ -80,8 +89,12 @@ function isAnsweredBefore({ response }: Transmission, repeat: Transmission): boo
 function describeAttempt(first: Transmission, repeat: Transmission): string {
   const { sender, receiver, response } = first;
   const attempt = sender === repeat.sender ? 'the first attempt' : `the same request from ${sender}`;
-  if (response === null) return `${receiver} also receives ${attempt}, and does not respond to it`;
+  if (response === null) {
+    return `${receiver} also receives ${attempt}, and does not respond to it`;
+  }
   const answer = `${receiver} answers ${attempt} with ${response.message.text}`;
-  if (sender !== repeat.sender || isAnsweredBefore(first, repeat)) return answer;
+  if (sender !== repeat.sender || isAnsweredBefore(first, repeat)) {
+    return answer;
+  }
   return `${answer}, but that response ${response.arrivedNs === null ? 'never reaches' : 'comes too late for'} ${sender}`;
 }

@@ -69,9 +69,13 @@ class TrafficExplainer implements TraceExplainer {
 
   addEvent(timeNs: number, event: TracedEvent): void {
     const message = event as TracedMessage | TracedFileCall;
-    if (message.what === 'file') this.#addFileCall(timeNs, message);
-    else if (message.what === 'sent') this.#send(timeNs, message);
-    else this.#receive(timeNs, message);
+    if (message.what === 'file') {
+      this.#addFileCall(timeNs, message);
+    } else if (message.what === 'sent') {
+      this.#send(timeNs, message);
+    } else {
+      this.#receive(timeNs, message);
+    }
   }
 
   /** The traffic of clients is not traced, so a node is named only if all responses that could be the operation's come from it. */
@@ -94,7 +98,9 @@ class TrafficExplainer implements TraceExplainer {
 
   describeConflict({ invocation }: Pair): string {
     const isMissed = ['lost', 'stale'].includes(this.#focus.anomaly.kind) && !isRead(invocation);
-    if (!isMissed || this.#isPassedOn || !this.#isRelevant(wordsOf(invocation.value).join(' '))) return '';
+    if (!isMissed || this.#isPassedOn || !this.#isRelevant(wordsOf(invocation.value).join(' '))) {
+      return '';
+    }
     return ', before the trace shows it sending that value to another node or writing a file';
   }
 
@@ -105,10 +111,13 @@ class TrafficExplainer implements TraceExplainer {
   finish(): void {
     const cause = this.#findCause?.(this.#suspects);
     const lost = [...this.#inFlight.values()].flat();
-    for (const transmission of new Set([...this.#suspects, ...lost]))
+    for (const transmission of new Set([...this.#suspects, ...lost])) {
       this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
+    }
     const race = cause || this.#focus.anomaly.kind === '' ? null : findSqlRace(this.#statements);
-    if (race === null) return;
+    if (race === null) {
+      return;
+    }
     const { receiver, sentNs } = race.request;
     const step = { kind: 'event', priority: 1, isCited: true, isViolation: true } as const;
     this.#onStep({ ...step, timeNs: sentNs, nodes: [receiver], text: race.text });
@@ -116,28 +125,45 @@ class TrafficExplainer implements TraceExplainer {
 
   #addFileCall(timeNs: number, call: TracedFileCall): void {
     // The trace has only the end of the data, so any write during the anomaly may contain its subject.
-    if (call.call.startsWith('write') && timeNs >= this.#focus.fromNs) this.#isPassedOn = true;
+    if (call.call.startsWith('write') && timeNs >= this.#focus.fromNs) {
+      this.#isPassedOn = true;
+    }
     const step = this.#files.explain(timeNs, call);
     // Data that was lost before the anomaly's operations began cannot be theirs.
     const isEarlier = timeNs < this.#focus.fromNs && this.#focus.anomaly.kind !== 'node-crash';
-    if (step !== null) this.#onStep(isEarlier ? { ...step, isViolation: false } : step);
+    if (step !== null) {
+      this.#onStep(isEarlier ? { ...step, isViolation: false } : step);
+    }
   }
 
   #send(timeNs: number, message: TracedMessage): void {
     const { from, to, text } = message;
     const request = isResponse(text) ? takeFrom(this.#unanswered, `${to} ${from}`, () => true) : undefined;
     const sent = this.#createTransmission(timeNs, message, request);
-    if (request !== undefined) request.response = sent;
+    if (request !== undefined) {
+      request.response = sent;
+    }
     // Omit messages to and from clients, because the explanation already shows the clients' operations.
-    if (!this.#nodes.includes(sent.receiver)) return;
+    if (!this.#nodes.includes(sent.receiver)) {
+      return;
+    }
     getOrCreate(this.#inFlight, `${from} ${to}`, () => []).push(sent);
-    if (timeNs <= this.#focus.untilNs && sqlStatement.test(text) && this.#statements.push(sent) > maxStatements)
+    if (timeNs <= this.#focus.untilNs && sqlStatement.test(text) && this.#statements.push(sent) > maxStatements) {
       this.#statements.shift();
-    if (timeNs < this.#focus.fromNs || timeNs > this.#focus.untilNs || isResponse(text)) return;
-    if (unknownData.test(text)) this.#isPassedOn = true;
-    if (!sent.isRelevant || !isWrite(sent)) return;
+    }
+    if (timeNs < this.#focus.fromNs || timeNs > this.#focus.untilNs || isResponse(text)) {
+      return;
+    }
+    if (unknownData.test(text)) {
+      this.#isPassedOn = true;
+    }
+    if (!sent.isRelevant || !isWrite(sent)) {
+      return;
+    }
     this.#isPassedOn = true;
-    if (this.#findCause !== undefined) this.#suspects.push(sent);
+    if (this.#findCause !== undefined) {
+      this.#suspects.push(sent);
+    }
   }
 
   #receive(timeNs: number, message: TracedMessage): void {
@@ -146,11 +172,16 @@ class TrafficExplainer implements TraceExplainer {
       takeFrom(this.#inFlight, connection, (sent) => sent.message.text === message.text) ??
       this.#createTransmission(timeNs, message);
     received.arrivedNs = timeNs;
-    if (!isResponse(message.text) && !unknownData.test(message.text))
+    if (!isResponse(message.text) && !unknownData.test(message.text)) {
       getOrCreate(this.#unanswered, connection, () => []).push(received);
+    }
     if (this.#nodes.includes(received.sender)) {
-      if (!this.#suspects.includes(received)) this.#addStep(received);
-    } else if (this.#focus.operations.some((pair) => isDuring(pair, timeNs))) this.#clientRequests.push(received);
+      if (!this.#suspects.includes(received)) {
+        this.#addStep(received);
+      }
+    } else if (this.#focus.operations.some((pair) => isDuring(pair, timeNs))) {
+      this.#clientRequests.push(received);
+    }
   }
 
   #createTransmission(sentNs: number, message: TracedMessage, request?: Transmission): Transmission {
@@ -197,26 +228,33 @@ function takeFrom(
 ): Transmission | undefined {
   const queue = queues.get(connection) ?? [];
   const [taken] = queue.splice(Math.max(0, queue.findIndex(matches)), 1);
-  if (queue.length === 0) queues.delete(connection);
+  if (queue.length === 0) {
+    queues.delete(connection);
+  }
   return taken;
 }
 
 /** The words by which the messages for an operation are recognized: its keys, or its value if it has none. */
 function subjectOf({ f, key, value }: Operation): readonly string[] {
-  if (f === 'txn' && Array.isArray(value))
+  if (f === 'txn' && Array.isArray(value)) {
     return value.flatMap((part) => (Array.isArray(part) ? wordsOf(part[1]) : []));
+  }
   return wordsOf(key ?? value);
 }
 
 /** The strings and numbers in a value. */
 function wordsOf(value: unknown): readonly string[] {
-  if (typeof value === 'object' && value !== null) return Object.values(value).flatMap(wordsOf);
+  if (typeof value === 'object' && value !== null) {
+    return Object.values(value).flatMap(wordsOf);
+  }
   return typeof value === 'number' || (typeof value === 'string' && value !== '') ? [String(value)] : [];
 }
 
 /** Returns a test for whether a text has one of `words` as a whole word, rather than as part of a longer key. */
 function matchesAny(words: readonly string[]): (text: string) => boolean {
-  if (words.length === 0) return () => false;
+  if (words.length === 0) {
+    return () => false;
+  }
   const alternatives = [...new Set(words)].map((word) => word.slice(0, 200).replaceAll(/\W/g, '\\$&'));
   const pattern = new RegExp(`(?<!\\w)(?:${alternatives.join('|')})(?!\\w)`);
   return (text) => pattern.test(text.includes('%') ? decodeUrl(text) : text);

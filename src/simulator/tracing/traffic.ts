@@ -62,14 +62,17 @@ export class TrafficDecoder {
 
   push(bytes: Uint8Array): void {
     let rest = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    if (this.#protocolDecoder === undefined)
+    if (this.#protocolDecoder === undefined) {
       this.#protocolDecoder =
         PostgresDecoder.detect(rest, this.#onMessage) ?? RedisDecoder.detect(rest, this.#onMessage);
+    }
     if (this.#protocolDecoder !== null) {
       this.#protocolDecoder.push(rest);
       return;
     }
-    while (rest.length > 0) rest = this.#remainingBodyBytes > 0 ? this.#readBody(rest) : this.#readHeaders(rest);
+    while (rest.length > 0) {
+      rest = this.#remainingBodyBytes > 0 ? this.#readBody(rest) : this.#readHeaders(rest);
+    }
   }
 
   /** Consumes the next message's headers and returns the remaining bytes. */
@@ -98,7 +101,9 @@ export class TrafficDecoder {
     this.#summary = method === undefined ? `${status} ` : `${method} ${path} `;
     this.#request = method === undefined ? [] : [`${method} ${path}`, parseHeaders(head)];
     this.#remainingBodyBytes = isLengthUnknown ? rest.length : Number(length ?? 0);
-    if (this.#remainingBodyBytes === 0) this.#emit();
+    if (this.#remainingBodyBytes === 0) {
+      this.#emit();
+    }
     return rest;
   }
 
@@ -106,8 +111,12 @@ export class TrafficDecoder {
   #readBody(bytes: Buffer): Buffer {
     const body = bytes.subarray(0, this.#remainingBodyBytes);
     this.#remainingBodyBytes -= body.length;
-    if (this.#summary.length < maxRedactedChars) this.#summary += body.toString('utf8', 0, maxRedactedChars);
-    if (this.#remainingBodyBytes === 0) this.#emit();
+    if (this.#summary.length < maxRedactedChars) {
+      this.#summary += body.toString('utf8', 0, maxRedactedChars);
+    }
+    if (this.#remainingBodyBytes === 0) {
+      this.#emit();
+    }
     return bytes.subarray(body.length);
   }
 
@@ -142,6 +151,8 @@ export function createTraceDecoder(
 
 /** The layer whose data a connection's trace shows. HTTPS to a stub is shown decrypted, and the hop from its proxy to the stub is left out. */
 export function tracedLayer({ local, remote }: Socket): 'tcp' | 'tls' | null {
-  if (local.host === remote.host && isOutsideHost(local.host)) return null;
+  if (local.host === remote.host && isOutsideHost(local.host)) {
+    return null;
+  }
   return [local, remote].some(({ host, port }) => port === 443 && isOutsideHost(host)) ? 'tls' : 'tcp';
 }

@@ -109,14 +109,21 @@ export function virtualClock(): VirtualClock {
         turnCleanup = pendingTurns.shift()?.() ?? null;
         return false;
       }
-      if (shouldStop()) return true;
+      if (shouldStop()) {
+        return true;
+      }
       const event = queue.peek();
-      if (event === undefined || event.timeNs > untilNs) return true;
+      if (event === undefined || event.timeNs > untilNs) {
+        return true;
+      }
       queue.pop();
       now = event.timeNs;
       eventCount += 1;
-      if (event.process === null) event.action?.();
-      else event.process.deliverEvent(event);
+      if (event.process === null) {
+        event.action?.();
+      } else {
+        event.process.deliverEvent(event);
+      }
     }
     return false;
   };
@@ -133,21 +140,32 @@ export function virtualClock(): VirtualClock {
       };
       const turn = (): void => {
         scheduledTurns -= 1;
-        if (resumeLoop !== scheduleTurns || holdCount > 0) return;
+        if (resumeLoop !== scheduleTurns || holdCount > 0) {
+          return;
+        }
         try {
           // The last turn of a batch runs no events and only cleans up after the previous one. Node may handle real I/O next, which must not run in
           // the context of a simulated process.
-          if (scheduledTurns === 0) endTurn();
-          else if (runTurn(untilNs, shouldStop)) end(resolve);
+          if (scheduledTurns === 0) {
+            endTurn();
+          } else if (runTurn(untilNs, shouldStop)) {
+            end(resolve);
+          }
         } catch (error) {
           end(() => reject(error));
         }
-        if (resumeLoop === scheduleTurns) scheduleTurns();
+        if (resumeLoop === scheduleTurns) {
+          scheduleTurns();
+        }
       };
       const scheduleTurns = (): void => {
         // Do not add event loop turns to a batch in progress. Node would handle real I/O between the old and new turns, with no cleanup turn before it.
-        if (scheduledTurns > 0) return;
-        for (; scheduledTurns < turnsPerBatch; scheduledTurns++) setImmediate(turn);
+        if (scheduledTurns > 0) {
+          return;
+        }
+        for (; scheduledTurns < turnsPerBatch; scheduledTurns++) {
+          setImmediate(turn);
+        }
       };
       resumeLoop = scheduleTurns;
       scheduleTurns();
@@ -179,7 +197,9 @@ export function virtualClock(): VirtualClock {
     },
     run: async (untilNs = Number.POSITIVE_INFINITY) => {
       await runEvents(untilNs, () => false);
-      if (Number.isFinite(untilNs)) now = Math.max(now, untilNs);
+      if (Number.isFinite(untilNs)) {
+        now = Math.max(now, untilNs);
+      }
     },
     drive: async (promise, untilNs = Number.POSITIVE_INFINITY) => {
       let settled = false;
@@ -189,14 +209,18 @@ export function virtualClock(): VirtualClock {
       void promise.then(settle, settle);
       hasPendingContinuations = true;
       await runEvents(untilNs, () => settled);
-      if (!settled) throw unsettledError(queue.size);
+      if (!settled) {
+        throw unsettledError(queue.size);
+      }
       return promise;
     },
     hold: () => {
       holdCount += 1;
       return () => {
         holdCount -= 1;
-        if (holdCount === 0) resumeLoop?.();
+        if (holdCount === 0) {
+          resumeLoop?.();
+        }
       };
     },
     eventCount: () => eventCount,
@@ -213,6 +237,8 @@ const turnsPerBatch = 64;
 const { setImmediate } = globalThis;
 
 function unsettledError(eventsLeft: number): ChaosError {
-  if (eventsLeft === 0) return new ChaosError('deadlock', 'deadlock: the promise is pending and no events are left');
+  if (eventsLeft === 0) {
+    return new ChaosError('deadlock', 'deadlock: the promise is pending and no events are left');
+  }
   return new ChaosError('virtual-timeout', 'the promise did not settle within the virtual time limit');
 }

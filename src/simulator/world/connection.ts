@@ -85,7 +85,9 @@ export class Endpoint implements Connection, PipeEnd {
     this.#ownerSets = ownerSets;
     this.#accept = accept;
     outbound.sender = this;
-    for (const endpoints of ownerSets) endpoints.add(this);
+    for (const endpoints of ownerSets) {
+      endpoints.add(this);
+    }
   }
 
   get isServer(): boolean {
@@ -106,11 +108,15 @@ export class Endpoint implements Connection, PipeEnd {
 
   write(...parts: readonly Uint8Array[]): void {
     const bytes = concatBytes(parts);
-    if (this.state !== 'closed' && bytes.length > 0) this.outbound.send(bytes);
+    if (this.state !== 'closed' && bytes.length > 0) {
+      this.outbound.send(bytes);
+    }
   }
 
   close(): void {
-    if (this.state === 'closed') return;
+    if (this.state === 'closed') {
+      return;
+    }
     this.detach(true);
     this.outbound.wire.schedule(0, () => this.process.deliver(() => this.#events?.closed(null)));
   }
@@ -122,15 +128,20 @@ export class Endpoint implements Connection, PipeEnd {
     server.outbound.receiver = this;
     this.outbound.open('establish');
     this.process.deliver(() => {
-      if (this.state === 'open') this.#events?.opened();
+      if (this.state === 'open') {
+        this.#events?.opened();
+      }
     });
   }
 
   /** Handles the next segment from the peer. */
   receive(segment: Segment): void {
     if (typeof segment === 'string') {
-      if (segment === 'end') this.process.deliver(() => this.destroy(null));
-      else this.#establish();
+      if (segment === 'end') {
+        this.process.deliver(() => this.destroy(null));
+      } else {
+        this.#establish();
+      }
     } else {
       this.process.deliver(() => this.#deliverBytes(segment));
     }
@@ -138,7 +149,9 @@ export class Endpoint implements Connection, PipeEnd {
 
   /** Closes the connection and reports `closed` to the process. Nothing more is sent. */
   destroy(error: ChaosError | null): void {
-    if (this.state === 'closed') return;
+    if (this.state === 'closed') {
+      return;
+    }
     this.detach(false);
     this.#events?.closed(error);
   }
@@ -150,9 +163,14 @@ export class Endpoint implements Connection, PipeEnd {
   detach(graceful: boolean): void {
     const wasOpen = this.state === 'open';
     this.state = 'closed';
-    for (const endpoints of this.#ownerSets) endpoints.delete(this);
-    if (graceful && wasOpen) this.outbound.send('end');
-    else this.outbound.drop();
+    for (const endpoints of this.#ownerSets) {
+      endpoints.delete(this);
+    }
+    if (graceful && wasOpen) {
+      this.outbound.send('end');
+    } else {
+      this.outbound.drop();
+    }
   }
 
   #establish(): void {
@@ -161,16 +179,24 @@ export class Endpoint implements Connection, PipeEnd {
     this.state = 'open';
     this.outbound.open();
     this.process.deliver(() => {
-      if (this.state === 'open') accept(this);
+      if (this.state === 'open') {
+        accept(this);
+      }
     });
   }
 
   #deliverBytes(bytes: Uint8Array): void {
-    if (this.state !== 'open') return;
+    if (this.state !== 'open') {
+      return;
+    }
     assert(this.#events !== null, 'the accept callback must call observe() synchronously');
     const split = this.outbound.wire.pickSplitOffset(bytes.length);
-    if (split > 0) this.#events.received(bytes.subarray(0, split));
-    if (this.#isOpen()) this.#events.received(split > 0 ? bytes.subarray(split) : bytes);
+    if (split > 0) {
+      this.#events.received(bytes.subarray(0, split));
+    }
+    if (this.#isOpen()) {
+      this.#events.received(split > 0 ? bytes.subarray(split) : bytes);
+    }
   }
 
   #isOpen(): boolean {
@@ -224,16 +250,24 @@ export class Pipe {
   }
 
   send(segment: Segment): void {
-    if (this.#state === 'dropped' || (this.#state === 'flowing' && this.#trySend(segment))) return;
+    if (this.#state === 'dropped' || (this.#state === 'flowing' && this.#trySend(segment))) {
+      return;
+    }
     this.#sendQueue.push(segment);
     this.bufferedBytes += sizeOf(segment);
-    if (this.#state === 'flowing') this.#stall();
+    if (this.#state === 'flowing') {
+      this.#stall();
+    }
   }
 
   /** Starts sending: `first`, if given, followed by everything written so far. */
   open(first?: Segment): void {
-    if (this.#state !== 'connecting') return;
-    if (first !== undefined) this.#sendQueue.unshift(first);
+    if (this.#state !== 'connecting') {
+      return;
+    }
+    if (first !== undefined) {
+      this.#sendQueue.unshift(first);
+    }
     this.#flush();
   }
 
@@ -252,8 +286,12 @@ export class Pipe {
   /** Lets the link's faults reset the connection, if this pipe carries its responses and both directions are silent. */
   resetIfIdle(): void {
     const requests = this.receiver?.outbound;
-    if (this.sender?.isServer !== true || requests === undefined || !this.#isIdle() || !requests.#isIdle()) return;
-    if (this.#link.degradation?.shouldResetIdle() !== true) return;
+    if (this.sender?.isServer !== true || requests === undefined || !this.#isIdle() || !requests.#isIdle()) {
+      return;
+    }
+    if (this.#link.degradation?.shouldResetIdle() !== true) {
+      return;
+    }
     this.drop();
     this.#resetBothEnds();
   }
@@ -261,7 +299,9 @@ export class Pipe {
   /** The outcome of a keepalive probe. Probes take no time and ignore random loss, so that they draw no random numbers. */
   probe(): 'acknowledged' | 'reset' | 'lost' {
     const isCut = this.#link.cutCount > 0 || this.#reverseLink.cutCount > 0;
-    if (isCut || !this.wire.isPowered(this.to)) return 'lost';
+    if (isCut || !this.wire.isPowered(this.to)) {
+      return 'lost';
+    }
     return this.receiver?.state === 'closed' ? 'reset' : 'acknowledged';
   }
 
@@ -282,12 +322,18 @@ export class Pipe {
       if (cutCount === 0 && this.sender?.isServer === true) {
         const earlierCount = degradation === this.#firstDegradation ? this.#responseCount++ : 0;
         const offset = degradation.sampleResetOffset(segment, earlierCount);
-        if (offset !== null) return this.#cutResponse(segment, offset);
+        if (offset !== null) {
+          return this.#cutResponse(segment, offset);
+        }
       }
-      if (!this.wire.retransmitsOnLoss) return this.#sendDegraded(segment, degradation);
+      if (!this.wire.retransmitsOnLoss) {
+        return this.#sendDegraded(segment, degradation);
+      }
     }
     const transitNs = this.#transmitInOrder(segment);
-    if (transitNs === lostTransmission) return false;
+    if (transitNs === lostTransmission) {
+      return false;
+    }
     this.wire.schedule(transitNs, () => this.#onArrival(segment));
     return true;
   }
@@ -295,10 +341,14 @@ export class Pipe {
   /** Delivers only the bytes before `offset` and resets the connection, at the time the response would have arrived. */
   #cutResponse(response: Uint8Array, offset: number): boolean {
     const transitNs = this.#transmitInOrder(response);
-    if (transitNs === lostTransmission) return false;
+    if (transitNs === lostTransmission) {
+      return false;
+    }
     this.drop();
     this.wire.schedule(transitNs, () => {
-      if (offset > 0 && this.receiver?.state === 'open') this.receiver.receive(response.subarray(0, offset));
+      if (offset > 0 && this.receiver?.state === 'open') {
+        this.receiver.receive(response.subarray(0, offset));
+      }
       this.#resetBothEnds();
     });
     return true;
@@ -319,22 +369,29 @@ export class Pipe {
    */
   #sendDegraded(message: Uint8Array, degradation: Degradation): boolean {
     const delays = this.#link.cutCount > 0 ? noDelays : degradation.sampleDelays(this.wire.nowNs());
-    if (delays === null) return true;
+    if (delays === null) {
+      return true;
+    }
     const transitNs = this.#transmitInOrder(message);
-    if (transitNs === lostTransmission) return false;
+    if (transitNs === lostTransmission) {
+      return false;
+    }
     const { reorderDelayNs, duplicateDelayNs } = delays;
     this.wire.schedule(transitNs, () =>
       reorderDelayNs > 0 ? this.#deliverLate(message, reorderDelayNs) : this.#onArrival(message),
     );
-    if (duplicateDelayNs > 0)
+    if (duplicateDelayNs > 0) {
       this.wire.schedule(transitNs + duplicateDelayNs, () => this.#deliverOutOfOrder(message.slice()));
+    }
     return true;
   }
 
   /** Sends a segment over the link. Returns its delay in nanoseconds, or `lostTransmission`. A segment never overtakes an earlier one. */
   #transmitInOrder(segment: Segment): number {
     const delayNs = this.wire.transmit(this.#link, kindOf(segment), sizeOf(segment));
-    if (delayNs === lostTransmission) return lostTransmission;
+    if (delayNs === lostTransmission) {
+      return lostTransmission;
+    }
     const now = this.wire.nowNs();
     this.#lastArrivalNs = Math.max(now + delayNs, this.#lastArrivalNs);
     return this.#lastArrivalNs - now;
@@ -344,13 +401,17 @@ export class Pipe {
   #deliverLate(message: Uint8Array, reorderDelayNs: number): void {
     const arrivalCount = this.#arrivalCount;
     this.wire.schedule(reorderDelayNs, () => {
-      if (this.#deliverOutOfOrder(message) && this.#arrivalCount > arrivalCount) this.#link.traffic.reordered += 1;
+      if (this.#deliverOutOfOrder(message) && this.#arrivalCount > arrivalCount) {
+        this.#link.traffic.reordered += 1;
+      }
     });
   }
 
   /** Delivers a message out of order. The message is not acknowledged, and is ignored if the connection has closed. */
   #deliverOutOfOrder(message: Uint8Array): boolean {
-    if (this.receiver?.state !== 'open') return false;
+    if (this.receiver?.state !== 'open') {
+      return false;
+    }
     this.receiver.receive(message);
     return true;
   }
@@ -359,13 +420,18 @@ export class Pipe {
     this.#arrivalCount += 1;
     const { receiver } = this;
     if (receiver === null || receiver.state === 'closed') {
-      if (!this.#replyWithReset() && this.#state === 'flowing') this.#stall();
+      if (!this.#replyWithReset() && this.#state === 'flowing') {
+        this.#stall();
+      }
       return;
     }
     receiver.receive(segment);
     const acknowledged = this.wire.transmit(this.#reverseLink, 'acknowledge', 0) !== lostTransmission;
-    if (acknowledged) this.acknowledgedNs = this.wire.nowNs();
-    else if (this.#state === 'flowing') this.#stall();
+    if (acknowledged) {
+      this.acknowledgedNs = this.wire.nowNs();
+    } else if (this.#state === 'flowing') {
+      this.#stall();
+    }
   }
 
   /**
@@ -373,9 +439,13 @@ export class Pipe {
    * off.
    */
   #replyWithReset(): boolean {
-    if (!this.wire.isPowered(this.#link.to)) return false;
+    if (!this.wire.isPowered(this.#link.to)) {
+      return false;
+    }
     const delayNs = this.wire.transmit(this.#reverseLink, 'reset', 0);
-    if (delayNs === lostTransmission) return false;
+    if (delayNs === lostTransmission) {
+      return false;
+    }
     this.wire.schedule(delayNs, () => this.#failSender('ECONNRESET', 'connection reset by peer'));
     return true;
   }
@@ -389,24 +459,34 @@ export class Pipe {
 
   /** Retransmits the first queued segment to probe whether the link works in both directions. */
   #retransmit(): void {
-    if (this.#state !== 'stalled') return;
+    if (this.#state !== 'stalled') {
+      return;
+    }
     if (this.wire.nowNs() - this.#stalledSinceNs >= this.wire.ackTimeoutNs) {
       this.#failSender('ETIMEDOUT', 'timed out waiting for an acknowledgement');
       return;
     }
     const delayNs = this.wire.transmit(this.#link, kindOf(this.#sendQueue[0]), sizeOf(this.#sendQueue[0]));
-    if (delayNs === lostTransmission) this.#backOff();
-    else this.wire.schedule(delayNs, () => this.#onRetransmission());
+    if (delayNs === lostTransmission) {
+      this.#backOff();
+    } else {
+      this.wire.schedule(delayNs, () => this.#onRetransmission());
+    }
   }
 
   #onRetransmission(): void {
     if (this.receiver === null || this.receiver.state === 'closed') {
-      if (!this.#replyWithReset()) this.#backOff();
+      if (!this.#replyWithReset()) {
+        this.#backOff();
+      }
       return;
     }
     const delayNs = this.wire.transmit(this.#reverseLink, 'acknowledge', 0);
-    if (delayNs === lostTransmission) this.#backOff();
-    else this.wire.schedule(delayNs, () => this.#state === 'stalled' && this.#flush());
+    if (delayNs === lostTransmission) {
+      this.#backOff();
+    } else {
+      this.wire.schedule(delayNs, () => this.#state === 'stalled' && this.#flush());
+    }
   }
 
   #backOff(): void {
@@ -433,7 +513,9 @@ export class Pipe {
     const link = this.#link;
     const { sender } = this;
     this.drop();
-    if (sender === null) return;
+    if (sender === null) {
+      return;
+    }
     const error = new ChaosError(code, `connection from ${link.from} to ${link.to}: ${message}`);
     sender.process.deliver(() => sender.destroy(error));
   }

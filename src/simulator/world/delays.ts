@@ -29,10 +29,14 @@ function sampleExponential(random: Random): number {
     let length = 1;
     for (let last = first; ; length++) {
       const next = random.fraction();
-      if (next >= last) break;
+      if (next >= last) {
+        break;
+      }
       last = next;
     }
-    if (length % 2 === 1) return failedAttempts + first;
+    if (length % 2 === 1) {
+      return failedAttempts + first;
+    }
   }
 }
 

@@ -32,13 +32,20 @@ export class ActiveDiskFaults {
 
   /** Randomly decides the extra delay for an operation starting now, and whether the operation fails. */
   sampleEffect(kind: DiskOperationKind): { readonly extraNs: number; readonly error: 'EIO' | null } {
-    if (this.#active.size === 0) return noEffect;
+    if (this.#active.size === 0) {
+      return noEffect;
+    }
     let extraNs = 0;
     let error: 'EIO' | null = null;
     for (const diskFault of this.#active.values()) {
-      if (diskFault.kind === 'full' || !diskFault.operations.includes(kind)) continue;
-      if (diskFault.kind === 'slow') extraNs += sampleDelayNs(diskFault.extra, this.#random);
-      else if (this.#random.fraction() < diskFault.ratio) error = diskFault.code;
+      if (diskFault.kind === 'full' || !diskFault.operations.includes(kind)) {
+        continue;
+      }
+      if (diskFault.kind === 'slow') {
+        extraNs += sampleDelayNs(diskFault.extra, this.#random);
+      } else if (this.#random.fraction() < diskFault.ratio) {
+        error = diskFault.code;
+      }
     }
     return { extraNs, error };
   }
@@ -46,7 +53,9 @@ export class ActiveDiskFaults {
   /** Throws ENOSPC if the disk is full. */
   checkSpace(): void {
     for (const { kind } of this.#active.values()) {
-      if (kind === 'full') throw new ChaosError('ENOSPC', 'ENOSPC: no space left on device');
+      if (kind === 'full') {
+        throw new ChaosError('ENOSPC', 'ENOSPC: no space left on device');
+      }
     }
   }
 }

@@ -128,14 +128,18 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
 
   let killPoint: { callsLeft: number; callName: string; readonly kill: (callName: string) => void } | null = null;
   const killIfDue = (): void => {
-    if (killPoint === null || killPoint.callsLeft > 0) return;
+    if (killPoint === null || killPoint.callsLeft > 0) {
+      return;
+    }
     const { callName, kill } = killPoint;
     killPoint = null;
     kill(callName);
   };
   /** Counts a mutating call, and returns true if it must have no effect because the call number set by `killAtCall` has been reached. */
   const isPastKillPoint = ({ kind, path }: DiskOperation): boolean => {
-    if (killPoint === null || readOnlyKinds.includes(kind)) return false;
+    if (killPoint === null || readOnlyKinds.includes(kind)) {
+      return false;
+    }
     killPoint.callsLeft -= 1;
     if (killPoint.callsLeft === 0) {
       killPoint.callName = `${kind} of ${path}`;
@@ -151,11 +155,15 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     counters.operations += 1;
     const finish = (): Outcome<T> => {
       const outcome = runOperation(operation, decision.error ?? error);
-      if (outcome.ok) return outcome;
+      if (outcome.ok) {
+        return outcome;
+      }
       const { code } = outcome.error;
       if (code === 'ENOSPC' || code === 'EIO') {
         errorCounts[code] += 1;
-        if (decision.error === null) injectedErrors.add(outcome.error);
+        if (decision.error === null) {
+          injectedErrors.add(outcome.error);
+        }
       }
       return outcome;
     };
@@ -164,11 +172,15 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   const executorFor =
     (process: VirtualProcess): DiskExecutor =>
     (operation, done) => {
-      if (!process.alive || isPastKillPoint(operation)) return;
+      if (!process.alive || isPastKillPoint(operation)) {
+        return;
+      }
       const { durationNs, isSlowed, finish } = startOperation(operation);
       const startNs = clock.nowNs();
       const end = (): void => {
-        if (!pendingCalls.delete(finish)) return;
+        if (!pendingCalls.delete(finish)) {
+          return;
+        }
         recordLatency(operation.kind, isSlowed, clock.nowNs() - startNs);
         const outcome = finish();
         process.deliver(() => done(outcome));
@@ -177,17 +189,27 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       clock.schedule(durationNs, end);
     };
   const performNow = <T>(process: VirtualProcess, operation: FileOperation<T>): T => {
-    if (process.alive && isPastKillPoint(operation)) killIfDue();
-    if (!process.alive) throw new ProcessExitError('the process has exited');
+    if (process.alive && isPastKillPoint(operation)) {
+      killIfDue();
+    }
+    if (!process.alive) {
+      throw new ProcessExitError('the process has exited');
+    }
     const { durationNs, isSlowed, finish } = startOperation(operation);
     recordLatency(operation.kind, isSlowed, durationNs);
     process.block(durationNs);
     const outcome = finish();
-    if (!outcome.ok) throw outcome.error;
+    if (!outcome.ok) {
+      throw outcome.error;
+    }
     return outcome.value;
   };
   const crash = (): void => {
-    for (const finish of pendingCalls.keys()) if (random.integer(0, 1) === 1) finish();
+    for (const finish of pendingCalls.keys()) {
+      if (random.integer(0, 1) === 1) {
+        finish();
+      }
+    }
     pendingCalls.clear();
   };
   return {
@@ -216,11 +238,17 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     impair: (fault, diskFault) => activeFaults.add(fault, diskFault),
     heal: (fault) => {
       activeFaults.remove(fault);
-      if (!activeFaults.isSlow) for (const { end } of slowedCalls()) clock.schedule(0, end);
+      if (!activeFaults.isSlow) {
+        for (const { end } of slowedCalls()) {
+          clock.schedule(0, end);
+        }
+      }
     },
     flipBit: (path, byteOffset, bit) => {
       const flipped = fileAt(root, path)?.flipBit(byteOffset, bit) ?? false;
-      if (flipped) counters.flippedBits += 1;
+      if (flipped) {
+        counters.flippedBits += 1;
+      }
       return flipped;
     },
     content: (path) => fileAt(root, path)?.content() ?? null,
@@ -231,8 +259,11 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     counters: () => ({ ...counters, refused: { ...errorCounts } }),
     isWaitingForSlowCall: () => slowedCalls().length > 0,
     isInjectedError: (error) => {
-      for (let cause: unknown = error; cause instanceof Error; cause = cause.cause)
-        if (injectedErrors.has(cause)) return true;
+      for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
+        if (injectedErrors.has(cause)) {
+          return true;
+        }
+      }
       return false;
     },
   };
@@ -260,7 +291,9 @@ function runOperation<T>({ kind, path, effect, onError }: FileOperation<T>, erro
   try {
     return success(effect());
   } catch (error) {
-    if (!(error instanceof ChaosError)) throw error;
+    if (!(error instanceof ChaosError)) {
+      throw error;
+    }
     const { code, message, remedy } = error;
     return failure(new ChaosError(code, `${kind} ${path}: ${message}`, { cause: error, remedy }));
   }
@@ -282,7 +315,9 @@ function diskPort(
   return {
     open: (path, done, access) =>
       call('open', path, done, () => {
-        if (access === 'read' && fileAt(root, path) === null) throw new ChaosError('ENOENT', 'no such file');
+        if (access === 'read' && fileAt(root, path) === null) {
+          throw new ChaosError('ENOENT', 'no such file');
+        }
         return createDiskFile(openFile(root, splitPath(path), checkSpace), path, perform, checkSpace);
       }),
     readFile: (path, done) => call('read', path, done, () => readFile(root, splitPath(path))),
@@ -298,17 +333,23 @@ function diskPort(
       const changeCount = directory?.changeCount ?? 0;
       call('sync-directory', path, done, () => {
         const inode = findDirectory(root, splitPath(path));
-        if (inode === directory) inode.markSynced(changeCount);
+        if (inode === directory) {
+          inode.markSynced(changeCount);
+        }
       });
     },
     lock: (path, done) =>
       call('lock', path, done, () => {
         const directory = findDirectory(root, splitPath(path));
-        if (locks.get(directory)?.process.alive) throw directoryInUse(path);
+        if (locks.get(directory)?.process.alive) {
+          throw directoryInUse(path);
+        }
         const lock = { process };
         locks.set(directory, lock);
         const unlock = (): void => {
-          if (locks.get(directory) === lock) locks.delete(directory);
+          if (locks.get(directory) === lock) {
+            locks.delete(directory);
+          }
         };
         return { release: (onReleased) => call('lock', path, onReleased, unlock) };
       }),
@@ -326,7 +367,9 @@ function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, c
   ): void => {
     const wasClosed = closed;
     const unlessClosed = (): T => {
-      if (wasClosed) throw new ChaosError('EBADF', 'the file is closed');
+      if (wasClosed) {
+        throw new ChaosError('EBADF', 'the file is closed');
+      }
       return effect();
     };
     perform({ kind, path, byteCount, effect: unlessClosed, onError }, done);
@@ -340,8 +383,12 @@ function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, c
       assert(Number.isSafeInteger(position) && position >= 0, () => `invalid file position: ${position}`);
       const written = bytes.slice();
       call('write', written.length, done, () => {
-        if (written.length === 0) return;
-        if (position + written.length > file.size) checkSpace();
+        if (written.length === 0) {
+          return;
+        }
+        if (position + written.length > file.size) {
+          checkSpace();
+        }
         file.applyChange({ kind: 'write', position, bytes: written });
       });
     },

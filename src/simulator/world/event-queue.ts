@@ -62,7 +62,9 @@ export class EventQueue {
 
   pop(): VirtualEvent | undefined {
     const first = this.#heap[0];
-    if (first !== undefined) this.remove(first);
+    if (first !== undefined) {
+      this.remove(first);
+    }
     return first;
   }
 
@@ -70,10 +72,15 @@ export class EventQueue {
     invariant(event.queue === this, 'the event is not in this queue');
     event.queue = null;
     const last = this.#heap.pop()!;
-    if (last === event) return;
+    if (last === event) {
+      return;
+    }
     const freedIndex = event.heapIndex;
-    if (freedIndex > 0 && isBefore(last, this.#heap[(freedIndex - 1) >> 1]!)) this.#siftUp(freedIndex, last);
-    else this.#siftDown(freedIndex, last);
+    if (freedIndex > 0 && isBefore(last, this.#heap[(freedIndex - 1) >> 1]!)) {
+      this.#siftUp(freedIndex, last);
+    } else {
+      this.#siftDown(freedIndex, last);
+    }
   }
 
   /** Sifts `event` up from the vacant index `freedIndex` until the heap order is restored. */
@@ -83,7 +90,9 @@ export class EventQueue {
     while (index > 0) {
       const parent = (index - 1) >> 1;
       const parentEvent = heap[parent]!;
-      if (isBefore(parentEvent, event)) break;
+      if (isBefore(parentEvent, event)) {
+        break;
+      }
       heap[index] = parentEvent;
       parentEvent.heapIndex = index;
       index = parent;
@@ -103,7 +112,9 @@ export class EventQueue {
         smaller = sibling;
         child += 1;
       }
-      if (isBefore(event, smaller)) break;
+      if (isBefore(event, smaller)) {
+        break;
+      }
       heap[index] = smaller;
       smaller.heapIndex = index;
       index = child;

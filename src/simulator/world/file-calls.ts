@@ -30,8 +30,12 @@ export function fileOperation<T>(
 export function openFile(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): StoredFile {
   const { directory, name } = parentOf(root, segments);
   const existing = directory.get(name);
-  if (existing instanceof StoredFile) return existing;
-  if (existing !== undefined) throw new ChaosError('EISDIR', 'is a directory');
+  if (existing instanceof StoredFile) {
+    return existing;
+  }
+  if (existing !== undefined) {
+    throw new ChaosError('EISDIR', 'is a directory');
+  }
   const file = new StoredFile();
   addEntry(directory, [name], file, checkSpace);
   return file;
@@ -39,7 +43,9 @@ export function openFile(root: StoredDirectory, segments: readonly string[], che
 
 export function readFile(root: StoredDirectory, segments: readonly string[]): Uint8Array | null {
   const existing = find(root, segments);
-  if (existing instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
+  if (existing instanceof StoredDirectory) {
+    throw new ChaosError('EISDIR', 'is a directory');
+  }
   return existing === undefined ? null : existing.content();
 }
 
@@ -47,10 +53,16 @@ export function makeDirectory(root: StoredDirectory, segments: readonly string[]
   let current = root;
   for (const name of segments) {
     const existing = current.get(name);
-    if (existing instanceof StoredFile) throw new ChaosError('EEXIST', 'file already exists');
-    if (existing === undefined) checkSpace();
+    if (existing instanceof StoredFile) {
+      throw new ChaosError('EEXIST', 'file already exists');
+    }
+    if (existing === undefined) {
+      checkSpace();
+    }
     const next = existing ?? new StoredDirectory();
-    if (existing === undefined) current.applyChange((entries) => entries.set(name, next));
+    if (existing === undefined) {
+      current.applyChange((entries) => entries.set(name, next));
+    }
     current = next;
   }
 }
@@ -60,14 +72,24 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
   const target = parentOf(root, to);
   const moved = findInode(source.directory, [source.name]);
   const replaced = target.directory.get(target.name);
-  if (replaced === moved) return;
+  if (replaced === moved) {
+    return;
+  }
   if (moved instanceof StoredDirectory) {
-    if (isWithin(from, to)) throw new ChaosError('EINVAL', 'cannot move a directory into itself');
-    if (replaced instanceof StoredFile) throw new ChaosError('ENOTDIR', 'cannot overwrite a file with a directory');
-    if (replaced !== undefined) assertEmpty(replaced);
+    if (isWithin(from, to)) {
+      throw new ChaosError('EINVAL', 'cannot move a directory into itself');
+    }
+    if (replaced instanceof StoredFile) {
+      throw new ChaosError('ENOTDIR', 'cannot overwrite a file with a directory');
+    }
+    if (replaced !== undefined) {
+      assertEmpty(replaced);
+    }
   } else if (replaced instanceof StoredDirectory) {
     // Linux reports ENOTEMPTY rather than EISDIR when a file is renamed onto a directory that contains it.
-    if (isWithin(to, from)) throw new ChaosError('ENOTEMPTY', 'directory not empty');
+    if (isWithin(to, from)) {
+      throw new ChaosError('ENOTEMPTY', 'directory not empty');
+    }
     throw new ChaosError('EISDIR', 'cannot overwrite a directory with a file');
   }
   if (source.directory === target.directory) {
@@ -97,7 +119,9 @@ function isWithin(directory: readonly string[], path: readonly string[]): boolea
 }
 
 function assertEmpty(directory: StoredDirectory): void {
-  if (directory.list().length > 0) throw new ChaosError('ENOTEMPTY', 'the directory is not empty');
+  if (directory.list().length > 0) {
+    throw new ChaosError('ENOTEMPTY', 'the directory is not empty');
+  }
 }
 
 /** Creates the directory entry for a new file or directory. */
@@ -108,7 +132,9 @@ export function addEntry(
   checkSpace: () => void,
 ): void {
   const { directory, name } = parentOf(root, segments);
-  if (directory.get(name) !== undefined) throw new ChaosError('EEXIST', 'file already exists');
+  if (directory.get(name) !== undefined) {
+    throw new ChaosError('EEXIST', 'file already exists');
+  }
   checkSpace();
   directory.applyChange((entries) => entries.set(name, inode));
 }
@@ -116,8 +142,9 @@ export function addEntry(
 /** Creates a hard link. */
 export function link(root: StoredDirectory, file: Inode, to: readonly string[], checkSpace: () => void): void {
   const { directory, name } = parentOf(root, to);
-  if (file instanceof StoredDirectory && directory.get(name) === undefined)
+  if (file instanceof StoredDirectory && directory.get(name) === undefined) {
     throw new ChaosError('EPERM', 'cannot hard-link a directory');
+  }
   addEntry(root, to, file, checkSpace);
 }
 
@@ -129,16 +156,22 @@ export function removeDirectory(root: StoredDirectory, segments: readonly string
 
 export function remove(root: StoredDirectory, segments: readonly string[]): void {
   const { directory, name } = parentOf(root, segments);
-  if (findInode(directory, [name]) instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
+  if (findInode(directory, [name]) instanceof StoredDirectory) {
+    throw new ChaosError('EISDIR', 'is a directory');
+  }
   directory.applyChange((entries) => entries.delete(name));
 }
 
 /** The file or directory at a path. Throws ENOENT or ENOTDIR. */
 export function findInode(root: StoredDirectory, segments: readonly string[]): Inode {
-  if (segments.length === 0) return root;
+  if (segments.length === 0) {
+    return root;
+  }
   const { directory, name } = parentOf(root, segments);
   const existing = directory.get(name);
-  if (existing === undefined) throw new ChaosError('ENOENT', 'no such file');
+  if (existing === undefined) {
+    throw new ChaosError('ENOENT', 'no such file');
+  }
   return existing;
 }
 
@@ -147,13 +180,17 @@ export function parentOf(
   segments: readonly string[],
 ): { directory: StoredDirectory; name: string } {
   const name = segments.at(-1);
-  if (name === undefined) throw new ChaosError('EISDIR', 'is the root directory');
+  if (name === undefined) {
+    throw new ChaosError('EISDIR', 'is the root directory');
+  }
   return { directory: findDirectory(root, segments.slice(0, -1)), name };
 }
 
 export function splitPath(path: string): readonly string[] {
   const segments = splitDiskPath(path);
-  if (!segments.ok) throw segments.error;
+  if (!segments.ok) {
+    throw segments.error;
+  }
   return segments.value;
 }
 

@@ -32,7 +32,9 @@ export class FileStore {
 
   statusOf(inode: Inode): FileStatus {
     const status = this.#statusOf(inode);
-    if (inode instanceof StoredFile) status.bytes = inode.size;
+    if (inode instanceof StoredFile) {
+      status.bytes = inode.size;
+    }
     return { ...status };
   }
 
@@ -63,12 +65,16 @@ export class FileStore {
   }
 
   provide(path: string, image: DiskImage): void {
-    if (this.#preloadedPaths.has(path)) return;
+    if (this.#preloadedPaths.has(path)) {
+      return;
+    }
     this.#preloadedPaths.add(path);
     const names = splitPath(path);
     let current: Inode = this.root;
     for (const [index, name] of names.entries()) {
-      if (!(current instanceof StoredDirectory)) return;
+      if (!(current instanceof StoredDirectory)) {
+        return;
+      }
       const isLast = index === names.length - 1;
       current = current.get(name) ?? current.preload(name, isLast ? image : { kind: 'directory', list: () => [] });
     }
@@ -117,7 +123,9 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
   const descriptors = new Map<number, Descriptor>();
   const getDescriptor = (fd: number): Descriptor => {
     const descriptor = descriptors.get(fd);
-    if (descriptor === undefined) throw new ChaosError('EBADF', 'bad file descriptor');
+    if (descriptor === undefined) {
+      throw new ChaosError('EBADF', 'bad file descriptor');
+    }
     return descriptor;
   };
   const locate = (file: string | number): Inode =>
@@ -150,19 +158,27 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
       fileOperation('open', path, (): number => {
         const names = splitPath(path);
         const existing = names.length === 0 ? root : parentOf(root, names).directory.get(names.at(-1) ?? '');
-        if (existing === undefined && !flags.create) throw new ChaosError('ENOENT', 'no such file');
-        if (existing !== undefined && flags.create && flags.exclusive)
+        if (existing === undefined && !flags.create) {
+          throw new ChaosError('ENOENT', 'no such file');
+        }
+        if (existing !== undefined && flags.create && flags.exclusive) {
           throw new ChaosError('EEXIST', 'file already exists');
-        if (existing instanceof StoredDirectory && (flags.write || flags.create))
+        }
+        if (existing instanceof StoredDirectory && (flags.write || flags.create)) {
           throw new ChaosError('EISDIR', 'is a directory');
+        }
         const inode = existing ?? create(path, flags.mode);
-        if (flags.orderedWrites === true && inode instanceof StoredFile) inode.preservesOrder = true;
+        if (flags.orderedWrites === true && inode instanceof StoredFile) {
+          inode.preservesOrder = true;
+        }
         if (flags.truncate && inode instanceof StoredFile && inode.size > 0) {
           inode.applyChange({ kind: 'truncate', length: 0 });
           markModified(inode);
         }
         let fd = 3;
-        while (descriptors.has(fd)) fd += 1;
+        while (descriptors.has(fd)) {
+          fd += 1;
+        }
         descriptors.set(fd, { inode, flags, path, position: 0 });
         return fd;
       }),
@@ -174,11 +190,17 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
     read: (fd, position, length) =>
       fileOperation('read', pathOf(fd), (): Uint8Array => {
         const file = getDescriptor(fd);
-        if (!file.flags.read) throw new ChaosError('EBADF', 'the file is not open for reading');
-        if (file.inode instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
+        if (!file.flags.read) {
+          throw new ChaosError('EBADF', 'the file is not open for reading');
+        }
+        if (file.inode instanceof StoredDirectory) {
+          throw new ChaosError('EISDIR', 'is a directory');
+        }
         const start = position ?? file.position;
         const bytes = file.inode.content(start, start + length);
-        if (position === null) file.position += bytes.length;
+        if (position === null) {
+          file.position += bytes.length;
+        }
         return bytes;
       }),
     write: (fd, position, bytes) => {
@@ -186,16 +208,23 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
       const effect = (): number => {
         const file = getDescriptor(fd);
         const { inode, flags } = file;
-        if (!flags.write || inode instanceof StoredDirectory)
+        if (!flags.write || inode instanceof StoredDirectory) {
           throw new ChaosError('EBADF', 'the file is not open for writing');
+        }
         const start = flags.append ? inode.size : (position ?? file.position);
         if (copy.length > 0) {
-          if (start + copy.length > inode.size) checkSpace();
+          if (start + copy.length > inode.size) {
+            checkSpace();
+          }
           inode.applyChange({ kind: 'write', position: start, bytes: copy });
-          if (flags.sync) inode.markSynced(inode.changeCount);
+          if (flags.sync) {
+            inode.markSynced(inode.changeCount);
+          }
           markModified(inode);
         }
-        if (position === null) file.position = start + copy.length;
+        if (position === null) {
+          file.position = start + copy.length;
+        }
         return copy.length;
       };
       const kind = descriptors.get(fd)?.flags.sync === true ? 'fdatasync' : 'write';
@@ -204,9 +233,12 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
     truncate: (fd, length) =>
       fileOperation('truncate', pathOf(fd), (): void => {
         const { inode, flags } = getDescriptor(fd);
-        if (!flags.write || inode instanceof StoredDirectory)
+        if (!flags.write || inode instanceof StoredDirectory) {
           throw new ChaosError('EINVAL', 'the file is not open for writing');
-        if (length > inode.size) checkSpace();
+        }
+        if (length > inode.size) {
+          checkSpace();
+        }
         inode.applyChange({ kind: 'truncate', length });
         markModified(inode);
       }),
@@ -224,7 +256,9 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
           inode?.markSynced(changeCount);
         },
         onError: () => {
-          if (inode instanceof StoredFile) inode.markSyncFailed(changeCount);
+          if (inode instanceof StoredFile) {
+            inode.markSyncFailed(changeCount);
+          }
         },
       };
     },
@@ -238,7 +272,9 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
       }),
     makeDirectory: (path, mode) =>
       fileOperation('make-directory', path, (): void => {
-        if (splitPath(path).length === 0) throw new ChaosError('EEXIST', 'the root directory already exists');
+        if (splitPath(path).length === 0) {
+          throw new ChaosError('EEXIST', 'the root directory already exists');
+        }
         const directory = new StoredDirectory();
         updateParent(path, () => addEntry(root, splitPath(path), directory, checkSpace));
         markCreated(directory, mode);

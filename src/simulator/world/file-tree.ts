@@ -56,7 +56,9 @@ export class StoredFile {
   }
 
   #loadImage(): void {
-    if (this.#image === null) return;
+    if (this.#image === null) {
+      return;
+    }
     const original = this.#image.read();
     this.#image = null;
     this.#cached = new GrowableBytes(original);
@@ -65,7 +67,9 @@ export class StoredFile {
 
   /** Marks the first `count` changes as durable. */
   markSynced(count: number): void {
-    for (const change of this.#takeUnsynced(count)) this.#durable.apply(change);
+    for (const change of this.#takeUnsynced(count)) {
+      this.#durable.apply(change);
+    }
   }
 
   /**
@@ -83,13 +87,19 @@ export class StoredFile {
   flipBit(byteOffset: number, bit: number): boolean {
     assert(Number.isInteger(bit) && bit >= 0 && bit < 8, () => `bit index must be 0 to 7, got ${bit}`);
     this.#loadImage();
-    if (!this.#cached.flipBit(byteOffset, bit)) return false;
+    if (!this.#cached.flipBit(byteOffset, bit)) {
+      return false;
+    }
     this.#durable.flipBit(byteOffset, bit);
     for (const change of this.#unsynced) {
-      if (change.kind !== 'write') continue;
+      if (change.kind !== 'write') {
+        continue;
+      }
       const offset = byteOffset - change.position;
       const byte = change.bytes[offset];
-      if (byte !== undefined) change.bytes[offset] = byte ^ (1 << bit);
+      if (byte !== undefined) {
+        change.bytes[offset] = byte ^ (1 << bit);
+      }
     }
     return true;
   }
@@ -97,7 +107,9 @@ export class StoredFile {
   /** Simulates a power loss for this file. Adds the lost and torn writes to `loss`. */
   losePower(random: Random, loss: PowerLossStats): void {
     // Draw no random numbers for an unmodified file. Otherwise files that the run never uses would shift the random sequence for the other files.
-    if (this.#isUnmodified) return;
+    if (this.#isUnmodified) {
+      return;
+    }
     const keepPercent = random.pick([0, 50, 100]);
     const changes = this.#takeUnsynced(this.changeCount).map(splitIntoSectors);
     let prefixLength = this.preservesOrder && keepPercent === 50 ? random.integer(0, changes.flat().length) : null;
@@ -106,12 +118,17 @@ export class StoredFile {
     for (const parts of changes) {
       let survivorCount = 0;
       for (const part of parts) {
-        if (!survives()) continue;
+        if (!survives()) {
+          continue;
+        }
         this.#durable.apply(part);
         survivorCount += 1;
       }
-      if (survivorCount === 0) loss.lost += 1;
-      else if (survivorCount < parts.length) loss.torn += 1;
+      if (survivorCount === 0) {
+        loss.lost += 1;
+      } else if (survivorCount < parts.length) {
+        loss.torn += 1;
+      }
     }
     this.#cached = new GrowableBytes(this.#durable.content());
   }
@@ -137,7 +154,9 @@ export type FileChange =
   | { readonly kind: 'truncate'; readonly length: number };
 
 function splitIntoSectors(change: FileChange): readonly FileChange[] {
-  if (change.kind === 'truncate') return [change];
+  if (change.kind === 'truncate') {
+    return [change];
+  }
   const { position, bytes } = change;
   const sectors: FileChange[] = [];
   for (let start = 0; start < bytes.length; ) {
@@ -171,17 +190,23 @@ class GrowableBytes {
 
   flipBit(byteOffset: number, bit: number): boolean {
     const byte = byteOffset < this.#length ? this.#bytes[byteOffset] : undefined;
-    if (byte === undefined) return false;
+    if (byte === undefined) {
+      return false;
+    }
     this.apply({ kind: 'write', position: byteOffset, bytes: Uint8Array.of(byte ^ (1 << bit)) });
     return true;
   }
 
   apply(change: FileChange): void {
-    if (this.#isShared) this.#bytes = this.#bytes.slice();
+    if (this.#isShared) {
+      this.#bytes = this.#bytes.slice();
+    }
     this.#isShared = false;
     if (change.kind === 'write') {
       const end = change.position + change.bytes.length;
-      if (end > this.#length) this.#resize(end);
+      if (end > this.#length) {
+        this.#resize(end);
+      }
       this.#bytes.set(change.bytes, change.position);
     } else {
       this.#resize(change.length);
@@ -194,7 +219,9 @@ class GrowableBytes {
       larger.set(this.#bytes);
       this.#bytes = larger;
     }
-    if (length < this.#length) this.#bytes.fill(0, length, this.#length);
+    if (length < this.#length) {
+      this.#bytes.fill(0, length, this.#length);
+    }
     this.#length = length;
   }
 }
@@ -260,7 +287,9 @@ export class StoredDirectory {
   #loadImage(): void {
     const image = this.#image;
     this.#image = null;
-    for (const [name, childImage] of image?.list() ?? []) this.preload(name, childImage);
+    for (const [name, childImage] of image?.list() ?? []) {
+      this.preload(name, childImage);
+    }
   }
 
   /** Returns all files and directories that are linked here now or could reappear after a power loss. */
@@ -269,7 +298,9 @@ export class StoredDirectory {
     const all = new Set(names.values());
     for (const { apply } of this.#unsynced) {
       apply(names);
-      for (const inode of names.values()) all.add(inode);
+      for (const inode of names.values()) {
+        all.add(inode);
+      }
     }
     return all;
   }
@@ -300,10 +331,14 @@ export class StoredDirectory {
 
   /** Chooses the unsynced changes that survive, and adds them to `survivors`. */
   pickSurvivors(random: Random, survivors: Set<DirectoryChange>): void {
-    if (this.#isUnmodified) return;
+    if (this.#isUnmodified) {
+      return;
+    }
     const keepPercent = random.pick([0, 50, 100]);
     for (const change of this.#unsynced) {
-      if (random.integer(1, 100) > keepPercent) continue;
+      if (random.integer(1, 100) > keepPercent) {
+        continue;
+      }
       survivors.add(change);
       change.beforeSync();
     }
@@ -312,8 +347,11 @@ export class StoredDirectory {
   /** Simulates a power loss for this directory. Only the unsynced changes in `survivors` survive; the rest are counted in `loss`. */
   losePower(survivors: ReadonlySet<DirectoryChange>, loss: PowerLossStats): void {
     for (const change of this.#unsynced) {
-      if (survivors.has(change)) change.apply(this.#durable);
-      else loss.lost += 1;
+      if (survivors.has(change)) {
+        change.apply(this.#durable);
+      } else {
+        loss.lost += 1;
+      }
     }
     this.#flushedCount += this.#unsynced.length;
     this.#unsynced = [];
@@ -326,21 +364,37 @@ export class StoredDirectory {
 export function losePower(root: StoredDirectory, random: Random): PowerLossStats {
   const loss = { lost: 0, torn: 0 };
   const all = new Set<Inode>([root]);
-  for (const inode of all) if (inode instanceof StoredDirectory) for (const child of inode.children()) all.add(child);
+  for (const inode of all) {
+    if (inode instanceof StoredDirectory) {
+      for (const child of inode.children()) {
+        all.add(child);
+      }
+    }
+  }
   const directories = [...all].filter((inode) => inode instanceof StoredDirectory);
   // Choose the survivors in all directories before discarding anything. Keeping one half of a cross-directory rename can force the other half to be
   // kept too.
   const survivors = new Set<DirectoryChange>();
-  for (const directory of directories) directory.pickSurvivors(random, survivors);
-  for (const directory of directories) directory.losePower(survivors, loss);
-  for (const inode of all) if (inode instanceof StoredFile) inode.losePower(random, loss);
+  for (const directory of directories) {
+    directory.pickSurvivors(random, survivors);
+  }
+  for (const directory of directories) {
+    directory.losePower(survivors, loss);
+  }
+  for (const inode of all) {
+    if (inode instanceof StoredFile) {
+      inode.losePower(random, loss);
+    }
+  }
   return loss;
 }
 
 /** Returns the file or directory at a path relative to `root`, or undefined if there is none. */
 export function find(root: StoredDirectory, names: readonly string[]): Inode | undefined {
   let current: Inode | undefined = root;
-  for (const name of names) current = current instanceof StoredDirectory ? current.get(name) : undefined;
+  for (const name of names) {
+    current = current instanceof StoredDirectory ? current.get(name) : undefined;
+  }
   return current;
 }
 
@@ -349,8 +403,12 @@ export function findDirectory(root: StoredDirectory, names: readonly string[]): 
   let current = root;
   for (const name of names) {
     const entry = current.get(name);
-    if (entry === undefined) throw new ChaosError('ENOENT', 'no such directory');
-    if (entry instanceof StoredFile) throw new ChaosError('ENOTDIR', 'not a directory');
+    if (entry === undefined) {
+      throw new ChaosError('ENOENT', 'no such directory');
+    }
+    if (entry instanceof StoredFile) {
+      throw new ChaosError('ENOTDIR', 'not a directory');
+    }
     current = entry;
   }
   return current;

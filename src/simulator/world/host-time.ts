@@ -40,11 +40,15 @@ export class HostTime {
    */
   timerDueNs(trueNs: number, delayMs: number): number {
     const delayNs = Math.ceil(delayMs * nsPerMs);
-    if (this.#rate === 1) return trueNs + delayNs;
+    if (this.#rate === 1) {
+      return trueNs + delayNs;
+    }
     const dueNs = this.nowNs(trueNs) + delayNs;
     let fireNs = trueNs + Math.ceil(delayNs / this.#rate);
     // Rounding may leave the result a few nanoseconds early. Advance it until the host's clock shows that the full delay has passed.
-    while (this.nowNs(fireNs) < dueNs) fireNs += 1;
+    while (this.nowNs(fireNs) < dueNs) {
+      fireNs += 1;
+    }
     return fireNs;
   }
 }

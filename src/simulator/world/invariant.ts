@@ -5,5 +5,7 @@ export class SimulatorError extends AssertionError {}
 
 /** Like `assert`, but for conditions that no simulated program can break. Throws a SimulatorError, which ends the simulation. */
 export function invariant(condition: unknown, message: string | (() => string)): asserts condition {
-  if (!condition) throw new SimulatorError(typeof message === 'string' ? message : message());
+  if (!condition) {
+    throw new SimulatorError(typeof message === 'string' ? message : message());
+  }
 }

@@ -66,7 +66,9 @@ export class VirtualLink {
 
   #combine(): void {
     const conditions = [...this.#conditions.values()];
-    if (conditions.every((condition) => condition.bandwidthBytesPerS === undefined)) this.queueEndNs = 0;
+    if (conditions.every((condition) => condition.bandwidthBytesPerS === undefined)) {
+      this.queueEndNs = 0;
+    }
     this.degradation = conditions.length === 0 ? null : new Degradation(conditions, this);
   }
 }
@@ -94,7 +96,9 @@ export class Degradation {
   /** Adds a transmission to the bandwidth queue. Returns the delay that the link's conditions add to the network latency. */
   extraDelayNs(nowNs: number, byteCount: number): number {
     let extraNs = this.#queueDelayNs(nowNs, byteCount);
-    for (const delays of this.#condition.delays) extraNs += sampleDelayNs(delays, this.#link.random);
+    for (const delays of this.#condition.delays) {
+      extraNs += sampleDelayNs(delays, this.#link.random);
+    }
     if (extraNs > 0) {
       this.#link.traffic.delayed += 1;
       this.#link.traffic.delayedNs += extraNs;
@@ -114,7 +118,9 @@ export class Degradation {
     const duplicateDelayNs = this.#chance(this.#condition.duplicateRatio)
       ? this.#link.random.integer(1, maxDuplicateDelayNs)
       : 0;
-    if (duplicateDelayNs > 0) traffic.duplicated += 1;
+    if (duplicateDelayNs > 0) {
+      traffic.duplicated += 1;
+    }
     return {
       reorderDelayNs: this.#chance(this.#condition.reorderRatio) ? this.#sampleReorderDelayNs() : 0,
       duplicateDelayNs,
@@ -136,8 +142,12 @@ export class Degradation {
       traffic.lost += 1;
       return null;
     }
-    if (this.#chance(this.#condition.duplicateRatio)) traffic.duplicated += 1;
-    if (!this.#chance(this.#condition.reorderRatio)) return 0;
+    if (this.#chance(this.#condition.duplicateRatio)) {
+      traffic.duplicated += 1;
+    }
+    if (!this.#chance(this.#condition.reorderRatio)) {
+      return 0;
+    }
     traffic.reordered += 1;
     return Math.min(maxSegmentDelayNs, this.#sampleReorderDelayNs());
   }
@@ -148,10 +158,18 @@ export class Degradation {
    */
   sampleResetOffset(response: Uint8Array, earlierCount: number): number | null {
     const { from, random } = this.#link;
-    if (this.#resets('drop-responses')) return 0;
-    if (earlierCount < handshakeResponseCount && this.#resets('reset-handshakes')) return 0;
-    if (this.#acknowledgesCommit?.(from, response) === true && this.#resets('drop-commits')) return 0;
-    if (response.length < 2 || !this.#resets('cut-responses')) return null;
+    if (this.#resets('drop-responses')) {
+      return 0;
+    }
+    if (earlierCount < handshakeResponseCount && this.#resets('reset-handshakes')) {
+      return 0;
+    }
+    if (this.#acknowledgesCommit?.(from, response) === true && this.#resets('drop-commits')) {
+      return 0;
+    }
+    if (response.length < 2 || !this.#resets('cut-responses')) {
+      return null;
+    }
     // A reset right after a whole response is the only one that loses the next request, such as a COMMIT.
     return random.integer(1, 3) === 1 ? response.length : random.integer(1, response.length - 1);
   }
@@ -161,7 +179,9 @@ export class Degradation {
   }
 
   #resets(fault: ResetFault): boolean {
-    if (!this.#chance(this.#condition.resetRatios[fault])) return false;
+    if (!this.#chance(this.#condition.resetRatios[fault])) {
+      return false;
+    }
     this.#link.traffic[fault] += 1;
     return true;
   }
@@ -173,7 +193,9 @@ export class Degradation {
 
   #queueDelayNs(nowNs: number, byteCount: number): number {
     const { bandwidthBytesPerS } = this.#condition;
-    if (bandwidthBytesPerS === Infinity) return 0;
+    if (bandwidthBytesPerS === Infinity) {
+      return 0;
+    }
     const link = this.#link;
     link.queueEndNs = Math.max(nowNs, link.queueEndNs) + Math.ceil((byteCount * 1e9) / bandwidthBytesPerS);
     return link.queueEndNs - nowNs;

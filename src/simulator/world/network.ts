@@ -133,12 +133,18 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
   /** Decides when a transmission arrives. All transmissions pass through here. */
   const transmit = (link: VirtualLink, kind: TransmissionKind, byteCount: number): number => {
     const { traffic, degradation } = link;
-    if (!isPowered(link.from)) return lostTransmission;
+    if (!isPowered(link.from)) {
+      return lostTransmission;
+    }
     traffic.sent += 1;
     const delayNs = link.cutCount > 0 ? lostTransmission : decide(link, kind, byteCount);
-    if (delayNs === lostTransmission) traffic.dropped += 1;
+    if (delayNs === lostTransmission) {
+      traffic.dropped += 1;
+    }
     // Acknowledgements are modelled as instantaneous, so they are exempt from the delays that faults add.
-    if (degradation === null || delayNs === lostTransmission || kind === 'acknowledge') return delayNs;
+    if (degradation === null || delayNs === lostTransmission || kind === 'acknowledge') {
+      return delayNs;
+    }
     return delayNs + degradation.extraDelayNs(clock.nowNs(), byteCount);
   };
 
@@ -166,7 +172,9 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     retransmitsOnLoss: true,
     transmit: (link, kind, byteCount) => {
       const { degradation } = link;
-      if (link.from === link.to) return kind === 'acknowledge' || kind === 'establish' ? 0 : loopbackNs;
+      if (link.from === link.to) {
+        return kind === 'acknowledge' || kind === 'establish' ? 0 : loopbackNs;
+      }
       const isExempt = degradation === null || link.cutCount > 0 || kind === 'acknowledge';
       const reorderDelayNs = isExempt ? 0 : degradation.sampleSegmentDelayNs();
       const delayNs = reorderDelayNs === null ? lostTransmission : transmit(link, kind, byteCount);
@@ -196,15 +204,23 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     const host = hostOf(name);
     host.listeners.clear();
     host.sockets.closeAll(graceful);
-    for (const endpoint of [...host.endpoints]) endpoint.detach(graceful);
+    for (const endpoint of [...host.endpoints]) {
+      endpoint.detach(graceful);
+    }
   };
 
   /** Exposes a link's idle connections to its faults, at intervals, for as long as the condition lasts. */
   const sweepIdle = (link: VirtualLink, condition: LinkCondition): void =>
     clock.schedule(idleMs * 1e6, () => {
-      if (!link.isDegradedBy(condition)) return;
+      if (!link.isDegradedBy(condition)) {
+        return;
+      }
       const { endpoints, sockets } = hostOf(link.from);
-      for (const { outbound } of [...endpoints, ...sockets.ends]) if (outbound.to === link.to) outbound.resetIfIdle();
+      for (const { outbound } of [...endpoints, ...sockets.ends]) {
+        if (outbound.to === link.to) {
+          outbound.resetIfIdle();
+        }
+      }
       sweepIdle(link, condition);
     });
 
@@ -222,7 +238,9 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     const host = hostOf(name);
     return {
       listen: (address, accept, done) => {
-        if (!process.alive) return;
+        if (!process.alive) {
+          return;
+        }
         const outcome = bind(host, name, process, address, accept);
         clock.schedule(0, () => process.deliver(() => done(outcome)));
       },
@@ -231,7 +249,9 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
         const client = new Endpoint(new Pipe(wire, route.forward, route.reverse), process, [host.endpoints], null);
         client.observe(events);
         // A dead process cannot open connections, so close its endpoint immediately.
-        if (!process.alive) client.detach(false);
+        if (!process.alive) {
+          client.detach(false);
+        }
         openConnection(wire, route, client, route.target?.listeners, connectTimeoutNs);
         return client;
       },
@@ -248,7 +268,9 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
         const pipe = new Pipe(socketWire, route.forward, route.reverse);
         const client = sockets.client(pipe, process, { host: route.forward.to, port: address.port });
         client.observe(events);
-        if (!process.alive) client.detach(false);
+        if (!process.alive) {
+          client.detach(false);
+        }
         const table = route.target?.sockets;
         const listeners = route.forward.to === name ? table?.listeners : table?.publicListeners;
         openConnection(socketWire, route, client, listeners, connectTimeoutNs);
@@ -277,7 +299,9 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     },
     degrade: (fault, from, to, condition) => {
       linkOf(from, to).degrade(fault, condition);
-      if (condition.resetRatios?.['reset-idle'] !== undefined) sweepIdle(linkOf(from, to), condition);
+      if (condition.resetRatios?.['reset-idle'] !== undefined) {
+        sweepIdle(linkOf(from, to), condition);
+      }
     },
     restore: (fault, from, to) => linkOf(from, to).restore(fault),
     traffic: (from, to) => ({ ...linkOf(from, to).traffic }),
@@ -302,17 +326,25 @@ function bind(
 ): Outcome<Listener> {
   const fail = (code: string, reason: string): Outcome<Listener> =>
     failure(new ChaosError(code, `listen on ${formatAddress(address)} at ${name}: ${reason}`));
-  if (address.host !== name && address.host !== '0.0.0.0') return fail('EADDRNOTAVAIL', 'address not available');
+  if (address.host !== name && address.host !== '0.0.0.0') {
+    return fail('EADDRNOTAVAIL', 'address not available');
+  }
   const port = address.port === 0 ? host.nextFreePort++ : address.port;
   invariant(port <= maxPort, 'no ephemeral ports left');
-  if (host.listeners.has(port)) return fail('EADDRINUSE', 'the port is in use');
+  if (host.listeners.has(port)) {
+    return fail('EADDRINUSE', 'the port is in use');
+  }
   const accepted = new Set<Endpoint>();
   const ownerSets = [host.endpoints, accepted];
   const listener = { createServerEnd: (outbound: Pipe) => new Endpoint(outbound, process, ownerSets, accept) };
   host.listeners.set(port, listener);
   const close = (): void => {
-    if (host.listeners.get(port) === listener) host.listeners.delete(port);
-    for (const endpoint of [...accepted]) endpoint.close();
+    if (host.listeners.get(port) === listener) {
+      host.listeners.delete(port);
+    }
+    for (const endpoint of [...accepted]) {
+      endpoint.close();
+    }
   };
   return success({ address: { host: address.host, port }, close });
 }
@@ -334,7 +366,9 @@ function openConnection<End extends ClientEnd>(
     client.process.deliver(() => client.destroy(error));
   };
   const sendSyn = (): void => {
-    if (client.state !== 'connecting') return;
+    if (client.state !== 'connecting') {
+      return;
+    }
     if (wire.nowNs() >= deadlineNs) {
       fail('ETIMEDOUT', 'connection timed out');
       return;
@@ -344,8 +378,11 @@ function openConnection<End extends ClientEnd>(
       return;
     }
     const delayNs = wire.transmit(route.forward, 'connect', 0);
-    if (delayNs === lostTransmission) retrySyn();
-    else wire.schedule(delayNs, onSyn);
+    if (delayNs === lostTransmission) {
+      retrySyn();
+    } else {
+      wire.schedule(delayNs, onSyn);
+    }
   };
   const retrySyn = (): void => {
     wire.schedule(Math.max(0, Math.min(retryDelayNs, deadlineNs - wire.nowNs())), sendSyn);
@@ -357,21 +394,32 @@ function openConnection<End extends ClientEnd>(
     const delayNs = isReachable
       ? wire.transmit(route.reverse, listener === undefined ? 'reset' : 'accept', 0)
       : lostTransmission;
-    if (delayNs === lostTransmission) retrySyn();
-    else wire.schedule(delayNs, () => onSynReply(listener));
+    if (delayNs === lostTransmission) {
+      retrySyn();
+    } else {
+      wire.schedule(delayNs, () => onSynReply(listener));
+    }
   };
   const onSynReply = (listener: HostListener<End> | undefined): void => {
-    if (client.state !== 'connecting') return;
-    if (listener === undefined) fail('ECONNREFUSED', 'connection refused');
-    else {
+    if (client.state !== 'connecting') {
+      return;
+    }
+    if (listener === undefined) {
+      fail('ECONNREFUSED', 'connection refused');
+    } else {
       const server = listener.createServerEnd(new Pipe(wire, route.reverse, route.forward), client);
       // The listener may have gone away while its handshake reply was in flight, for example because the process died. If so, close the server end,
       // so that the client's next segment is answered with a reset.
-      if (listeners?.get(route.address.port) !== listener) server.detach(false);
+      if (listeners?.get(route.address.port) !== listener) {
+        server.detach(false);
+      }
       client.opened(server);
     }
   };
 
-  if (listeners === undefined) wire.schedule(0, () => fail('ENOTFOUND', 'no such host'));
-  else sendSyn();
+  if (listeners === undefined) {
+    wire.schedule(0, () => fail('ENOTFOUND', 'no such host'));
+  } else {
+    sendSyn();
+  }
 }

@@ -55,20 +55,28 @@ export class VirtualProcess {
   /** Simulates a blocking call. The running code continues immediately, but the process's next event is deferred until `durationNs` has elapsed. */
   block(durationNs: number): void {
     this.#blockedUntilNs = this.nowNs + durationNs;
-    if (this.#state !== 'running') return;
+    if (this.#state !== 'running') {
+      return;
+    }
     this.#state = 'resuming';
     this.#clock.schedule(0, () => this.#deliverNextQueued());
   }
 
   deliver(action: () => void): void {
-    if (this.#state === 'running') this.#call(action);
-    else if (this.#state !== 'dead') this.#queuedEvents.push(action);
+    if (this.#state === 'running') {
+      this.#call(action);
+    } else if (this.#state !== 'dead') {
+      this.#queuedEvents.push(action);
+    }
   }
 
   /** Delivers a clock event to the process. While the process is paused, the event is queued and can still be cancelled. */
   deliverEvent(event: { readonly action: (() => void) | null }): void {
-    if (this.#state !== 'running') this.deliver(() => event.action?.());
-    else if (event.action !== null) this.#call(event.action);
+    if (this.#state !== 'running') {
+      this.deliver(() => event.action?.());
+    } else if (event.action !== null) {
+      this.#call(event.action);
+    }
   }
 
   /** Pauses the process, like SIGSTOP. Virtual time keeps advancing. */
@@ -79,7 +87,9 @@ export class VirtualProcess {
 
   /** Resumes a paused process, like SIGCONT. Queued events are delivered one at a time, ahead of newer ones. */
   resume(): void {
-    if (this.#state !== 'paused') return;
+    if (this.#state !== 'paused') {
+      return;
+    }
     this.#state = 'resuming';
     this.#clock.schedule(0, () => this.#deliverNextQueued());
   }
@@ -88,19 +98,24 @@ export class VirtualProcess {
   kill(): void {
     this.#state = 'dead';
     this.#queuedEvents = [];
-    for (const listener of this.exitListeners.splice(0)) listener();
+    for (const listener of this.exitListeners.splice(0)) {
+      listener();
+    }
   }
 
   #deliverNextQueued(): void {
-    if (this.#state !== 'resuming') return;
+    if (this.#state !== 'resuming') {
+      return;
+    }
     const waitNs = this.nowNs - this.#clock.nowNs();
     if (waitNs > 0) {
       this.#clock.schedule(waitNs, () => this.#deliverNextQueued());
       return;
     }
     const next = this.#queuedEvents.shift();
-    if (next === undefined) this.#state = 'running';
-    else {
+    if (next === undefined) {
+      this.#state = 'running';
+    } else {
       this.#clock.schedule(0, () => this.#deliverNextQueued());
       this.#call(next);
     }
@@ -115,9 +130,13 @@ export class VirtualProcess {
     try {
       action();
     } catch (error) {
-      if (this.#onUncaught === null || error instanceof SimulatorError) throw error;
+      if (this.#onUncaught === null || error instanceof SimulatorError) {
+        throw error;
+      }
       // Ignore the error if the process had already exited when it threw.
-      if (this.alive) this.#onUncaught(error);
+      if (this.alive) {
+        this.#onUncaught(error);
+      }
     }
   }
 }

@@ -46,7 +46,9 @@ export function networkRequestClient(network: Network, clock: Clock): RequestCli
       onClose: () => {
         connections.delete(connection);
         const index = pool.indexOf(connection);
-        if (index >= 0) pool.splice(index, 1);
+        if (index >= 0) {
+          pool.splice(index, 1);
+        }
       },
     });
     connections.add(connection);
@@ -63,7 +65,9 @@ export function networkRequestClient(network: Network, clock: Clock): RequestCli
     },
     close: () => {
       closed = true;
-      for (const connection of [...connections]) connection.abort('connection-lost', 'the client was closed');
+      for (const connection of [...connections]) {
+        connection.abort('connection-lost', 'the client was closed');
+      }
     },
   };
 }
@@ -74,15 +78,20 @@ function serveConnection(connection: Connection, handler: ApiHandler): void {
     opened: () => {},
     received: (bytes) => {
       const json = frames.push(bytes);
-      if (json === null) return;
+      if (json === null) {
+        return;
+      }
       let responded = false;
       const respond = (response: ApiResponse): void => {
         assert(!responded, 'the response was already sent');
         responded = true;
         connection.write(encodeFrame({ status: response.status, body: response.body ?? null }));
       };
-      if (json.length > maxRequestBodyBytes) respond(tooLargeResponse());
-      else handler(JSON.parse(json) as ApiRequest, respond);
+      if (json.length > maxRequestBodyBytes) {
+        respond(tooLargeResponse());
+      } else {
+        handler(JSON.parse(json) as ApiRequest, respond);
+      }
     },
     closed: () => {},
   });
@@ -121,7 +130,9 @@ class ClientConnection {
       },
       received: (bytes) => {
         const json = this.#frames.push(bytes);
-        if (json !== null) this.#onResponse(JSON.parse(json) as ApiResponse);
+        if (json !== null) {
+          this.#onResponse(JSON.parse(json) as ApiResponse);
+        }
       },
       closed: (error) => {
         this.#pool.onClose();
@@ -144,7 +155,9 @@ class ClientConnection {
     };
     this.#pending = { context, settle };
     this.#request = encodeFrame(request);
-    if (this.#opened) this.#sendRequest();
+    if (this.#opened) {
+      this.#sendRequest();
+    }
   }
 
   /** Closes the connection and fails the pending call, if any. */
@@ -155,13 +168,17 @@ class ClientConnection {
   }
 
   #sendRequest(): void {
-    if (this.#request !== null) this.#connection.write(this.#request);
+    if (this.#request !== null) {
+      this.#connection.write(this.#request);
+    }
     this.#request = null;
   }
 
   #onResponse(response: ApiResponse): void {
     const pending = this.#pending;
-    if (pending === null) return;
+    if (pending === null) {
+      return;
+    }
     this.#pending = null;
     this.#pool.onIdle();
     pending.settle(success(response));
@@ -187,7 +204,9 @@ class FrameReader {
   push(bytes: Uint8Array): string | null {
     this.#buffer = this.#buffer.length === 0 ? bytes : concatBytes([this.#buffer, bytes]);
     const { length } = this.#buffer;
-    if (length < lengthBytes || length < lengthBytes + readU32(this.#buffer, 0)) return null;
+    if (length < lengthBytes || length < lengthBytes + readU32(this.#buffer, 0)) {
+      return null;
+    }
     const message = new ByteReader(this.#buffer);
     const json = message.string();
     message.finish();

@@ -40,8 +40,12 @@ export class SocketTable {
   ): ReturnType<Sockets['listen']> {
     const fail = (code: string, reason: string): Outcome<never> =>
       failure(new ChaosError(code, `listen on port ${requestedPort} at ${this.#host}: ${reason}`));
-    if (!process.alive) return fail('ESRCH', 'the process is dead');
-    if (this.listeners.has(requestedPort)) return fail('EADDRINUSE', 'the port is in use');
+    if (!process.alive) {
+      return fail('ESRCH', 'the process is dead');
+    }
+    if (this.listeners.has(requestedPort)) {
+      return fail('EADDRINUSE', 'the port is in use');
+    }
     const port = requestedPort === 0 ? this.#allocatePort() : requestedPort;
     const local = { host: this.#host, port };
     const isOpen = (): boolean => this.listeners.get(port) === listener;
@@ -51,9 +55,13 @@ export class SocketTable {
       createServerEnd: (outbound, client) => new SocketEnd(outbound, process, this, local, client.local, acceptIfOpen),
     };
     this.listeners.set(port, listener);
-    if (scope === 'everywhere') this.publicListeners.set(port, listener);
+    if (scope === 'everywhere') {
+      this.publicListeners.set(port, listener);
+    }
     const close = (): void => {
-      if (!isOpen()) return;
+      if (!isOpen()) {
+        return;
+      }
       this.listeners.delete(port);
       this.publicListeners.delete(port);
     };
@@ -78,14 +86,18 @@ export class SocketTable {
 
   remove(socket: SocketEnd): void {
     this.#sockets.delete(socket);
-    if (this.#clients.get(socket.local.port) === socket) this.#clients.delete(socket.local.port);
+    if (this.#clients.get(socket.local.port) === socket) {
+      this.#clients.delete(socket.local.port);
+    }
   }
 
   /** Removes all sockets. If `graceful` is true, the peers are notified, as they would be by the kernel when a process dies. */
   closeAll(graceful: boolean): void {
     this.listeners.clear();
     this.publicListeners.clear();
-    for (const socket of [...this.#sockets]) socket.detach(graceful);
+    for (const socket of [...this.#sockets]) {
+      socket.detach(graceful);
+    }
   }
 
   /** Returns a free port. Ports are allocated round-robin to delay reuse for as long as possible. */
@@ -93,7 +105,9 @@ export class SocketTable {
     for (let tries = minEphemeralPort; tries <= maxEphemeralPort; tries++) {
       const port = this.#nextPort;
       this.#nextPort = port === maxEphemeralPort ? minEphemeralPort : port + 1;
-      if (!this.#clients.has(port) && !this.listeners.has(port)) return port;
+      if (!this.#clients.has(port) && !this.listeners.has(port)) {
+        return port;
+      }
     }
     throw new ChaosError('EADDRNOTAVAIL', `all ports of ${this.#host} are in use`);
   }
@@ -166,48 +180,67 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   write(bytes: Uint8Array): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed) {
+      return;
+    }
     assert(!this.#hasEnded, 'write after end');
     for (let offset = 0; offset < bytes.length; offset += maxChunkBytes) {
       this.#unsent.push(bytes.length <= maxChunkBytes ? bytes : bytes.subarray(offset, offset + maxChunkBytes));
     }
     this.bufferedBytes += bytes.length;
     this.#send();
-    if (this.bufferedBytes > 0) this.#isBlocked = true;
+    if (this.bufferedBytes > 0) {
+      this.#isBlocked = true;
+    }
   }
 
   end(): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed) {
+      return;
+    }
     this.#hasEnded = true;
     this.#send();
   }
 
   pause(): void {
-    if (this.#readState === 'reading') this.#readState = 'paused';
+    if (this.#readState === 'reading') {
+      this.#readState = 'paused';
+    }
   }
 
   resume(): void {
-    if (this.#readState === 'paused') this.#readState = 'reading';
+    if (this.#readState === 'paused') {
+      this.#readState = 'reading';
+    }
     this.#scheduleNotify();
   }
 
   setKeepAlive(idleMs: number | null): void {
-    if (idleMs !== null && idleMs * 1e6 === this.#keepAlive?.idleNs) return;
+    if (idleMs !== null && idleMs * 1e6 === this.#keepAlive?.idleNs) {
+      return;
+    }
     const setting = idleMs === null ? null : { idleNs: idleMs * 1e6 };
     this.#keepAlive = setting;
-    if (setting === null) return;
+    if (setting === null) {
+      return;
+    }
     const { wire } = this.outbound;
     const wait = (delayNs: number, lostProbes = 0): void => wire.schedule(delayNs, () => check(lostProbes));
     const check = (lostProbes: number): void => {
-      if (this.#keepAlive !== setting || this.#isClosed || this.state === 'closed') return;
+      if (this.#keepAlive !== setting || this.#isClosed || this.state === 'closed') {
+        return;
+      }
       const remainingNs = Math.max(this.#receivedNs, this.outbound.acknowledgedNs) + setting.idleNs - wire.nowNs();
       // As in Linux, unacknowledged data is left to the retransmission timeout.
       const isProbed = remainingNs <= 0 && this.state === 'open' && !this.outbound.isStalled;
       const outcome = isProbed ? this.outbound.probe() : null;
-      if (outcome === 'reset') this.receive('reset');
-      else if (outcome !== 'lost') wait(remainingNs > 0 ? remainingNs : setting.idleNs);
-      else if (lostProbes < maxProbes) wait(probeIntervalNs, lostProbes + 1);
-      else {
+      if (outcome === 'reset') {
+        this.receive('reset');
+      } else if (outcome !== 'lost') {
+        wait(remainingNs > 0 ? remainingNs : setting.idleNs);
+      } else if (lostProbes < maxProbes) {
+        wait(probeIntervalNs, lostProbes + 1);
+      } else {
         this.outbound.reset();
         this.destroy(new ChaosError('ETIMEDOUT', `${this.#name}: no response to keepalive probes`));
       }
@@ -216,15 +249,21 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   close(mode?: 'reset'): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed) {
+      return;
+    }
     const { state } = this;
     this.#isClosed = true;
     this.#unsent.length = 0;
     this.bufferedBytes = 0;
     this.#table.remove(this);
-    if (state === 'connecting') this.#discard();
-    else if (state === 'open' && (mode === 'reset' || this.#unread.length > 0)) this.#reset();
-    else if (state === 'open' && !this.#hasSentFin) this.#sendFin();
+    if (state === 'connecting') {
+      this.#discard();
+    } else if (state === 'open' && (mode === 'reset' || this.#unread.length > 0)) {
+      this.#reset();
+    } else if (state === 'open' && !this.#hasSentFin) {
+      this.#sendFin();
+    }
   }
 
   /**
@@ -232,8 +271,11 @@ export class SocketEnd implements Socket, PipeEnd {
    * host lost power: the peer is then not notified.
    */
   detach(graceful: boolean): void {
-    if (graceful) this.close();
-    else this.#discard();
+    if (graceful) {
+      this.close();
+    } else {
+      this.#discard();
+    }
   }
 
   /** Opens the client end of the connection after the server has responded. `server` is the other end. */
@@ -247,7 +289,9 @@ export class SocketEnd implements Socket, PipeEnd {
     // Defer the `opened` event so that a server on the same host sees the connection before the client does.
     this.outbound.wire.schedule(0, () =>
       this.process.deliver(() => {
-        if (!this.#isClosed) this.#events?.opened();
+        if (!this.#isClosed) {
+          this.#events?.opened();
+        }
       }),
     );
   }
@@ -271,9 +315,13 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   destroy(error: ChaosError): void {
-    if (this.state === 'closed') return;
+    if (this.state === 'closed') {
+      return;
+    }
     // A failed connection attempt is reported even if the program has paused reading.
-    if (this.state === 'connecting') this.#readState = 'reading';
+    if (this.state === 'connecting') {
+      this.#readState = 'reading';
+    }
     this.#discard();
     this.#error =
       this.#hasReceivedFin && error.code === 'ECONNRESET'
@@ -310,13 +358,17 @@ export class SocketEnd implements Socket, PipeEnd {
   #send(): void {
     if (this.state !== 'closed') {
       for (let next = this.#unsent[0]; next !== undefined; next = this.#unsent[0]) {
-        if (this.#inFlightBytes + next.length > kernelBufferBytes) break;
+        if (this.#inFlightBytes + next.length > kernelBufferBytes) {
+          break;
+        }
         this.#unsent.shift();
         this.#inFlightBytes += next.length;
         this.bufferedBytes -= next.length;
         this.outbound.send(next);
       }
-      if (this.#hasEnded && !this.#hasSentFin && this.#unsent.length === 0) this.#sendFin();
+      if (this.#hasEnded && !this.#hasSentFin && this.#unsent.length === 0) {
+        this.#sendFin();
+      }
     }
     this.#scheduleNotify();
   }
@@ -328,10 +380,18 @@ export class SocketEnd implements Socket, PipeEnd {
 
   /** The kind of the next event to report to the program. Null if there is nothing to report. */
   #nextEvent(): SocketEventKind | null {
-    if (this.#isClosed) return null;
-    if (this.#readState === 'reading' && this.#unread.length > 0) return 'received';
-    if (this.#readState === 'reading' && this.#hasReceivedFin) return 'ended';
-    if (this.#error !== null && (this.#readState === 'reading' || this.#unsent.length > 0)) return 'failed';
+    if (this.#isClosed) {
+      return null;
+    }
+    if (this.#readState === 'reading' && this.#unread.length > 0) {
+      return 'received';
+    }
+    if (this.#readState === 'reading' && this.#hasReceivedFin) {
+      return 'ended';
+    }
+    if (this.#error !== null && (this.#readState === 'reading' || this.#unsent.length > 0)) {
+      return 'failed';
+    }
     return this.#isBlocked && this.bufferedBytes === 0 ? 'drained' : null;
   }
 
@@ -340,7 +400,9 @@ export class SocketEnd implements Socket, PipeEnd {
    * programs cannot rely on one read per write.
    */
   #scheduleNotify(): void {
-    if (this.#isNotifyScheduled || this.#nextEvent() === null) return;
+    if (this.#isNotifyScheduled || this.#nextEvent() === null) {
+      return;
+    }
     this.#isNotifyScheduled = true;
     this.outbound.wire.schedule(0, this.#deliverNotify);
   }
@@ -350,7 +412,9 @@ export class SocketEnd implements Socket, PipeEnd {
   readonly #notify = (): void => {
     this.#isNotifyScheduled = false;
     const kind = this.#nextEvent();
-    if (kind === null) return;
+    if (kind === null) {
+      return;
+    }
     assert(this.#events !== null, 'the accept callback must call observe() synchronously');
     this.#emit(kind, this.#events);
     this.#scheduleNotify();

@@ -20,7 +20,9 @@ export const bank: Workload<BankClient> = {
     let accounts: Balances | null = null;
     const read = () => ({ f: 'read' });
     const transfer: OperationGenerator = ({ random }) => {
-      if (accounts === null) return 'pending';
+      if (accounts === null) {
+        return 'pending';
+      }
       const [from = '', to = ''] = random.shuffle([...accounts.keys()]);
       const amount = random.integer(1, maxTransfer(accounts.get(from) ?? 0, forbidsOverdrafts));
       return { f: 'transfer', value: { from, to, amount } };
@@ -35,7 +37,9 @@ export const bank: Workload<BankClient> = {
         return from === undefined ? read() : { f: 'transfer', value: { from, to, amount: 1 } };
       },
       completed: ({ f }, { type, value }) => {
-        if (accounts === null && f === 'read' && type === 'ok') accounts = initialBalances(value);
+        if (accounts === null && f === 'read' && type === 'ok') {
+          accounts = initialBalances(value);
+        }
       },
       finalReads: (nodes) => readAt(nodes, read()),
     };

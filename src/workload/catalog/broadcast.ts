@@ -58,7 +58,9 @@ class BroadcastRun implements WorkloadRun {
   }
 
   completed({ f }: Invocation, { type, value }: Completion): void {
-    if (f === 'deliveries' && type === 'ok') this.#advance(value as DeliveriesValue);
+    if (f === 'deliveries' && type === 'ok') {
+      this.#advance(value as DeliveriesValue);
+    }
   }
 
   /**
@@ -73,10 +75,13 @@ class BroadcastRun implements WorkloadRun {
     for (;;) {
       for (const node of nodes) {
         const { type, value } = await perform(node, this.probe(node));
-        if (type === 'ok')
+        if (type === 'ok') {
           this.#markerPosition = Math.max(this.#markerPosition ?? 0, (value as BroadcastValue).position);
+        }
       }
-      if (this.#markerPosition !== null || deadline.isExpired()) break;
+      if (this.#markerPosition !== null || deadline.isExpired()) {
+        break;
+      }
       // Without this pause, nodes that refuse immediately would receive thousands of requests per second.
       await sleep(this.#context.clock, retryDelayMs);
     }
@@ -91,8 +96,12 @@ class BroadcastRun implements WorkloadRun {
       const { type, value } = await perform(node, this.#read(node, isCaughtUp));
       const isEmpty = type === 'ok' && (value as DeliveriesValue).messages.length === 0;
       // Without a successful probe, there is no way to tell when a node has delivered everything, so treat an empty read as the end.
-      if ((isEmpty && (isCaughtUp || markerPosition === null)) || deadline.isExpired()) return;
-      if (this.#cursor(node).next === before) await sleep(this.#context.clock, retryDelayMs);
+      if ((isEmpty && (isCaughtUp || markerPosition === null)) || deadline.isExpired()) {
+        return;
+      }
+      if (this.#cursor(node).next === before) {
+        await sleep(this.#context.clock, retryDelayMs);
+      }
     }
   }
 

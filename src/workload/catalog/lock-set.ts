@@ -50,9 +50,13 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   for (const operation of history) {
     const { type, f, key, value } = operation;
     const { writes, reads } = getOrCreate(sets, key, () => ({ writes: [], reads: new Map() }));
-    if (f === 'acquire' && type === 'ok') reads.set(value, { operation, writes: writes.length });
+    if (f === 'acquire' && type === 'ok') {
+      reads.set(value, { operation, writes: writes.length });
+    }
     const read = f === 'release' && type === 'invoke' ? reads.get(value) : undefined;
-    if (read === undefined) continue;
+    if (read === undefined) {
+      continue;
+    }
     for (const lost of writes.slice(read.writes)) {
       anomalies.add('lost-update', operation.index, () => ({
         sentence:

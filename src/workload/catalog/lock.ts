@@ -19,7 +19,9 @@ export const lock: Workload<LockClient> = {
   operations: {
     acquire: async (client, owner: string, { key }) => {
       const acquired = expectResult('acquire', await client.acquire(key, owner), resultTypes.boolean);
-      if (!acquired) throw new Refused(`${key} was held by another owner`, 'held');
+      if (!acquired) {
+        throw new Refused(`${key} was held by another owner`, 'held');
+      }
     },
     release: async (client, owner: string, { key }) => void (await client.release(key, owner)),
   },
@@ -49,11 +51,20 @@ function terminatedOwners(history: readonly Operation[]): ReadonlySet<unknown> {
   const terminated = new Set<unknown>();
   const processes = new Map<unknown, Operation['process']>();
   for (const { type, process, f, value, error } of history) {
-    if (f === 'acquire' && type === 'ok') processes.set(value, process);
-    if (f === 'release' && type !== 'invoke' && type !== 'fail' && error?.code !== clientExitedCode)
+    if (f === 'acquire' && type === 'ok') {
+      processes.set(value, process);
+    }
+    if (f === 'release' && type !== 'invoke' && type !== 'fail' && error?.code !== clientExitedCode) {
       processes.delete(value);
-    if (type !== 'info') continue;
-    for (const [owner, ownerProcess] of processes) if (ownerProcess === process) terminated.add(owner);
+    }
+    if (type !== 'info') {
+      continue;
+    }
+    for (const [owner, ownerProcess] of processes) {
+      if (ownerProcess === process) {
+        terminated.add(owner);
+      }
+    }
   }
   return terminated;
 }
@@ -90,7 +101,9 @@ export class LockRun implements WorkloadRun {
 
   next(client: IdleClient): ReturnType<OperationGenerator> {
     const held = this.#held.get(client.number);
-    if (held === undefined) return this.#locks.next(client);
+    if (held === undefined) {
+      return this.#locks.next(client);
+    }
     return this.#context.clock.nowNs() < held.untilNs ? 'pending' : releaseOperation(held);
   }
 
@@ -114,7 +127,9 @@ export class LockRun implements WorkloadRun {
     if (f === 'acquire' && completion.type === 'ok') {
       const untilNs = this.#context.clock.nowNs() + this.#holdDurationMs(++this.#acquired) * 1e6;
       this.#held.set(client, { key, owner: String(value), untilNs });
-    } else if (completion.type === 'info' || (f === 'release' && completion.type === 'ok')) this.#held.delete(client);
+    } else if (completion.type === 'info' || (f === 'release' && completion.type === 'ok')) {
+      this.#held.delete(client);
+    }
   }
 
   /**
@@ -128,8 +143,12 @@ export class LockRun implements WorkloadRun {
       next: () => (isAbandoned ? 'done' : this.#acquire()),
       probe: () => this.#acquire(),
       completed: (_invocation, { type }) => {
-        if (isInDoubt && type !== 'ok' && ![...this.#held.values()].some(({ key }) => key === lock)) isAbandoned = true;
-        if (type === 'info') isInDoubt = true;
+        if (isInDoubt && type !== 'ok' && ![...this.#held.values()].some(({ key }) => key === lock)) {
+          isAbandoned = true;
+        }
+        if (type === 'info') {
+          isInDoubt = true;
+        }
       },
     };
   }

@@ -52,10 +52,15 @@ class QueueRun implements WorkloadRun {
   }
 
   completed(invocation: Invocation, { type }: Completion): void {
-    if (invocation.f !== 'dequeue') return;
+    if (invocation.f !== 'dequeue') {
+      return;
+    }
     const { attempt } = invocation.value as Dequeue;
-    if (type === 'info') this.#indeterminate.set(attempt, invocation);
-    else if (type === 'ok') this.#indeterminate.delete(attempt);
+    if (type === 'info') {
+      this.#indeterminate.set(attempt, invocation);
+    } else if (type === 'ok') {
+      this.#indeterminate.delete(attempt);
+    }
   }
 
   /** Retries each dequeue with an unknown outcome until it succeeds, and drains the queue on every node. */
@@ -64,9 +69,13 @@ class QueueRun implements WorkloadRun {
     // A queue that never removes its elements would yield them until the deadline, and fill the history.
     this.#dequeuesLeft = (maxDeliveries + nodes.length) * this.#elements + 1000;
     while (!deadline.isExpired() && this.#dequeuesLeft > 0) {
-      for (const dequeue of [...this.#indeterminate.values()]) await perform(random.pick(nodes), dequeue);
+      for (const dequeue of [...this.#indeterminate.values()]) {
+        await perform(random.pick(nodes), dequeue);
+      }
       const drainResults = await Promise.all(nodes.map((node) => this.#drain(node, perform, deadline)));
-      if (this.#indeterminate.size === 0 && drainResults.every((wasEmpty) => wasEmpty)) return;
+      if (this.#indeterminate.size === 0 && drainResults.every((wasEmpty) => wasEmpty)) {
+        return;
+      }
       await sleep(clock, retryDelayMs);
     }
   }
@@ -75,8 +84,12 @@ class QueueRun implements WorkloadRun {
   async #drain(node: string, perform: Perform, deadline: Deadline): Promise<boolean> {
     for (let dequeued = 0; !deadline.isExpired() && this.#dequeuesLeft > 0; dequeued++) {
       const { type, value } = await perform(node, this.#dequeue());
-      if (type !== 'ok') return false;
-      if (value === null) return dequeued === 0;
+      if (type !== 'ok') {
+        return false;
+      }
+      if (value === null) {
+        return dequeued === 0;
+      }
       this.#dequeuesLeft--;
     }
     return false;
@@ -100,8 +113,12 @@ function checkQueueHistory(history: readonly Operation[], options: QueueOptions)
       completion?.type === 'ok' &&
       completion.value === null,
   );
-  if (wasDrained) return checkTotalQueue(history, options);
+  if (wasDrained) {
+    return checkTotalQueue(history, options);
+  }
   const result = checkQueue(history, options);
-  if (result.valid !== true) return result;
+  if (result.valid !== true) {
+    return result;
+  }
   return { ...result, valid: 'unknown', reason: `${result.reason}, but the queue was not drained` };
 }

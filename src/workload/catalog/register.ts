@@ -23,9 +23,13 @@ export const register: Workload<RegisterClient> = {
     read: async (client, _value, { key }) => expectResult('read', await client.read(key), resultTypes.numberOrNull),
     write: async (client, value: number, { key }) => void (await client.write(key, value)),
     cas: async (client, [from, to]: readonly [number, number], { key }) => {
-      if (client.cas === undefined) throw new Refused('the client does not support cas', 'not-supported');
+      if (client.cas === undefined) {
+        throw new Refused('the client does not support cas', 'not-supported');
+      }
       const hasSwapped = expectResult('cas', await client.cas(key, from, to), resultTypes.boolean);
-      if (!hasSwapped) throw new Refused(`${key} was not ${from}`, 'cas-mismatch');
+      if (!hasSwapped) {
+        throw new Refused(`${key} was not ${from}`, 'cas-mismatch');
+      }
     },
   },
   checkers: {
@@ -53,7 +57,9 @@ function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
   const read = () => ({ f: 'read' });
   const write = () => ({ f: 'write', value: ++last });
   const compareAndSet: OperationGenerator = ({ random }) => {
-    if (cas?.isSupported !== true) return 'done';
+    if (cas?.isSupported !== true) {
+      return 'done';
+    }
     // Pick the expected value from the last three values written, so that about half of the compare-and-set operations fail. A failure is informative
     // too: it shows that the register did not hold that value.
     const from = Math.max(1, last - random.integer(0, 2));
@@ -64,7 +70,9 @@ function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
     nextRead: read,
     probe: write,
     completed: (_invocation, { error }) => {
-      if (cas !== null && error?.code === 'not-supported') cas.isSupported = false;
+      if (cas !== null && error?.code === 'not-supported') {
+        cas.isSupported = false;
+      }
     },
     finalReads: (nodes) => readAt(nodes, read()),
   };

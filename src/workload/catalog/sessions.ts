@@ -78,15 +78,22 @@ class SessionsRun implements WorkloadRun {
   completed(invocation: Invocation, completion: Completion, client: number): void {
     const isOk = completion.type === 'ok';
     if (invocation.f === 'open-session') {
-      if (isOk) this.#open(completion.value as Session['id']);
+      if (isOk) {
+        this.#open(completion.value as Session['id']);
+      }
     } else if (invocation.f === 'send') {
       const { session: id, number } = invocation.value as Attempt;
       const session = present(this.#sessions.get(id), 'unknown session ID');
       const sent = present(session.unacknowledged.get(number), 'the message is not pending');
       sent.isInFlight = false;
-      if (isOk) session.unacknowledged.delete(number);
-      else sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;
-      if (sent.failures < maxFailures) this.#freeSlots.push(session);
+      if (isOk) {
+        session.unacknowledged.delete(number);
+      } else {
+        sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;
+      }
+      if (sent.failures < maxFailures) {
+        this.#freeSlots.push(session);
+      }
     } else {
       this.#broadcast.completed?.(invocation, completion, client);
     }
@@ -99,7 +106,9 @@ class SessionsRun implements WorkloadRun {
       const index = this.#freeSlots.findIndex((session) => findRetryable(session) !== null);
       const [session] = index < 0 || deadline.isExpired() ? [] : this.#freeSlots.splice(index, 1);
       const number = session === undefined ? null : findRetryable(session);
-      if (session === undefined || number === null) break;
+      if (session === undefined || number === null) {
+        break;
+      }
       await perform(random.pick(nodes), startAttempt(session, number));
     }
     await this.#broadcast.settle?.(perform, deadline, nodes);
@@ -108,15 +117,21 @@ class SessionsRun implements WorkloadRun {
   #open(id: Session['id']): void {
     const session: Session = { id, last: 0, unacknowledged: new Map() };
     this.#sessions.set(id, session);
-    for (let count = 0; count < maxInFlight; count++) this.#freeSlots.push(session);
+    for (let count = 0; count < maxInFlight; count++) {
+      this.#freeSlots.push(session);
+    }
   }
 
   /** Resends one of the session's unacknowledged messages, or sends a new one. Opens a session if none is available. */
   #nextSend(session: Session | undefined): Invocation {
-    if (session === undefined) return { f: 'open-session' };
+    if (session === undefined) {
+      return { f: 'open-session' };
+    }
     const retryable = findRetryable(session);
     const shouldRetry = session.unacknowledged.size >= maxInFlight || this.#context.random.integer(0, 1) === 1;
-    if (retryable !== null && shouldRetry) return startAttempt(session, retryable);
+    if (retryable !== null && shouldRetry) {
+      return startAttempt(session, retryable);
+    }
     session.last++;
     return startAttempt(session, session.last);
   }
@@ -124,7 +139,11 @@ class SessionsRun implements WorkloadRun {
 
 /** Returns the number of an unacknowledged message that is not in flight, or null if there is none. */
 function findRetryable({ unacknowledged }: Session): number | null {
-  for (const [number, { isInFlight }] of unacknowledged) if (!isInFlight) return number;
+  for (const [number, { isInFlight }] of unacknowledged) {
+    if (!isInFlight) {
+      return number;
+    }
+  }
   return null;
 }
 

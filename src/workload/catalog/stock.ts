@@ -25,16 +25,25 @@ export const stock: Workload<StockClient> = {
     return {
       next: () => {
         const [oldest] = onSale;
-        if (oldest === undefined) return create();
+        if (oldest === undefined) {
+          return create();
+        }
         const [item, takesLeft] = oldest;
-        if (takesLeft === 1) onSale.delete(item);
-        else onSale.set(item, takesLeft - 1);
+        if (takesLeft === 1) {
+          onSale.delete(item);
+        } else {
+          onSale.set(item, takesLeft - 1);
+        }
         return take(item);
       },
       probe: create,
       completed: ({ f, key, value }, completion) => {
-        if (f === 'take' && completion.value === false) onSale.delete(String(key));
-        if (f !== 'create' || completion.type !== 'ok') return;
+        if (f === 'take' && completion.value === false) {
+          onSale.delete(String(key));
+        }
+        if (f !== 'create' || completion.type !== 'ok') {
+          return;
+        }
         onSale.set(String(key), Number(value) + maxExtraTakes);
         created.push(String(key));
       },

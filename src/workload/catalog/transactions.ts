@@ -115,7 +115,8 @@ function readTransaction(keys: readonly string[]): Invocation {
 
 function batchKeys(keys: readonly string[]): string[][] {
   const groups: string[][] = [];
-  for (let start = 0; start < keys.length; start += keysPerFinalRead)
+  for (let start = 0; start < keys.length; start += keysPerFinalRead) {
     groups.push(keys.slice(start, start + keysPerFinalRead));
+  }
   return groups;
 }

@@ -8,7 +8,9 @@ export function eachLine(stream, onLine) {
     const lines = decoder.write(bytes).split('\n');
     lines[0] = rest + lines[0];
     rest = lines.pop();
-    for (const line of lines) onLine(line);
+    for (const line of lines) {
+      onLine(line);
+    }
   });
 }
 
@@ -33,7 +35,9 @@ export function writeLine(stream, line, receiver) {
     stream.write(`${line}\n`);
     return true;
   }
-  if (!overloaded.has(stream)) log(`${receiver} is ${maxQueuedBytes} bytes behind, so messages to it are dropped`);
+  if (!overloaded.has(stream)) {
+    log(`${receiver} is ${maxQueuedBytes} bytes behind, so messages to it are dropped`);
+  }
   overloaded.add(stream);
   return false;
 }

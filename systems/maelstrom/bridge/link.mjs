@@ -29,22 +29,30 @@ export class Link {
 
   /** Returns false if the line is dropped at once. */
   send(line) {
-    if (this.#isCut) return false;
+    if (this.#isCut) {
+      return false;
+    }
     this.#socket ??= this.#open();
-    if (!writeLine(this.#socket, line, this.#peer.name)) return false;
+    if (!writeLine(this.#socket, line, this.#peer.name)) {
+      return false;
+    }
     this.#unacknowledged++;
     return true;
   }
 
   async waitForPeer() {
-    while (!(await this.#probe())) await sleep(50);
+    while (!(await this.#probe())) {
+      await sleep(50);
+    }
   }
 
   #open() {
     this.#unacknowledged = 0;
     const socket = connect({ ...this.#peer, noDelay: true });
     const forget = () => {
-      if (this.#socket === socket) this.#socket = null;
+      if (this.#socket === socket) {
+        this.#socket = null;
+      }
     };
     return socket
       .on('error', forget)
@@ -56,12 +64,21 @@ export class Link {
   }
 
   #tick() {
-    if (!this.#isCut && (this.#socket === null || this.#unacknowledged === 0)) return;
-    if (++this.#silentTicks > 1) void this.#probe();
-    if (!this.#isCut || this.#socket === null) return;
+    if (!this.#isCut && (this.#socket === null || this.#unacknowledged === 0)) {
+      return;
+    }
+    if (++this.#silentTicks > 1) {
+      void this.#probe();
+    }
+    if (!this.#isCut || this.#socket === null) {
+      return;
+    }
     // After an ordinary close, the kernel would still deliver what it has buffered.
-    if (this.#socket.connecting) this.#socket.destroy();
-    else this.#socket.resetAndDestroy();
+    if (this.#socket.connecting) {
+      this.#socket.destroy();
+    } else {
+      this.#socket.resetAndDestroy();
+    }
     this.#socket = null;
   }
 
@@ -69,7 +86,9 @@ export class Link {
     return new Promise((resolve) => {
       const socket = connect({ ...this.#peer, timeout: probeTimeoutMs });
       const finish = (isAccepted) => {
-        if (isAccepted) this.#silentTicks = 0;
+        if (isAccepted) {
+          this.#silentTicks = 0;
+        }
         socket.destroy();
         resolve(isAccepted);
       };

@@ -41,7 +41,9 @@ function saveState(changes) {
 }
 
 function trace(event, fields) {
-  if (traceLines === '') setTimeout(flushTrace, 20);
+  if (traceLines === '') {
+    setTimeout(flushTrace, 20);
+  }
   traceLines += `${JSON.stringify({ time: nowNs(), node: self, boot, event, ...fields })}\n`;
 }
 
@@ -61,25 +63,33 @@ function fail(problem) {
 
 /** Routes a line that the program has printed. Lines are passed on as text, so that no number is rounded. */
 function route(line) {
-  if (line.trim() === '') return;
+  if (line.trim() === '') {
+    return;
+  }
   const { dest, body } = parseMessage(line);
   const home = /^c\d+$/.test(dest) ? names[dest.slice(1) % names.length] : dest;
-  if (home === self) deliver(line, dest, body);
-  else if (links.has(home)) sendToPeer(home, line, dest, body);
-  else if (services.includes(dest)) writeLine(serviceRequests, protectNumbers(line), dest);
-  else {
+  if (home === self) {
+    deliver(line, dest, body);
+  } else if (links.has(home)) {
+    sendToPeer(home, line, dest, body);
+  } else if (services.includes(dest)) {
+    writeLine(serviceRequests, protectNumbers(line), dest);
+  } else {
     const text = `there is no node or service ${dest}`;
     log(text);
     const error = { type: 'error', code: 1, text, in_reply_to: body.msg_id };
-    if (body.msg_id !== undefined) writeLine(inbox, JSON.stringify({ src: dest, dest: self, body: error }), self);
+    if (body.msg_id !== undefined) {
+      writeLine(inbox, JSON.stringify({ src: dest, dest: self, body: error }), self);
+    }
   }
 }
 
 function parseMessage(line) {
   try {
     const message = JSON.parse(line);
-    if (typeof message.src === 'string' && typeof message.dest === 'string' && message.body instanceof Object)
+    if (typeof message.src === 'string' && typeof message.dest === 'string' && message.body instanceof Object) {
       return message;
+    }
   } catch {
     // Reported below.
   }
@@ -101,10 +111,14 @@ function receiveFromPeer(frame) {
     JSON.parse(frame.slice(0, split)),
     frame.slice(split + 1),
   ];
-  if (forBoot !== boot) return;
+  if (forBoot !== boot) {
+    return;
+  }
   const { src, dest, body } = JSON.parse(line);
   if (src === traced.from && body.msg_id !== undefined) {
-    if (requestBoots.size >= maxRememberedRequests) requestBoots.clear();
+    if (requestBoots.size >= maxRememberedRequests) {
+      requestBoots.clear();
+    }
     requestBoots.set(requestKey(src, body.msg_id), peerBoot);
   }
   trace('receive', traced);
@@ -113,8 +127,11 @@ function receiveFromPeer(frame) {
 
 /** Passes a message to the program, or to a client that waits at this node. */
 function deliver(line, dest, body) {
-  if (dest === self) writeLine(inbox, line, self);
-  else pending.get(requestKey(dest, body.in_reply_to))?.(JSON.parse(protectNumbers(line)).body);
+  if (dest === self) {
+    writeLine(inbox, line, self);
+  } else {
+    pending.get(requestKey(dest, body.in_reply_to))?.(JSON.parse(protectNumbers(line)).body);
+  }
 }
 
 /** Sends a client's request to the program, and calls `onResponse` once. Returns a function that stops waiting. */
@@ -132,17 +149,26 @@ async function setUp(type, fields) {
   const response = await new Promise((resolve) =>
     ask(ownClient, { type, msg_id: ++lastRequestId, ...fields }, resolve),
   );
-  if (response.type !== `${type}_ok`) fail(`the program answered ${type} with ${JSON.stringify(response)}`);
+  if (response.type !== `${type}_ok`) {
+    fail(`the program answered ${type} with ${JSON.stringify(response)}`);
+  }
 }
 
 async function serveClient(request, response) {
   const respond = (body, status = 200) => response.writeHead(status).end(JSON.stringify(body));
-  if (request.url === '/ready') return respond(notReadyReason, notReadyReason === null ? 200 : 503);
+  if (request.url === '/ready') {
+    return respond(notReadyReason, notReadyReason === null ? 200 : 503);
+  }
   const content = await json(request);
-  if (notReadyReason !== null)
+  if (notReadyReason !== null) {
     return respond({ type: 'error', code: 11, text: notReadyReason }, request.url === '/request' ? 200 : 503);
-  if (request.url === '/request') return response.on('close', ask(content.src, content.body, respond));
-  if (state.topology === undefined) await setUp('topology', { topology: content });
+  }
+  if (request.url === '/request') {
+    return response.on('close', ask(content.src, content.body, respond));
+  }
+  if (state.topology === undefined) {
+    await setUp('topology', { topology: content });
+  }
   saveState({ topology: content });
   respond({});
 }
@@ -162,7 +188,9 @@ function startProgram() {
   );
   child.on('exit', (code, signal) => {
     // After an error, the program's own last words are the better explanation.
-    if (!code) log(signal === null ? 'the program exited, but a node must keep running' : `the program got ${signal}`);
+    if (!code) {
+      log(signal === null ? 'the program exited, but a node must keep running' : `the program got ${signal}`);
+    }
     flushTrace();
     process.exit(code ?? 128 + constants.signals[signal]);
   });
@@ -182,7 +210,9 @@ createServer({ keepAliveTimeout: 0 }, (request, response) =>
   .on('connect', connectServices)
   .listen(port);
 // Containers start one after another, which must not cost a message.
-if (boot === 1) await Promise.all([...links.values()].map((link) => link.waitForPeer()));
+if (boot === 1) {
+  await Promise.all([...links.values()].map((link) => link.waitForPeer()));
+}
 
 const program = startProgram();
 notReadyReason = 'the program has not answered init with init_ok; does it flush its standard output after each line?';

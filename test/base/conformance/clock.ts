@@ -57,7 +57,9 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
 
     scenario('fires timers in deadline order', async (clock) => {
       const fired: number[] = [];
-      for (const delayMs of [60, 20, 40]) clock.setTimer(delayMs, () => fired.push(delayMs));
+      for (const delayMs of [60, 20, 40]) {
+        clock.setTimer(delayMs, () => fired.push(delayMs));
+      }
       await sleep(clock, 100);
       expect(fired).toEqual([20, 40, 60]);
     });

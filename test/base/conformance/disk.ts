@@ -89,8 +89,14 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
         const tries = await Promise.allSettled(Array.from({ length: 8 }, () => use.lock('d')));
         const held = tries.filter((one) => one.status === 'fulfilled');
         expect(held).toHaveLength(1);
-        for (const one of tries) if (one.status === 'rejected') expect(one.reason.code).toBe('directory-in-use');
-        for (const one of held) await use.release(one.value);
+        for (const one of tries) {
+          if (one.status === 'rejected') {
+            expect(one.reason.code).toBe('directory-in-use');
+          }
+        }
+        for (const one of held) {
+          await use.release(one.value);
+        }
       }
     });
 

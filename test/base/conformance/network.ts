@@ -44,7 +44,9 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
         const piece = `${i},`.repeat(1 + (i % 40));
         sent += piece;
         client.connection.write(bytesOf(piece));
-        if (i % 50 === 0) server.connection.write(bytesOf(`<${i}>`));
+        if (i % 50 === 0) {
+          server.connection.write(bytesOf(`<${i}>`));
+        }
       }
       await server.until(() => server.received().length >= sent.length);
       await client.until(() => client.received().endsWith('<450>'));
@@ -180,7 +182,9 @@ export function testNetwork({ clock, client, server, serverHost }: Omit<NetworkS
     clock.promise((resolve) => {
       onAccepted = () => {
         const end = accepted.shift();
-        if (end !== undefined) resolve(end);
+        if (end !== undefined) {
+          resolve(end);
+        }
       };
       onAccepted();
     });
@@ -197,7 +201,9 @@ export function testNetwork({ clock, client, server, serverHost }: Omit<NetworkS
     },
     /** Waits for pending events in several short steps, so that a stalled machine cannot skip them. */
     settle: async () => {
-      for (let turn = 0; turn < 5; turn++) await sleep(clock, 10);
+      for (let turn = 0; turn < 5; turn++) {
+        await sleep(clock, 10);
+      }
     },
   };
 }
@@ -209,10 +215,14 @@ function observedEnd(clock: Clock, start: (events: ConnectionEvents) => Connecti
   let waiting: (() => void)[] = [];
   const note = (event: string): void => {
     // Chunk boundaries are arbitrary, so consecutive chunks are logged as one.
-    if (event !== 'received' || log.at(-1) !== 'received') log.push(event);
+    if (event !== 'received' || log.at(-1) !== 'received') {
+      log.push(event);
+    }
     const checks = waiting;
     waiting = [];
-    for (const check of checks) check();
+    for (const check of checks) {
+      check();
+    }
   };
   const connection = start({
     opened: () => note('opened'),
@@ -234,8 +244,11 @@ function observedEnd(clock: Clock, start: (events: ConnectionEvents) => Connecti
     until: (condition) =>
       clock.promise((resolve) => {
         const check = (): void => {
-          if (condition()) resolve();
-          else waiting.push(check);
+          if (condition()) {
+            resolve();
+          } else {
+            waiting.push(check);
+          }
         };
         check();
       }),

@@ -109,8 +109,11 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
     scenario('times out without a response, and discards a late one', async (use) => {
       let respondLate = (): void => {};
       const { address } = await use.serve((request, respond) => {
-        if (request.path === '/slow') respondLate = () => respond({ status: 200, body: 'slow' });
-        else respond({ status: 200, body: 'quick' });
+        if (request.path === '/slow') {
+          respondLate = () => respond({ status: 200, body: 'slow' });
+        } else {
+          respond({ status: 200, body: 'quick' });
+        }
       });
       const start = use.clock.nowNs();
       expect(await use.failureOf(address, { method: 'GET', path: '/slow' }, 30)).toBe('timeout');
@@ -191,7 +194,9 @@ function testRequests({ clock, client, server, serverHost }: RequestsSubject) {
     },
     /** Waits for the peer to notice a close, in several short steps so that a stalled machine cannot skip them. */
     settle: async () => {
-      for (let turn = 0; turn < 5; turn++) await sleep(clock, 10);
+      for (let turn = 0; turn < 5; turn++) {
+        await sleep(clock, 10);
+      }
     },
   };
 }

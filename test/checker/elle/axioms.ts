@@ -41,19 +41,31 @@ export function isAllowed(history: readonly Operation[], { seenBy, isPrefix = fa
   const search = (moment: Moment): boolean => {
     const { before, lists } = moment;
     const done = new Set(before.map(({ number }) => number));
-    if (attempts.every(({ isCommitted }, number) => !isCommitted || done.has(number))) return true;
+    if (attempts.every(({ isCommitted }, number) => !isCommitted || done.has(number))) {
+      return true;
+    }
     const members = before.map(({ number, saw }) => [number, ...[...saw].sort()]);
     const state = JSON.stringify([isPrefix ? members : members.sort(), [...lists].sort()]);
-    if (dead.has(state)) return false;
+    if (dead.has(state)) {
+      return false;
+    }
     for (const [number, attempt] of attempts.entries()) {
-      if (done.has(number)) continue;
+      if (done.has(number)) {
+        continue;
+      }
       const saw = seenBy(attempt, moment);
-      if (saw === null) continue;
+      if (saw === null) {
+        continue;
+      }
       const next = new Map(lists);
       for (const [f, key, value] of attempt.value) {
-        if (f === 'append') next.set(key, [...(next.get(key) ?? []), { value, writer: number }]);
+        if (f === 'append') {
+          next.set(key, [...(next.get(key) ?? []), { value, writer: number }]);
+        }
       }
-      if (search({ attempts, before: [...before, { number, saw }], lists: next })) return true;
+      if (search({ attempts, before: [...before, { number, saw }], lists: next })) {
+        return true;
+      }
     }
     dead.add(state);
     return false;
@@ -76,7 +88,9 @@ function shownBy({ value, isCommitted }: Attempt, { lists }: Moment): (Shown | n
   const shown: (Shown | null)[] = [];
   for (const [f, key, argument] of value) {
     const appended = own.get(key) ?? [];
-    if (f === 'append') own.set(key, [...appended, argument]);
+    if (f === 'append') {
+      own.set(key, [...appended, argument]);
+    }
     if (f !== 'r' || !isCommitted) {
       shown.push(null);
       continue;
@@ -87,7 +101,9 @@ function shownBy({ value, isCommitted }: Attempt, { lists }: Moment): (Shown | n
     // A version is the whole list up to some commit, so later appends come after it.
     const isWhole = length >= 0 && list[length - 1]?.writer !== list[length]?.writer;
     const isFound = read.every((element, i) => element === (i < length ? list[i]?.value : appended[i - length]));
-    if (!(isWhole || length === 0) || !isFound || (appended.length > 0 && length !== list.length)) return null;
+    if (!(isWhole || length === 0) || !isFound || (appended.length > 0 && length !== list.length)) {
+      return null;
+    }
     shown.push({ key, length });
   }
   return shown;
@@ -118,28 +134,51 @@ function atomic({ isTransitive, isPrefix = false, seesConflicts, seesSession }: 
   const seenBy: Axioms['seenBy'] = (transaction, moment) => {
     const { attempts, before, lists } = moment;
     const shown = shownBy(transaction, moment);
-    if (shown === null) return null;
+    if (shown === null) {
+      return null;
+    }
     const seen = new Set<number>();
     for (const read of shown) {
-      if (read !== null)
-        for (const writer of writersOf((lists.get(read.key) ?? []).slice(0, read.length))) seen.add(writer);
+      if (read !== null) {
+        for (const writer of writersOf((lists.get(read.key) ?? []).slice(0, read.length))) {
+          seen.add(writer);
+        }
+      }
     }
     if (seesConflicts) {
       for (const [f, key] of transaction.value) {
-        if (f === 'append') for (const writer of writersOf(lists.get(key) ?? [])) seen.add(writer);
+        if (f === 'append') {
+          for (const writer of writersOf(lists.get(key) ?? [])) {
+            seen.add(writer);
+          }
+        }
       }
     }
     if (seesSession) {
       for (const [number, other] of attempts.entries()) {
-        if (other.process !== transaction.process || other.ended > transaction.began) continue;
-        if (!before.some((earlier) => earlier.number === number)) return null;
+        if (other.process !== transaction.process || other.ended > transaction.began) {
+          continue;
+        }
+        if (!before.some((earlier) => earlier.number === number)) {
+          return null;
+        }
         seen.add(number);
       }
     }
     const latest = before.findLastIndex(({ number }) => seen.has(number));
-    if (isPrefix) for (const { number } of before.slice(0, latest + 1)) seen.add(number);
+    if (isPrefix) {
+      for (const { number } of before.slice(0, latest + 1)) {
+        seen.add(number);
+      }
+    }
     if (isTransitive) {
-      for (const { number, saw } of before.toReversed()) if (seen.has(number)) for (const other of saw) seen.add(other);
+      for (const { number, saw } of before.toReversed()) {
+        if (seen.has(number)) {
+          for (const other of saw) {
+            seen.add(other);
+          }
+        }
+      }
     }
     return isRepeated(shown) && !shown.some((read) => read !== null && misses(moment, read, seen)) ? seen : null;
   };
@@ -150,7 +189,9 @@ function atomic({ isTransitive, isPrefix = false, seesConflicts, seesSession }: 
 function isRepeated(shown: readonly (Shown | null)[]): boolean {
   const lengths = new Map<unknown, number>();
   return shown.every((read) => {
-    if (read === null) return true;
+    if (read === null) {
+      return true;
+    }
     const before = lengths.get(read.key) ?? read.length;
     lengths.set(read.key, read.length);
     return before === read.length;
@@ -175,24 +216,37 @@ function byStatement(level: Statements): Axioms {
   const seenBy: Axioms['seenBy'] = (transaction, moment) => {
     const { before, lists } = moment;
     const shown = shownBy(transaction, moment);
-    if (shown === null) return null;
+    if (shown === null) {
+      return null;
+    }
     const seen = new Set<number>();
     const read = new Map<unknown, number>();
     const missing: Shown[] = [];
     for (const [i, [f, key]] of transaction.value.entries()) {
       const found = shown[i] ?? null;
       const list = lists.get(key) ?? [];
-      if (keepsReads && f === 'append' && (read.get(key) ?? list.length) < list.length) return null;
-      if (found !== null) read.set(key, found.length);
+      if (keepsReads && f === 'append' && (read.get(key) ?? list.length) < list.length) {
+        return null;
+      }
+      if (found !== null) {
+        read.set(key, found.length);
+      }
       const dependencies = f === 'append' ? (dependsOnOverwritten ? list : []) : list.slice(0, found?.length ?? 0);
       for (const writer of writersOf(dependencies)) {
         seen.add(writer);
-        if (isTransitive)
-          for (const other of before.find(({ number }) => number === writer)?.saw ?? []) seen.add(other);
+        if (isTransitive) {
+          for (const other of before.find(({ number }) => number === writer)?.saw ?? []) {
+            seen.add(other);
+          }
+        }
       }
-      if (found === null) continue;
+      if (found === null) {
+        continue;
+      }
       missing.push(found);
-      if (isAtomic && misses(moment, found, seen)) return null;
+      if (isAtomic && misses(moment, found, seen)) {
+        return null;
+      }
     }
     return isWhole && missing.some((item) => misses(moment, item, seen)) ? null : seen;
   };

@@ -15,10 +15,14 @@ export interface Attempt {
 export function attemptsOf(history: readonly Operation[]): Attempt[] {
   const attempts: Attempt[] = [];
   history.forEach((invocation, began) => {
-    if (invocation.type !== 'invoke') return;
+    if (invocation.type !== 'invoke') {
+      return;
+    }
     const ended = history.findIndex((other, index) => index > began && other.process === invocation.process);
     const completion = history[ended];
-    if (completion?.type === 'fail') return;
+    if (completion?.type === 'fail') {
+      return;
+    }
     const isCommitted = completion?.type === 'ok';
     attempts.push({
       value: (isCommitted ? completion.value : invocation.value) as readonly MicroOperation[],
@@ -37,9 +41,13 @@ export type Store = ReadonlyMap<unknown, unknown>;
 function run(store: Store, { value, isCommitted }: Attempt): Store | null {
   const next = new Map(store);
   for (const [f, key, argument] of value) {
-    if (f === 'append') next.set(key, [...((next.get(key) as unknown[] | undefined) ?? []), argument]);
-    else if (f === 'w') next.set(key, argument);
-    else if (isCommitted && JSON.stringify(next.get(key) ?? null) !== JSON.stringify(found(argument))) return null;
+    if (f === 'append') {
+      next.set(key, [...((next.get(key) as unknown[] | undefined) ?? []), argument]);
+    } else if (f === 'w') {
+      next.set(key, argument);
+    } else if (isCommitted && JSON.stringify(next.get(key) ?? null) !== JSON.stringify(found(argument))) {
+      return null;
+    }
   }
   return next;
 }
@@ -54,14 +62,22 @@ export function isSerializable(history: readonly Operation[], isStrict: boolean)
   const dead = new Set<string>();
   const search = (done: number, store: Store): boolean => {
     const left = attempts.filter((_, i) => (done & (1 << i)) === 0);
-    if (left.every(({ isCommitted }) => !isCommitted)) return true;
+    if (left.every(({ isCommitted }) => !isCommitted)) {
+      return true;
+    }
     const state = `${done} ${JSON.stringify([...store].sort())}`;
-    if (dead.has(state)) return false;
+    if (dead.has(state)) {
+      return false;
+    }
     const isNext = ({ began }: Attempt): boolean => !isStrict || left.every((other) => other.ended > began);
     for (const [i, attempt] of attempts.entries()) {
-      if ((done & (1 << i)) !== 0 || !isNext(attempt)) continue;
+      if ((done & (1 << i)) !== 0 || !isNext(attempt)) {
+        continue;
+      }
       const next = run(store, attempt);
-      if (next !== null && search(done | (1 << i), next)) return true;
+      if (next !== null && search(done | (1 << i), next)) {
+        return true;
+      }
     }
     dead.add(state);
     return false;
@@ -79,24 +95,37 @@ export function isSnapshotIsolated(history: readonly Operation[], isStrong: bool
   const writes = attempts.map(({ value }) => new Set(value.filter(([f]) => f !== 'r').map(([, key]) => key)));
   const dead = new Set<string>();
   const search = (started: readonly Store[], startedBits: number, done: number, i: Store, open: string): boolean => {
-    if (attempts.every(({ isCommitted }, item) => !isCommitted || (done & (1 << item)) !== 0)) return true;
+    if (attempts.every(({ isCommitted }, item) => !isCommitted || (done & (1 << item)) !== 0)) {
+      return true;
+    }
     const state = `${startedBits} ${done} ${open} ${JSON.stringify([...i].sort())}`;
-    if (dead.has(state)) return false;
+    if (dead.has(state)) {
+      return false;
+    }
     for (const [item, attempt] of attempts.entries()) {
       if ((startedBits & (1 << item)) === 0) {
         const mustWait =
           isStrong && attempts.some((o, other) => o.ended < attempt.began && (done & (1 << other)) === 0);
-        if (mustWait || run(i, attempt) === null) continue;
+        if (mustWait || run(i, attempt) === null) {
+          continue;
+        }
         const next = started.with(item, i);
-        if (search(next, startedBits | (1 << item), done, i, `${open}${item}:${JSON.stringify([...i].sort())}`))
+        if (search(next, startedBits | (1 << item), done, i, `${open}${item}:${JSON.stringify([...i].sort())}`)) {
           return true;
+        }
       } else if ((done & (1 << item)) === 0) {
         const base = started[item]!;
-        if ([...(writes[item] ?? [])].some((key) => base.get(key) !== i.get(key))) continue;
+        if ([...(writes[item] ?? [])].some((key) => base.get(key) !== i.get(key))) {
+          continue;
+        }
         const result = run(base, attempt)!;
         const next = new Map(i);
-        for (const key of writes[item] ?? []) next.set(key, result.get(key));
-        if (search(started, startedBits, done | (1 << item), next, open)) return true;
+        for (const key of writes[item] ?? []) {
+          next.set(key, result.get(key));
+        }
+        if (search(started, startedBits, done | (1 << item), next, open)) {
+          return true;
+        }
       }
     }
     dead.add(state);
@@ -117,7 +146,11 @@ export function isAllRead(history: readonly Operation[]): boolean {
   const seen = new Set<string>();
   for (const { value } of committed) {
     for (const [f, key, read] of value) {
-      if (f === 'r') for (const element of (read as unknown[] | null) ?? []) seen.add(`${key} ${element}`);
+      if (f === 'r') {
+        for (const element of (read as unknown[] | null) ?? []) {
+          seen.add(`${key} ${element}`);
+        }
+      }
     }
   }
   return committed.every(({ value }) => value.every(([f, key, element]) => f === 'r' || seen.has(`${key} ${element}`)));

@@ -65,8 +65,9 @@ describe('the requested models and anomalies', () => {
 
   it("takes Elle's names, keywords or not", () => {
     const gSingle = atOnce('ax1ay1', 'ax2ry', 'rx12');
-    for (const anomaly of [':G-single', ':G2', 'GSIb', 'G-SIb', ':GSI'])
+    for (const anomaly of [':G-single', ':G2', 'GSIb', 'G-SIb', ':GSI']) {
       expect(checkListAppend(gSingle, { anomalies: [anomaly] }).valid).toBe(false);
+    }
     expect(checkListAppend(writeSkew, { consistencyModels: [':serializable', ':PL-2'] }).valid).toBe(false);
     const lostUpdate = atOnce('ax1', 'rx1ax2', 'rx1ax3');
     expect(kindsOf(checkListAppend(lostUpdate, { anomalies: ['write-skew'] }))).toEqual(['G2-item', 'lost-update']);
@@ -125,8 +126,12 @@ describe('consistency models', () => {
   it('forbid at least as much as the models that they imply', () => {
     for (const name of anomalyNames) {
       const { not, alsoNot } = boundaryOf([name]);
-      for (const model of [...not, ...alsoNot]) expect(anomaliesRuledOutBy([model])).toContain(name);
-      for (const other of withImplied([name])) expect(withImplying([other])).toContain(name);
+      for (const model of [...not, ...alsoNot]) {
+        expect(anomaliesRuledOutBy([model])).toContain(name);
+      }
+      for (const other of withImplied([name])) {
+        expect(withImplying([other])).toContain(name);
+      }
     }
     expect(consistencyModelNames).toEqual(expect.arrayContaining(['PRAM', 'causal', 'strict-serializable', 'PL-2+']));
   });

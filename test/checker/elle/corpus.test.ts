@@ -50,7 +50,9 @@ describe.skipIf(corpus === false)("Elle's own tests", () => {
     expect(result.valid).toBe(expected.valid);
     expect([...new Set(result.anomalies.map(({ kind }) => kind))].sort()).toEqual(expected.kinds);
     // If Elle finds no requested anomaly, it omits its other findings.
-    if (test.valid !== true) expect(result.stats?.['not']).toEqual(expected.not);
+    if (test.valid !== true) {
+      expect(result.stats?.['not']).toEqual(expected.not);
+    }
     if (test.valid !== true && knownDifferences[number] === undefined) {
       const alsoNot = result.stats?.['also-not'] as string[];
       expect(alsoNot).toEqual(expect.arrayContaining([...test['also-not']]));
@@ -58,7 +60,9 @@ describe.skipIf(corpus === false)("Elle's own tests", () => {
       expect(ruledOutHereOnly).toEqual(expect.arrayContaining(more));
     }
     if (test.workload === 'list-append') {
-      for (const anomaly of result.anomalies) expect(verifyCycle(test.history, anomaly)).toBeNull();
+      for (const anomaly of result.anomalies) {
+        expect(verifyCycle(test.history, anomaly)).toBeNull();
+      }
     }
   });
 });
@@ -69,7 +73,9 @@ describe.skipIf(corpus === false)('two of these cases with an initial value of 1
     const test = JSON.parse(cases[number] ?? '') as Case;
     const result = check(test, { initial: 1 });
     expect(result.valid).toBe(test.valid);
-    if (test.valid === false) expect(result.stats?.['not']).toEqual(test.not);
+    if (test.valid === false) {
+      expect(result.stats?.['not']).toEqual(test.not);
+    }
   });
 });
 

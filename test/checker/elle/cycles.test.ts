@@ -31,7 +31,11 @@ function timesOf(overlaps: readonly boolean[]): Operation[] {
       record('ok', 2 * i);
       record('ok', 2 * i + 1);
     } else {
-      for (const process of [0, 1]) for (const type of ['invoke', 'ok'] as const) record(type, process);
+      for (const process of [0, 1]) {
+        for (const type of ['invoke', 'ok'] as const) {
+          record(type, process);
+        }
+      }
     }
   }
   return history;
@@ -50,7 +54,11 @@ function analysisOf(history: readonly Operation[], data: readonly CycleStep[]): 
     survivalPredicate: () => null,
     describeRead: () => '',
     addDependencies: (graph: GraphBuilder) => {
-      for (const { from, to, kind } of data) if (kind !== 'rw') graph.add(from, to, edgeKinds[kind]);
+      for (const { from, to, kind } of data) {
+        if (kind !== 'rw') {
+          graph.add(from, to, edgeKinds[kind]);
+        }
+      }
       const rw = data.filter(({ kind }) => kind === 'rw');
       for (const reader of new Set(rw.map(({ from }) => from))) {
         graph.addAntiDependencies(
@@ -74,7 +82,9 @@ function allEdges(
   const times = new Map<number, { process: unknown; begin: number; end: number }>();
   let count = 0;
   history.forEach(({ type, process }, end) => {
-    if (type !== 'ok') return;
+    if (type !== 'ok') {
+      return;
+    }
     const begin = history.findLastIndex((other, i) => i < end && other.process === process && other.type === 'invoke');
     times.set(count++, { process, begin, end });
   });
@@ -83,10 +93,15 @@ function allEdges(
   );
   for (const [from, first] of times) {
     for (const [to, second] of times) {
-      if (first.end >= second.begin) continue;
-      if (requestedScopes.includes('process') && first.process === second.process)
+      if (first.end >= second.begin) {
+        continue;
+      }
+      if (requestedScopes.includes('process') && first.process === second.process) {
         edges.push({ from, to, kind: 'process' });
-      if (requestedScopes.includes('realtime')) edges.push({ from, to, kind: 'realtime' });
+      }
+      if (requestedScopes.includes('realtime')) {
+        edges.push({ from, to, kind: 'realtime' });
+      }
     }
   }
   return edges;
@@ -97,14 +112,22 @@ function shortestByKind(edges: readonly CycleStep[], count: number): Map<string,
   const shortest = new Map<string, number>();
   const walk = (start: number, i: number, path: readonly Kind[], visited: number): void => {
     for (const { from, to, kind } of edges) {
-      if (from !== i || to < start) continue;
+      if (from !== i || to < start) {
+        continue;
+      }
       if (to === start) {
         const name = nameOf([...path, kind]);
-        if (name !== null) shortest.set(name, Math.min(shortest.get(name) ?? count, path.length + 1));
-      } else if ((visited & (1 << to)) === 0) walk(start, to, [...path, kind], visited | (1 << to));
+        if (name !== null) {
+          shortest.set(name, Math.min(shortest.get(name) ?? count, path.length + 1));
+        }
+      } else if ((visited & (1 << to)) === 0) {
+        walk(start, to, [...path, kind], visited | (1 << to));
+      }
     }
   };
-  for (let start = 0; start < count; start++) walk(start, start, [], 1 << start);
+  for (let start = 0; start < count; start++) {
+    walk(start, start, [], 1 << start);
+  }
   return shortest;
 }
 
@@ -112,8 +135,12 @@ function nameOf(path: readonly Kind[]): string | null {
   const scope = path.includes('realtime') ? '-realtime' : path.includes('process') ? '-process' : '';
   const antis = path.filter((kind) => kind === 'rw').length;
   const isAdjacent = path.some((kind, i) => kind === 'rw' && path.at(i - 1) === 'rw');
-  if (antis > 0) return `${antis === 1 ? 'G-single' : isAdjacent ? 'G2-item' : 'G-nonadjacent'}${scope}`;
-  if (path.includes('wr')) return `G1c${scope}`;
+  if (antis > 0) {
+    return `${antis === 1 ? 'G-single' : isAdjacent ? 'G2-item' : 'G-nonadjacent'}${scope}`;
+  }
+  if (path.includes('wr')) {
+    return `G1c${scope}`;
+  }
   return path.includes('ww') ? `G0${scope}` : null;
 }
 
@@ -144,7 +171,9 @@ test(`the search finds a shortest cycle of every kind that exists (seed ${seed})
           expect(steps.every(({ to }, i) => steps[(i + 1) % steps.length]?.from === to)).toBe(true);
           // A cycle with process edges is also a real-time cycle, so it may be reported under either name.
           expect(existing.has(kind)).toBe(true);
-          if (components === 1) expect([kind, steps.length]).toEqual([kind, shortestOf(existing, kind)]);
+          if (components === 1) {
+            expect([kind, steps.length]).toEqual([kind, shortestOf(existing, kind)]);
+          }
         }
         const covered = withImplied(kindsFound);
         // Cycles without any rw edge rule out all that G-nonadjacent does, and may hide it.
@@ -187,7 +216,9 @@ test('anti-dependencies between many readers and writers need only a linear numb
         const back: CycleStep[] = reader === writer ? [] : [{ from: writer, to: reader, kind: 'wr' }];
         const addDependencies = (graph: GraphBuilder): void => {
           graph.addAntiDependencies(readers, writers);
-          for (const { from, to } of back) graph.add(from, to, edgeKinds.wr);
+          for (const { from, to } of back) {
+            graph.add(from, to, edgeKinds.wr);
+          }
         };
         const { found } = findCycles({ ...analysis, addDependencies }, { scopes: ['data'], forbidden, targets });
         const expected = back.length === 0 ? [] : [[{ from: reader, to: writer, kind: 'rw' }, ...back]];

@@ -26,7 +26,9 @@ function externalHistory(pause: number, load: readonly string[], finalReads: rea
 
 const registers = (history: readonly Operation[]): Operation[] =>
   history.map((operation) => {
-    if (operation.process === 'nemesis') return operation;
+    if (operation.process === 'nemesis') {
+      return operation;
+    }
     const parts = operation.value as readonly (readonly [string, string, unknown])[];
     const value = parts.map(([f, key, read]) => [f, key, Array.isArray(read) ? read[0] : read]);
     return { ...operation, value };

@@ -105,7 +105,9 @@ describe('the anomaly that defines a weak isolation level', () => {
       expect([model, result.valid]).toEqual([model, false]);
       expect(kindsOf(result)).toContain(kind);
       expect(result.stats?.['not']).toContain(model);
-      for (const anomaly of result.anomalies) expect(verifyCycle(history, anomaly)).toBeNull();
+      for (const anomaly of result.anomalies) {
+        expect(verifyCycle(history, anomaly)).toBeNull();
+      }
     }
     for (const model of permittedBy) {
       expect([model, checkListAppend(history, { consistencyModels: [model] }).valid]).toEqual([model, true]);
@@ -146,8 +148,12 @@ describe('cycles that need real-time or process order', () => {
     const inProcess = checkListAppend(ofOneProcess, session);
     expect(kindsOf(inProcess)).toEqual([`${kind}-process`]);
     expect(inProcess.stats?.['not']).toEqual([`strong-session-${model}`]);
-    for (const anomaly of inTime.anomalies) expect(verifyCycle(history, anomaly)).toBeNull();
-    for (const anomaly of inProcess.anomalies) expect(verifyCycle(ofOneProcess, anomaly)).toBeNull();
+    for (const anomaly of inTime.anomalies) {
+      expect(verifyCycle(history, anomaly)).toBeNull();
+    }
+    for (const anomaly of inProcess.anomalies) {
+      expect(verifyCycle(ofOneProcess, anomaly)).toBeNull();
+    }
     expect(checkListAppend(history, serializable).valid).toBe(true);
     expect(checkListAppend(history, session).valid).toBe(true);
   });

@@ -29,7 +29,9 @@ function historyOf(choices: Choices, write: 'append' | 'w'): Operation[] {
   store.run(choices, 3 + choices.below(4));
   const mutations = choices.below(3);
   let { history } = store;
-  for (let count = 1; count < mutations; count++) history = mutate(history, choices, write);
+  for (let count = 1; count < mutations; count++) {
+    history = mutate(history, choices, write);
+  }
   return history;
 }
 
@@ -40,7 +42,9 @@ function format(history: readonly Operation[], { valid, reason }: CheckerResult)
 /** Asserts that the checker agrees with brute force, and verifies each witness. */
 function agrees(history: readonly Operation[], result: CheckerResult, isPossible: boolean): void {
   expect(result.valid === false, format(history, result)).toBe(!isPossible);
-  for (const anomaly of result.anomalies) expect(verifyCycle(history, anomaly), format(history, result)).toBeNull();
+  for (const anomaly of result.anomalies) {
+    expect(verifyCycle(history, anomaly), format(history, result)).toBeNull();
+  }
 }
 
 property('list-append agrees with brute force on serializability', (choices) => {
@@ -99,12 +103,16 @@ property(
   (choices) => {
     const history = historyOf(choices, 'append');
     const result = checkListAppend(history, { consistencyModels: ['update-serializable'] });
-    for (const anomaly of result.anomalies) expect(verifyCycle(history, anomaly), format(history, result)).toBeNull();
-    if (result.valid === false) expect(isSerializable(history, false), format(history, result)).toBe(false);
-    else {
+    for (const anomaly of result.anomalies) {
+      expect(verifyCycle(history, anomaly), format(history, result)).toBeNull();
+    }
+    if (result.valid === false) {
+      expect(isSerializable(history, false), format(history, result)).toBe(false);
+    } else {
       const places = history.flatMap(({ type }, index) => (type === 'invoke' ? [index] : []));
-      for (const index of places)
+      for (const index of places) {
         expect(isSerializable(withOneReader(history, index), false), format(history, result)).toBe(true);
+      }
     }
   },
   0.1,
@@ -113,7 +121,9 @@ property(
 property('strictly serializable histories satisfy the session guarantees', (choices) => {
   const history = historyOf(choices, 'append');
   const result = checkListAppend(history, { consistencyModels: ['PRAM', 'writes-follow-reads'] });
-  if (isSerializable(history, true)) expect(result.valid, format(history, result)).not.toBe(false);
+  if (isSerializable(history, true)) {
+    expect(result.valid, format(history, result)).not.toBe(false);
+  }
 });
 
 test('the random histories include all kinds of results', () => {
@@ -122,7 +132,9 @@ test('the random histories include all kinds of results', () => {
     fc.property(decisions, (numbers) => {
       const history = historyOf(new Choices(numbers), 'append');
       counts[isSerializable(history, true) ? 'possible' : 'impossible']++;
-      if (isAllRead(history)) counts.exact++;
+      if (isAllRead(history)) {
+        counts.exact++;
+      }
     }),
     { numRuns: 500, seed },
   );

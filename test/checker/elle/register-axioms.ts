@@ -45,7 +45,9 @@ export function holds(history: readonly Operation[], level: LevelName, scope: Sc
   for (let chosen = 0; chosen < 1 << open.length; chosen++) {
     const happened = attempts.filter((attempt) => attempt.isCommitted || (chosen & (1 << open.indexOf(attempt))) !== 0);
     const found = caseOf(happened, scope);
-    if (found !== null && hasOrder(found, level)) return true;
+    if (found !== null && hasOrder(found, level)) {
+      return true;
+    }
   }
   return false;
 }
@@ -57,13 +59,17 @@ function caseOf(happened: readonly Attempt[], scope: ScopeName): Case | null {
   );
   const leads = happened.map((first) =>
     happened.map((second) => {
-      if (scope === 'data' || first.ended >= second.began) return false;
+      if (scope === 'data' || first.ended >= second.began) {
+        return false;
+      }
       return scope === 'realtime' || first.process === second.process;
     }),
   );
   const reads: Read[] = [];
   for (const [reader, { value, isCommitted }] of happened.entries()) {
-    if (!isCommitted) continue;
+    if (!isCommitted) {
+      continue;
+    }
     const own = new Map<unknown, unknown>();
     const sources = new Set<number>();
     for (const [f, key, operand] of value) {
@@ -71,14 +77,24 @@ function caseOf(happened: readonly Attempt[], scope: ScopeName): Case | null {
         own.set(key, operand);
         continue;
       }
-      if (own.has(key) && own.get(key) === operand) continue;
+      if (own.has(key) && own.get(key) === operand) {
+        continue;
+      }
       const writer = operand === null ? -1 : last.findIndex((written) => written.get(key) === operand);
-      if (writer === reader || (operand !== null && writer === -1)) return null;
+      if (writer === reader || (operand !== null && writer === -1)) {
+        return null;
+      }
       // A transaction always sees its own writes.
-      if (own.has(key)) return null;
-      if (writer >= 0) leads[writer]![reader] = true;
+      if (own.has(key)) {
+        return null;
+      }
+      if (writer >= 0) {
+        leads[writer]![reader] = true;
+      }
       reads.push({ reader, key, writer, sourcesBefore: new Set(sources) });
-      if (writer >= 0) sources.add(writer);
+      if (writer >= 0) {
+        sources.add(writer);
+      }
     }
   }
   return { count: happened.length, writes: last.map((written) => new Set(written.keys())), reads, leads };
@@ -88,12 +104,18 @@ function hasOrder(found: Case, level: LevelName): boolean {
   const { count, leads } = found;
   const positions = new Array<number>(count).fill(-1);
   const index = (next: number): boolean => {
-    if (next === count) return isAllowed(found, level, positions);
+    if (next === count) {
+      return isAllowed(found, level, positions);
+    }
     for (let item = 0; item < count; item++) {
       const mustWait = leads.some((row, other) => row[item] === true && positions[other] === -1);
-      if (positions[item] !== -1 || mustWait) continue;
+      if (positions[item] !== -1 || mustWait) {
+        continue;
+      }
       positions[item] = next;
-      if (index(next + 1)) return true;
+      if (index(next + 1)) {
+        return true;
+      }
       positions[item] = -1;
     }
     return false;
@@ -108,7 +130,9 @@ function isAllowed(found: Case, level: LevelName, positions: readonly number[]):
   return reads.every((read) =>
     writes.every((keys, other) => {
       const isRival = keys.has(read.key) && other !== read.writer && other !== read.reader;
-      if (!isRival || !isKnown(other, read)) return true;
+      if (!isRival || !isKnown(other, read)) {
+        return true;
+      }
       return read.writer !== -1 && positions[other]! < positions[read.writer]!;
     }),
   );
@@ -157,7 +181,13 @@ function closure(count: number, leads: (a: number, b: number) => boolean): (a: n
   const closed = Array.from({ length: count }, (_, a) => Array.from({ length: count }, (__, b) => leads(a, b)));
   for (let middle = 0; middle < count; middle++) {
     for (const row of closed) {
-      if (row[middle]) for (let b = 0; b < count; b++) if (closed[middle]?.[b]) row[b] = true;
+      if (row[middle]) {
+        for (let b = 0; b < count; b++) {
+          if (closed[middle]?.[b]) {
+            row[b] = true;
+          }
+        }
+      }
     }
   }
   return (a, b) => closed[a]?.[b] === true;

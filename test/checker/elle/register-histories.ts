@@ -5,7 +5,9 @@ import { isolations, mutate, SimulatedStore } from './stores.ts';
 
 /** Generates a history of a possibly faulty store, or one in which each read returns any installed version. */
 export function registerHistory(choices: Choices): readonly Operation[] {
-  if (choices.below(2) === 0) return historyOfAnyReads(choices);
+  if (choices.below(2) === 0) {
+    return historyOfAnyReads(choices);
+  }
   const store = new SimulatedStore(choices.pick(isolations) ?? 'serializable', 'w');
   store.run(choices, 3 + choices.below(4));
   return choices.below(2) === 0 ? store.history : mutate(store.history, choices, 'w');
@@ -24,13 +26,18 @@ function historyOfAnyReads(choices: Choices): Operation[] {
   const left = new Map<unknown, unknown[]>(keys.map((key) => [key, [null]]));
   for (const plan of plans) {
     const last = new Map(plan.filter(([f]) => f === 'w').map(([, key, value]) => [key, value]));
-    for (const [key, value] of last) left.get(key)?.push(value);
+    for (const [key, value] of last) {
+      left.get(key)?.push(value);
+    }
   }
   const done = plans.map((plan) => {
     const seen = new Map<unknown, unknown>();
     return plan.map(([f, key, value]): MicroOperation => {
-      if (f === 'w') seen.set(key, value);
-      else if (!seen.has(key) || choices.below(10) === 0) seen.set(key, choices.pick(left.get(key) ?? []));
+      if (f === 'w') {
+        seen.set(key, value);
+      } else if (!seen.has(key) || choices.below(10) === 0) {
+        seen.set(key, choices.pick(left.get(key) ?? []));
+      }
       return [f, key, seen.get(key)];
     });
   });

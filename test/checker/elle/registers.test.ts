@@ -41,14 +41,24 @@ test.each(levels)(`%s agrees with its axioms (seed ${seed})`, { timeout: 3_600_0
     const { valid, reason } = checkRwRegister(history, { consistencyModels: [model] });
     const isPossible = holds(history, level, scope);
     // A history without dependencies is unknown, although it is legal.
-    if (isPossible) expect(valid, format(history, reason)).not.toBe(false);
-    else expect(valid, format(history, reason)).toBe(false);
-    if (valid === 'unknown') expect(reason, format(history, reason)).toMatch(nothingTested);
+    if (isPossible) {
+      expect(valid, format(history, reason)).not.toBe(false);
+    } else {
+      expect(valid, format(history, reason)).toBe(false);
+    }
+    if (valid === 'unknown') {
+      expect(reason, format(history, reason)).toMatch(nothingTested);
+    }
     // Without an invocation, the start time of an indeterminate transaction is unknown.
-    if (scope === 'realtime' || history.some(({ type }) => type === 'info')) return;
+    if (scope === 'realtime' || history.some(({ type }) => type === 'info')) {
+      return;
+    }
     const untimed = checkRwRegister(withoutTimes(history), { consistencyModels: [model] });
-    if (untimed.valid === 'unknown') expect(untimed.reason, format(history, untimed.reason)).toMatch(nothingTested);
-    else expect(untimed.valid, format(history, untimed.reason)).toBe(isPossible);
+    if (untimed.valid === 'unknown') {
+      expect(untimed.reason, format(history, untimed.reason)).toMatch(nothingTested);
+    } else {
+      expect(untimed.valid, format(history, untimed.reason)).toBe(isPossible);
+    }
   };
   fc.assert(fc.property(decisions, check), { numRuns: runs, seed });
 });

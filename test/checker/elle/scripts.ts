@@ -6,9 +6,15 @@ export type MicroOperation = readonly [f: 'append' | 'w' | 'r', key: unknown, va
 function txn(text: string): MicroOperation[] {
   const isOfRegisters = text.includes('w');
   return [...text.matchAll(/([awr])([a-z])(\d*)/g)].map(([, f = '', key = '', digits = '']) => {
-    if (f === 'a') return ['append', key, Number(digits)];
-    if (f === 'w') return ['w', key, Number(digits)];
-    if (isOfRegisters) return ['r', key, digits === '' ? null : Number(digits)];
+    if (f === 'a') {
+      return ['append', key, Number(digits)];
+    }
+    if (f === 'w') {
+      return ['w', key, Number(digits)];
+    }
+    if (isOfRegisters) {
+      return ['r', key, digits === '' ? null : Number(digits)];
+    }
     return ['r', key, digits === '' ? null : [...digits].map(Number)];
   });
 }
@@ -40,7 +46,9 @@ export function interleaved(order: string, ...lines: readonly string[]): Operati
     .split(' ')
     .map((number) => {
       const { type, process, value } = parsed[Number(number) - 1]!;
-      if (started.has(number)) return operation(type, process, value);
+      if (started.has(number)) {
+        return operation(type, process, value);
+      }
       started.add(number);
       return operation('invoke', process, withoutResults(value));
     })

@@ -57,24 +57,34 @@ export class SimulatedStore {
     let started = 0;
     for (let step = 0; step < 12 * transactions; step++) {
       const client = clients[choices.below(clients.length)];
-      if (client === undefined) break;
+      if (client === undefined) {
+        break;
+      }
       if (client.running === null) {
-        if (started === transactions) continue;
+        if (started === transactions) {
+          continue;
+        }
         started++;
         client.running = this.#begin(client.process, choices);
         continue;
       }
       const outcome = this.#advance(client.running, choices);
-      if (outcome === null) continue;
+      if (outcome === null) {
+        continue;
+      }
       this.#record(
         outcome,
         client.process,
         outcome === 'ok' ? client.running.done : withoutResults(client.running.plan),
       );
       client.running = null;
-      if (outcome === 'info') client.process = this.#processes++;
+      if (outcome === 'info') {
+        client.process = this.#processes++;
+      }
     }
-    if (choices.below(3) > 0) this.#readAll();
+    if (choices.below(3) > 0) {
+      this.#readAll();
+    }
   }
 
   #begin(process: number, choices: Choices): Running {
@@ -90,10 +100,14 @@ export class SimulatedStore {
   /** Executes one step of a transaction. Returns its outcome if that was the last step. */
   #advance(running: Running, choices: Choices): OperationType | null {
     const isWhole = this.#isolation === 'serializable' || this.#isolation === 'stale reads';
-    if (isWhole && running.done.length === 0) running.base = this.#now;
+    if (isWhole && running.done.length === 0) {
+      running.base = this.#now;
+    }
     while (running.done.length < running.plan.length) {
       this.#execute(running, choices);
-      if (!isWhole) return null;
+      if (!isWhole) {
+        return null;
+      }
     }
     switch (choices.below(12)) {
       case 0:
@@ -121,16 +135,25 @@ export class SimulatedStore {
     }
     const next = f === 'w' ? value : [...((current as unknown[] | null) ?? []), value];
     done.push([f, key, value]);
-    if (this.#isolation === 'read uncommitted') this.#states.push(new Map(this.#now).set(name, next));
-    else written.set(name, next);
+    if (this.#isolation === 'read uncommitted') {
+      this.#states.push(new Map(this.#now).set(name, next));
+    } else {
+      written.set(name, next);
+    }
   }
 
   #commit({ base, written }: Running): boolean {
     const conflicts = [...written.keys()].some((key) => base.get(key) !== this.#now.get(key));
-    if (this.#isolation.endsWith('snapshot') && conflicts) return false;
+    if (this.#isolation.endsWith('snapshot') && conflicts) {
+      return false;
+    }
     const next = new Map(this.#now);
-    for (const [key, value] of written) next.set(key, value);
-    if (written.size > 0) this.#states.push(next);
+    for (const [key, value] of written) {
+      next.set(key, value);
+    }
+    if (written.size > 0) {
+      this.#states.push(next);
+    }
     return true;
   }
 
@@ -160,7 +183,9 @@ export class SimulatedStore {
 export function mutate(history: readonly Operation[], choices: Choices, write: 'append' | 'w'): Operation[] {
   const i = choices.below(history.length);
   return history.map((operation, index) => {
-    if (index !== i || operation.type === 'invoke') return operation;
+    if (index !== i || operation.type === 'invoke') {
+      return operation;
+    }
     const value = operation.value as MicroOperation[];
     const mop = choices.below(Math.max(1, value.length));
     switch (choices.below(5)) {
@@ -179,8 +204,12 @@ export function mutate(history: readonly Operation[], choices: Choices, write: '
 
 function misread(mop: MicroOperation, choices: Choices, write: 'append' | 'w'): MicroOperation {
   const [f, key, found] = mop;
-  if (f !== 'r') return mop;
-  if (write === 'w') return ['r', key, choices.below(4) === 0 ? null : 1 + choices.below(8)];
+  if (f !== 'r') {
+    return mop;
+  }
+  if (write === 'w') {
+    return ['r', key, choices.below(4) === 0 ? null : 1 + choices.below(8)];
+  }
   const read = (found as readonly unknown[] | null) ?? [];
   switch (choices.below(4)) {
     case 0:

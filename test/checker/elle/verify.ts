@@ -20,12 +20,20 @@ export function edgesOf(anomaly: Anomaly): readonly Edge[] | null {
  */
 export function verifyCycle(history: readonly Operation[], anomaly: Anomaly): string | null {
   const edges = edgesOf(anomaly);
-  if (edges === null) return null;
+  if (edges === null) {
+    return null;
+  }
   const tos = edges.map(({ to }) => to);
-  if (edges.some(({ from }, i) => from !== tos.at(i - 1)) || new Set(tos).size !== tos.length) return 'no cycle';
-  if (!isOfKind(anomaly.kind, edges)) return `no ${anomaly.kind}: ${edges.map(({ kind }) => kind)}`;
+  if (edges.some(({ from }, i) => from !== tos.at(i - 1)) || new Set(tos).size !== tos.length) {
+    return 'no cycle';
+  }
+  if (!isOfKind(anomaly.kind, edges)) {
+    return `no ${anomaly.kind}: ${edges.map(({ kind }) => kind)}`;
+  }
   const wrong = edges.find((edge) => !holds(history, edge));
-  if (wrong !== undefined) return `no such edge: ${JSON.stringify(wrong)}`;
+  if (wrong !== undefined) {
+    return `no such edge: ${JSON.stringify(wrong)}`;
+  }
   const named = edges.every(({ reason, from, to }) => reason.includes(`T${from}`) && reason.includes(`T${to}`));
   return named ? null : 'a reason does not name its transactions';
 }
@@ -34,7 +42,9 @@ function isOfKind(kind: string, edges: readonly Edge[]): boolean {
   const kinds = edges.map((edge) => edge.kind);
   const count = (name: string): number => kinds.filter((item) => item === name).length;
   const [, name, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
-  if ((count('realtime') > 0 ? 'realtime' : count('process') > 0 ? 'process' : '') !== scope) return false;
+  if ((count('realtime') > 0 ? 'realtime' : count('process') > 0 ? 'process' : '') !== scope) {
+    return false;
+  }
   const isAdjacent = kinds.some((item, i) => item === 'rw' && kinds.at(i - 1) === 'rw');
   switch (name) {
     case 'observed-transaction-vanishes':

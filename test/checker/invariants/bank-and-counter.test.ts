@@ -102,8 +102,12 @@ describe('bank', () => {
         if (f === 'read') {
           const copy = [...balances];
           const isTorn = choices.below(20) === 0;
-          if (isTorn) copy[0] = (copy[0] ?? 0) - 1;
-          if (isTorn) torn++;
+          if (isTorn) {
+            copy[0] = (copy[0] ?? 0) - 1;
+          }
+          if (isTorn) {
+            torn++;
+          }
           return { ...copy };
         }
         const [from, to, amount] = value as [number, number, number];
@@ -143,7 +147,9 @@ describe('counter', () => {
       ['ok', 0, 'read', 3],
     );
     const read = (value: unknown): Operation[] => history.with(8, { ...history[8]!, value });
-    for (const value of [1, 3, 9, 11]) expect(checkCounter(read(value)).valid).toBe(true);
+    for (const value of [1, 3, 9, 11]) {
+      expect(checkCounter(read(value)).valid).toBe(true);
+    }
     // The addition that failed explains 12, and not 0.
     for (const [value, operations, why] of [
       [0, [6, 8], /at least 1 was expected.* is missing/],
@@ -186,7 +192,9 @@ describe('counter', () => {
     const counter: Shared = {
       next: () => (choices.below(2) === 0 ? { f: 'read' } : { f: 'add', value: choices.below(9) - 3 }),
       apply: ({ f, value }) => {
-        if (f === 'add') sum += value as number;
+        if (f === 'add') {
+          sum += value as number;
+        }
         return f === 'add' ? value : sum;
       },
     };
@@ -197,7 +205,9 @@ describe('counter', () => {
     );
     const adds = bruteForcePairs(history, 'add').filter(({ hasFailed }) => !hasFailed);
     const kinds = bruteForcePairs(history, 'read').map(({ isOk, invocation, completion }) => {
-      if (!isOk || completion === undefined) return null;
+      if (!isOk || completion === undefined) {
+        return null;
+      }
       const invoked = adds.filter((add) => add.invocation.index < completion.index);
       const isCertain = (add: (typeof adds)[number]) => add.isOk && (add.completion?.index ?? 0) < invocation.index;
       const certain = invoked.filter(isCertain).reduce((total, add) => total + (add.invocation.value as number), 0);
@@ -205,14 +215,21 @@ describe('counter', () => {
       const lower = open.filter((value) => value < 0).reduce((total, value) => total + value, certain);
       const upper = open.filter((value) => value > 0).reduce((total, value) => total + value, certain);
       const found = completion.value as number;
-      if (found < lower || found > upper) return 'out-of-bounds';
+      if (found < lower || found > upper) {
+        return 'out-of-bounds';
+      }
       const sums = new Set([certain]);
-      for (const value of open) for (const each of [...sums]) sums.add(each + value);
+      for (const value of open) {
+        for (const each of [...sums]) {
+          sums.add(each + value);
+        }
+      }
       return sums.has(found) || sums.size > 32 ? null : 'impossible-sum';
     });
     const result = checkCounter(history);
-    for (const kind of ['out-of-bounds', 'impossible-sum'])
+    for (const kind of ['out-of-bounds', 'impossible-sum']) {
       expect(result.stats?.[kind] ?? 0).toBe(kinds.filter((each) => each === kind).length);
+    }
     expect(result.valid === false).toBe(kinds.some((kind) => kind !== null));
   });
 });

@@ -76,7 +76,9 @@ describe('long-fork', () => {
       },
       apply: ({ value }) =>
         (value as [string, string, unknown][]).map(([f, key, to]) => {
-          if (f === 'w') written.add(key);
+          if (f === 'w') {
+            written.add(key);
+          }
           return f === 'w' ? [f, key, to] : [f, key, written.has(key) ? 1 : null];
         }),
     };
@@ -191,7 +193,9 @@ describe('sessions', () => {
     const register: Shared = {
       next: () => (choices.below(2) === 0 || last === 5 ? { f: 'read', value: null } : { f: 'write', value: ++last }),
       apply: (operation) => {
-        if (operation.f === 'write') value = operation.value as number;
+        if (operation.f === 'write') {
+          value = operation.value as number;
+        }
         return value;
       },
     };
@@ -218,7 +222,9 @@ function hasOrder(history: readonly Operation[]): boolean {
   history.forEach((operation, at) => {
     const { type, f, process, value } = operation;
     const outcome = history.slice(at + 1).find((later) => later.process === process)?.type ?? 'info';
-    if (f === 'write' ? type !== 'invoke' || outcome === 'fail' : type !== 'ok') return;
+    if (f === 'write' ? type !== 'invoke' || outcome === 'fail' : type !== 'ok') {
+      return;
+    }
     sessions.set(process, [...(sessions.get(process) ?? []), value]);
   });
   const versions = [...new Set([...sessions.values()].flat())].filter((version) => version !== null);
@@ -231,6 +237,8 @@ function hasOrder(history: readonly Operation[]): boolean {
 }
 
 function permutations(items: readonly unknown[]): unknown[][] {
-  if (items.length === 0) return [[]];
+  if (items.length === 0) {
+    return [[]];
+  }
   return items.flatMap((item, at) => permutations(items.toSpliced(at, 1)).map((rest) => [item, ...rest]));
 }

@@ -109,7 +109,9 @@ describe('queue and total-queue', () => {
     const queue: Shared = {
       next: () => (choices.below(2) === 0 ? { f: 'dequeue' } : { f: 'enqueue', value: choices.below(12) }),
       apply: ({ f, value }) => {
-        if (f === 'enqueue') items.push(value as number);
+        if (f === 'enqueue') {
+          items.push(value as number);
+        }
         return f === 'enqueue' ? value : (items.shift() ?? null);
       },
     };

@@ -44,10 +44,14 @@ export function randomHistory(choices: Choices, shared: Shared, steps: number): 
     const client = clients[at]!;
     const process = processes[at]!;
     const finish = (completion: Pick<NewOperation, 'type' | 'value'>): void => {
-      if (client.state === 'idle') return;
+      if (client.state === 'idle') {
+        return;
+      }
       record({ process, f: client.operation.f, ...keyOf(client.operation), ...completion });
       clients[at] = { state: 'idle' };
-      if (completion.type === 'info') processes[at] = process + clients.length;
+      if (completion.type === 'info') {
+        processes[at] = process + clients.length;
+      }
     };
     if (client.state === 'idle') {
       const operation = shared.next(choices);
@@ -55,11 +59,18 @@ export function randomHistory(choices: Choices, shared: Shared, steps: number): 
       clients[at] = { state: 'begun', operation };
     } else if (client.state === 'begun') {
       const roll = choices.below(10);
-      if (roll === 0) finish({ type: 'fail', value: client.operation.value });
-      else if (roll === 1) finish({ type: 'info', value: client.operation.value });
-      else clients[at] = { ...client, state: 'applied', value: shared.apply(client.operation, process) };
-    } else if (choices.below(10) === 0) finish({ type: 'info', value: client.operation.value });
-    else finish({ type: 'ok', value: client.value });
+      if (roll === 0) {
+        finish({ type: 'fail', value: client.operation.value });
+      } else if (roll === 1) {
+        finish({ type: 'info', value: client.operation.value });
+      } else {
+        clients[at] = { ...client, state: 'applied', value: shared.apply(client.operation, process) };
+      }
+    } else if (choices.below(10) === 0) {
+      finish({ type: 'info', value: client.operation.value });
+    } else {
+      finish({ type: 'ok', value: client.value });
+    }
   }
   return history;
 }
@@ -79,7 +90,9 @@ export function mutated(
   for (let i = 0; i < count && copy.length > 0; i++) {
     const at = choices.below(copy.length);
     const operation = copy[at]!;
-    if (operation.type === 'ok') copy[at] = { ...operation, value: change(operation, choices) };
+    if (operation.type === 'ok') {
+      copy[at] = { ...operation, value: change(operation, choices) };
+    }
   }
   return copy;
 }

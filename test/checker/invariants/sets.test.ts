@@ -23,7 +23,9 @@ function correctSet(): Shared {
   return {
     next: (choices) => (choices.below(3) === 0 ? { f: 'read', value: null } : { f: 'add', value: ++last }),
     apply: ({ f, value }) => {
-      if (f === 'read') return [...elements];
+      if (f === 'read') {
+        return [...elements];
+      }
       elements.push(value as number);
       return value;
     },
@@ -32,7 +34,9 @@ function correctSet(): Shared {
 
 /** Mutates a response by dropping, duplicating or adding an element. */
 function changedRead({ f, value }: Operation, choices: Choices): unknown {
-  if (f !== 'read') return value;
+  if (f !== 'read') {
+    return value;
+  }
   const elements = value as readonly number[];
   const at = choices.below(Math.max(1, elements.length));
   switch (choices.below(3)) {
@@ -228,13 +232,19 @@ function expectedOutcomes(history: readonly Operation[]): string[] {
     const has = reads.filter((read) => ((read.completion?.value ?? []) as unknown[]).includes(invocation.value));
     const misses = reads.filter((read) => !has.includes(read) && (read.completion?.index ?? 0) > invocation.index);
     const knownIndices = [...(isOk ? [completion?.index ?? 0] : []), ...has.map((read) => read.completion?.index ?? 0)];
-    if (knownIndices.length === 0) return 'unknown';
+    if (knownIndices.length === 0) {
+      return 'unknown';
+    }
     const known = Math.min(...knownIndices);
     const lastOf = (pairs: typeof reads): number => Math.max(-1, ...pairs.map((read) => read.invocation.index));
     const present = lastOf(has);
     const absent = lastOf(misses);
-    if (known < absent && present < absent) return isOk && (completion?.index ?? 0) < absent ? 'lost' : 'vanished';
-    if (present < 0) return 'never-read';
+    if (known < absent && present < absent) {
+      return isOk && (completion?.index ?? 0) < absent ? 'lost' : 'vanished';
+    }
+    if (present < 0) {
+      return 'never-read';
+    }
     return known < absent ? 'stale' : 'stable';
   });
 }

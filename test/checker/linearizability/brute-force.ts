@@ -13,11 +13,17 @@ export interface Event<State> {
 /** Tries every order of the calls, without memoization or pruning. */
 export function linearizableByBruteForce<State>(events: readonly Event<State>[], initial: State): boolean {
   const explain = (remaining: readonly Event<State>[], state: State, latestInvocation: number): boolean => {
-    if (!remaining.some((event) => event.required)) return true;
+    if (!remaining.some((event) => event.required)) {
+      return true;
+    }
     return remaining.some((event) => {
-      if (event.completed < latestInvocation) return false;
+      if (event.completed < latestInvocation) {
+        return false;
+      }
       const others = remaining.filter((other) => other !== event);
-      if (others.some((other) => other.required && other.completed < event.invoked)) return false;
+      if (others.some((other) => other.required && other.completed < event.invoked)) {
+        return false;
+      }
       const latest = Math.max(latestInvocation, event.invoked);
       return event.apply(state).some((next) => explain(others, next, latest));
     });
@@ -30,17 +36,25 @@ export function linearizableByPlainSearch<State>(events: readonly Event<State>[]
   const numbers = new Map(events.map((event, number) => [event, number]));
   const deadEnds = new Set<string>();
   const explain = (remaining: readonly Event<State>[], state: State, latestInvocation: number): boolean => {
-    if (!remaining.some((event) => event.required)) return true;
+    if (!remaining.some((event) => event.required)) {
+      return true;
+    }
     const key = `${remaining.map((event) => numbers.get(event)).join()} ${latestInvocation} ${stateKey(state)}`;
-    if (deadEnds.has(key)) return false;
+    if (deadEnds.has(key)) {
+      return false;
+    }
     const firstEnd = Math.min(...remaining.filter(({ required }) => required).map(({ completed }) => completed));
     const output = remaining.some((event) => {
-      if (event.completed < latestInvocation || firstEnd < event.invoked) return false;
+      if (event.completed < latestInvocation || firstEnd < event.invoked) {
+        return false;
+      }
       const others = remaining.filter((other) => other !== event);
       const latest = Math.max(latestInvocation, event.invoked);
       return event.apply(state).some((next) => explain(others, next, latest));
     });
-    if (!output) deadEnds.add(key);
+    if (!output) {
+      deadEnds.add(key);
+    }
     return output;
   };
   return explain(events, initial, Number.NEGATIVE_INFINITY);
@@ -65,24 +79,38 @@ const same = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.str
 
 const transitions: Readonly<Record<string, Transition>> = {
   'cas-register': (f, input, output, state) => {
-    if (f === 'write') return [input];
-    if (f === 'read') return same(output, state) ? [state] : [];
+    if (f === 'write') {
+      return [input];
+    }
+    if (f === 'read') {
+      return same(output, state) ? [state] : [];
+    }
     const [from, to] = input as [unknown, unknown];
-    if (f === 'failed cas') return same(from, state) ? [] : [state];
+    if (f === 'failed cas') {
+      return same(from, state) ? [] : [state];
+    }
     return same(from, state) ? [to] : [];
   },
   'kv-append': (f, input, output, state) => {
     if (f === 'cas' || f === 'failed cas') {
       const [from, to] = input as [unknown, unknown];
-      if (f === 'failed cas') return from === state ? [] : [state];
+      if (f === 'failed cas') {
+        return from === state ? [] : [state];
+      }
       return from === state ? [to] : [];
     }
-    if (f === 'get') return output === state ? [state] : [];
+    if (f === 'get') {
+      return output === state ? [state] : [];
+    }
     return [f === 'put' ? input : `${state}${input}`];
   },
   mutex: (f, _input, output, state) => {
-    if (f === 'acquire' && output === false) return state === 'held' ? ['held'] : [];
-    if (f === 'acquire') return state === 'held' ? [] : ['held'];
+    if (f === 'acquire' && output === false) {
+      return state === 'held' ? ['held'] : [];
+    }
+    if (f === 'acquire') {
+      return state === 'held' ? [] : ['held'];
+    }
     return state === 'held' ? ['free'] : [];
   },
   'fifo-queue': (f, input, output, state) => container(f === 'enqueue', input, output, state, () => 0),
@@ -90,30 +118,43 @@ const transitions: Readonly<Record<string, Transition>> = {
   'priority-queue': (f, input, output, state) =>
     container(f === 'insert', input, output, state, (values) => values.indexOf(Math.min(...(values as number[])))),
   log: (f, input, output, state) => {
-    if (f === 'read') return same(output, state) ? [state] : [];
+    if (f === 'read') {
+      return same(output, state) ? [state] : [];
+    }
     return [[...(state as unknown[]), input]];
   },
   counter: (f, input, output, state) => {
-    if (f === 'read') return output === state ? [state] : [];
+    if (f === 'read') {
+      return output === state ? [state] : [];
+    }
     const sum = (state as number) + (f === 'add' ? (input as number) : f === 'increment' ? 1 : -1);
     return f === 'decrement' && typeof output === 'number' && output !== sum ? [] : [sum];
   },
   set: (f, input, output, state) => {
     const elements = state as number[];
     const isIn = elements.includes(input as number);
-    if (f === 'read') return same([...(output as number[])].sort(), elements) ? [state] : [];
-    if (f === 'contains') return output === isIn ? [state] : [];
+    if (f === 'read') {
+      return same([...(output as number[])].sort(), elements) ? [state] : [];
+    }
+    if (f === 'contains') {
+      return output === isIn ? [state] : [];
+    }
     const others = elements.filter((element) => element !== input);
     const changed = isIn !== (f === 'add');
-    if (typeof output === 'boolean' && output !== changed) return [];
+    if (typeof output === 'boolean' && output !== changed) {
+      return [];
+    }
     return [f === 'add' ? [...others, input].sort() : others];
   },
   'multi-register': (_f, input, output, state) => {
     const registers = { ...(state as Record<string, unknown>) };
     const parts = (output ?? input) as [string, string, unknown][];
     for (const [part, register, value] of parts) {
-      if (part === 'write') registers[register] = value;
-      else if (output !== undefined && value !== undefined && !same(registers[register], value)) return [];
+      if (part === 'write') {
+        registers[register] = value;
+      } else if (output !== undefined && value !== undefined && !same(registers[register], value)) {
+        return [];
+      }
     }
     return [registers];
   },
@@ -128,8 +169,12 @@ function container(
   nextIndex: (values: readonly unknown[]) => number,
 ): readonly unknown[] {
   const values = state as unknown[];
-  if (inserts) return [[...values, input]];
-  if (values.length === 0) return output === null || output === undefined ? [state] : [];
+  if (inserts) {
+    return [[...values, input]];
+  }
+  if (values.length === 0) {
+    return output === null || output === undefined ? [state] : [];
+  }
   const index = nextIndex(values);
   return output === undefined || output === values[index] ? [values.toSpliced(index, 1)] : [];
 }
@@ -143,7 +188,9 @@ export function historyByBruteForce(
   isLinearizable: typeof linearizableByBruteForce = linearizableByBruteForce,
 ): boolean {
   const transition = transitions[modelName === 'register' ? 'cas-register' : modelName];
-  if (transition === undefined) throw new Error(`brute force does not know ${modelName}`);
+  if (transition === undefined) {
+    throw new Error(`brute force does not know ${modelName}`);
+  }
   const keys = new Set(history.map(({ key }) => key));
   return [...keys].every((key) => {
     const calls = eventsOf(history.filter((operation) => operation.key === key));
@@ -161,7 +208,9 @@ interface Call {
 
 /** A lock service may refuse two clients that ask at the same time, so such a refusal does not show that the lock was held. */
 function isContendedRefusal({ invoke, end }: Call, calls: readonly Call[]): boolean {
-  if (invoke.f !== 'acquire' || end?.value !== false) return false;
+  if (invoke.f !== 'acquire' || end?.value !== false) {
+    return false;
+  }
   const endOf = (call: Call): number =>
     call.end === undefined || call.end.type === 'info' ? Number.POSITIVE_INFINITY : call.end.index;
   return calls.some(
@@ -195,13 +244,19 @@ function eventOf(
 ): Event<unknown>[] {
   const { f, index: invoked, value: input } = invoke;
   const isUnknownNil = end?.type === 'ok' && end.value === null && semantics.nilRead === 'unknown';
-  if (isUnknownNil && observing.includes(f)) return [];
+  if (isUnknownNil && observing.includes(f)) {
+    return [];
+  }
   if (end?.type === 'fail') {
     if (end.error?.code === 'empty' && semantics.failedCas === 'value-differed' && removing.includes(f)) {
       return [{ invoked, completed: end.index, required: true, apply: (state) => transition(f, input, null, state) }];
     }
-    if (f !== 'cas' || semantics.failedCas === 'never-happened') return [];
-    if (end.error !== undefined && end.error.code !== 'cas-mismatch') return [];
+    if (f !== 'cas' || semantics.failedCas === 'never-happened') {
+      return [];
+    }
+    if (end.error !== undefined && end.error.code !== 'cas-mismatch') {
+      return [];
+    }
     const apply = (state: unknown) => transition('failed cas', input, undefined, state);
     return [{ invoked, completed: end.index, required: true, apply }];
   }
@@ -210,7 +265,9 @@ function eventOf(
     const apply = (state: unknown) => transition(f, input, output, state);
     return [{ invoked, completed: end.index, required: true, apply }];
   }
-  if (observing.includes(f)) return [];
+  if (observing.includes(f)) {
+    return [];
+  }
   return [
     {
       invoked,

@@ -12,7 +12,9 @@ const maximum = defineModel<number>({
   reads: ['read'],
   initial: 0,
   step: (state, { f, input, output }) => {
-    if (f === 'offer') return Math.max(state, input as number);
+    if (f === 'offer') {
+      return Math.max(state, input as number);
+    }
     return output === undefined || output === state ? state : undefined;
   },
 });
@@ -24,7 +26,9 @@ const accounts = defineModel<number>({
   initial: 0,
   step: (state, { f, input, output }) => {
     const [, amount] = input as [string, number];
-    if (f === 'deposit') return state + amount;
+    if (f === 'deposit') {
+      return state + amount;
+    }
     return output === state ? state : undefined;
   },
   partition: (_, input) => (input as [string, number])[0],
@@ -61,8 +65,9 @@ describe('a user-defined model', () => {
       reads: ['named'],
       initial: new Map(),
       step: (state, { f, input, output }) => {
-        if (f === 'named')
+        if (f === 'named') {
           return output === [...state.values()].filter((held) => held.size > 0).length ? state : undefined;
+        }
         const [name, number] = input as [string, number];
         return new Map([...state, [name, new Set([...(state.get(name) ?? []), number])]]);
       },

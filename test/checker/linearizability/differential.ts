@@ -78,8 +78,12 @@ export function compareWithOracle(
     tally[expected ? 'linearizable' : 'not']++;
     const verdicts = verdictsOf(subject, name, history, semanticsUsed);
     for (const { fastPath } of verdicts) {
-      if (fastPath !== null) tally.fastPath++;
-      if (fastPath === 'unproven') tally.unproven++;
+      if (fastPath !== null) {
+        tally.fastPath++;
+      }
+      if (fastPath === 'unproven') {
+        tally.unproven++;
+      }
     }
     if (verdicts.every(({ isRight: isCorrect }) => isCorrect) !== expected) {
       const lines = history.map((operation) => JSON.stringify(operation)).join('\n');
@@ -107,11 +111,15 @@ function verdictsOf(
     const result = subject.search(problem, unlimited);
     const decided = subject.decide(problem, unlimited);
     for (const verdict of [result, decided]) {
-      if (verdict.kind === 'linearizable') expect(verifyLinearization(problem, verdict.order)).toBeNull();
+      if (verdict.kind === 'linearizable') {
+        expect(verifyLinearization(problem, verdict.order)).toBeNull();
+      }
     }
     expect(decided.kind).toBe(result.kind);
     const proven = verifiedFastPath(problem);
-    if (proven !== null && proven !== 'unproven') expect(proven).toBe(result.kind);
+    if (proven !== null && proven !== 'unproven') {
+      expect(proven).toBe(result.kind);
+    }
     const fastPath = proven === null || proven === 'unproven' ? proven : 'proven';
     return { isRight: result.kind === 'linearizable', fastPath };
   });
@@ -120,7 +128,9 @@ function verdictsOf(
 /** Returns the fast path's verdict if it can be verified. */
 function verifiedFastPath<State, Action>(problem: Problem<State, Action>): string | null {
   const decision = problem.model.decide?.(problem, () => {}) ?? null;
-  if (decision === null) return null;
+  if (decision === null) {
+    return null;
+  }
   if (decision.kind === 'linearizable') {
     return verifyLinearization(problem, decision.order) === null ? 'linearizable' : 'unproven';
   }

@@ -18,16 +18,21 @@ function randomLock(random: Random, isNamed: boolean): Operation[] {
     const isHeld = clients.some(({ holds }) => holds);
     if (pending === '') {
       client.underWay = client.holds ? 'release' : 'acquire';
-      if (!client.holds) client.owner = ++owners;
-    } else if (pending === 'acquire' && isHeld && random.integer(0, 15) > 0) continue;
-    else {
+      if (!client.holds) {
+        client.owner = ++owners;
+      }
+    } else if (pending === 'acquire' && isHeld && random.integer(0, 15) > 0) {
+      continue;
+    } else {
       client.holds = pending === 'acquire';
       client.underWay = '';
     }
     const isUnknown = pending === 'release' && random.integer(0, 5) === 0;
     const type = pending === '' ? 'invoke' : isUnknown ? 'info' : 'ok';
     record({ process, type, f: pending || client.underWay, value: isNamed ? `owner-${client.owner}` : null });
-    if (isUnknown) client.process += clients.length;
+    if (isUnknown) {
+      client.process += clients.length;
+    }
   }
   return history;
 }
@@ -40,7 +45,9 @@ it.each([true, false])('reports two owners that really held the lock at the same
     const message = /^n1 granted k to (.+) at (\d+)\.0 s, while (.+) had held it since (\d+)\.0 s\.$/.exec(
       anomaly?.sentence ?? '',
     );
-    if (message === null) continue;
+    if (message === null) {
+      continue;
+    }
     reported++;
     const [, next, i = '', holder, since = ''] = message;
     const nameOf = ({ value, process }: Operation): unknown => value ?? `process ${process}`;

@@ -25,8 +25,11 @@ function simulated(model: keyof typeof names, seed: number, clients: number, ste
       history.push({ index: history.length, type: 'invoke', process, f, value });
     } else if (!call.isDone) {
       call.isDone = true;
-      if (call.value === null) call.value = contents.shift() ?? null;
-      else contents.push(call.value);
+      if (call.value === null) {
+        call.value = contents.shift() ?? null;
+      } else {
+        contents.push(call.value);
+      }
     } else {
       pending.delete(process);
       history.push({ index: history.length, type: 'ok', process, f: call.f, value: call.value });

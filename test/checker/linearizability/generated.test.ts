@@ -21,7 +21,9 @@ function generated(args: string): Operation[] {
     maxBuffer: 1 << 30,
   });
   const parser = new JsonlParser(args);
-  for (const line of text.split('\n')) parser.line(line);
+  for (const line of text.split('\n')) {
+    parser.line(line);
+  }
   return [...parser.end().operations];
 }
 
@@ -47,7 +49,9 @@ describe('generated histories', () => {
       for (const { problem } of partitionHistory(generated(args), model, defaultSemantics).parts) {
         for (const result of [search(problem, budget), decide(problem, budget)]) {
           expect(result.kind).toBe('linearizable');
-          if (result.kind === 'linearizable') expect(verifyLinearization(problem, result.order)).toBeNull();
+          if (result.kind === 'linearizable') {
+            expect(verifyLinearization(problem, result.order)).toBeNull();
+          }
         }
       }
     },

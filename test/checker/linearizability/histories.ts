@@ -34,7 +34,9 @@ export function recorded(...specs: readonly OperationSpec[]): Operation[] {
   const history: Operation[] = [];
   specs.forEach(({ f, input, type, output, error, ...rest }, process) => {
     history.push({ index: history.length, type: 'invoke', process, f, ...rest, value: input });
-    if (type === null) return;
+    if (type === null) {
+      return;
+    }
     const end = error === undefined ? {} : { error };
     history.push({ index: history.length, type, process, f, ...rest, value: output, ...end });
   });

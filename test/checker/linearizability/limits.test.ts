@@ -25,7 +25,9 @@ function slowRegister(): {
     initial: 0,
     step: (state, { f, input, output }) => {
       nowMs += stepMs;
-      if (f === 'write') return input as number;
+      if (f === 'write') {
+        return input as number;
+      }
       return output === undefined || output === state ? state : undefined;
     },
   });
@@ -56,9 +58,12 @@ describe('a time limit', () => {
       expect(elapsedMs()).toBeLessThanOrEqual(timeMs + 2 * stepMs);
       expect(['unknown', valid]).toContain(result.valid);
       verdicts.add(result.valid);
-      if (result.valid === 'unknown')
+      if (result.valid === 'unknown') {
         expect(result.reason).toContain(`the time limit was reached (limit: ${timeMs / 1000} s)`);
-      if (elapsedMs() < timeMs) break;
+      }
+      if (elapsedMs() < timeMs) {
+        break;
+      }
     }
     expect([...verdicts]).toEqual(['unknown', valid]);
   });
@@ -72,7 +77,9 @@ describe('a time limit', () => {
     for (let timeMs = 0; timeMs < enoughMs; timeMs += apartMs) {
       const slow = slowRegister();
       const { valid, anomalies } = checkLinearizability(history, slow.model, { budget: slow.budget(timeMs) });
-      if (valid === false) sentences.add(anomalies[0]?.sentence);
+      if (valid === false) {
+        sentences.add(anomalies[0]?.sentence);
+      }
     }
     expect([...sentences].some((sentence) => sentence?.includes('may not be minimal'))).toBe(true);
   });

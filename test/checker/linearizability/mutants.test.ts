@@ -164,9 +164,13 @@ async function subjectWith({ file, from, to }: Mutant, name: string): Promise<Su
   const folder = join(checker, 'linearizability');
   cpSync(join(source, 'checker/linearizability'), folder, { recursive: true });
   // The other modules are unchanged.
-  for (const other of ['base', 'history']) symlinkSync(join(source, other), join(root, name, other));
+  for (const other of ['base', 'history']) {
+    symlinkSync(join(source, other), join(root, name, other));
+  }
   for (const other of readdirSync(join(source, 'checker'))) {
-    if (other !== 'linearizability') symlinkSync(join(source, 'checker', other), join(checker, other));
+    if (other !== 'linearizability') {
+      symlinkSync(join(source, 'checker', other), join(checker, other));
+    }
   }
   const text = readFileSync(join(folder, file), 'utf8');
   expect(text.split(from)).toHaveLength(2);

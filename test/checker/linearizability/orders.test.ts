@@ -74,7 +74,9 @@ it('finds the longest valid orders, and the operations that cannot follow them',
         state = step.state as number;
       }
       expect(blocked.map((index) => drawn[index])).toEqual(allowed(left));
-      for (const index of blocked) expect(register.step(state, drawn[index]!.action)).toEqual([]);
+      for (const index of blocked) {
+        expect(register.step(state, drawn[index]!.action)).toEqual([]);
+      }
     }
   });
   fc.assert(property, { seed, numRuns });

@@ -43,15 +43,21 @@ const kinds: Readonly<Record<string, Kind>> = {
     initial: null,
     next: (random) => {
       const f = random.pick(['read', 'read', 'write', 'cas']);
-      if (f === 'read') return { f };
+      if (f === 'read') {
+        return { f };
+      }
       return {
         f,
         value: f === 'write' ? small(random) : [random.integer(0, 3) === 0 ? null : small(random), small(random)],
       };
     },
     apply: (state, f, value) => {
-      if (f === 'read') return { state, value: state };
-      if (f === 'write') return { state: value, value };
+      if (f === 'read') {
+        return { state, value: state };
+      }
+      if (f === 'write') {
+        return { state: value, value };
+      }
       const [from, to] = value as [unknown, unknown];
       return from === state ? { state: to, value } : null;
     },
@@ -64,7 +70,9 @@ const kinds: Readonly<Record<string, Kind>> = {
       return f === 'get' ? { f } : { f, value: random.pick(['a', 'b', '']) };
     },
     apply: (state, f, value) => {
-      if (f === 'get') return { state, value: state };
+      if (f === 'get') {
+        return { state, value: state };
+      }
       return { state: f === 'put' ? value : `${state}${value}`, value };
     },
     corrupt: (random, f, value) => (f === 'get' ? random.pick(['', 'a', 'b', 'ab', `${value}a`]) : value),
@@ -77,8 +85,12 @@ const kinds: Readonly<Record<string, Kind>> = {
       return f === 'get' ? { f } : { f, value: f === 'cas' ? [text(), text()] : text() };
     },
     apply: (state, f, value) => {
-      if (f === 'get') return { state, value: state };
-      if (f !== 'cas') return { state: f === 'put' ? value : `${state}${value}`, value };
+      if (f === 'get') {
+        return { state, value: state };
+      }
+      if (f !== 'cas') {
+        return { state: f === 'put' ? value : `${state}${value}`, value };
+      }
       const [from, to] = value as [unknown, unknown];
       return from === state ? { state: to, value } : null;
     },
@@ -99,8 +111,12 @@ const kinds: Readonly<Record<string, Kind>> = {
       return f === 'add' ? { f, value: random.integer(-1, 3) } : { f };
     },
     apply: (state, f, value) => {
-      if (f === 'read') return { state, value: state };
-      if (f === 'decrement') return { state: (state as number) - 1, value: (state as number) - 1 };
+      if (f === 'read') {
+        return { state, value: state };
+      }
+      if (f === 'decrement') {
+        return { state: (state as number) - 1, value: (state as number) - 1 };
+      }
       return { state: (state as number) + (f === 'add' ? (value as number) : 1), value };
     },
     corrupt: (random, f, value) => (f === 'read' || f === 'decrement' ? random.integer(-1, 5) : value),
@@ -125,7 +141,9 @@ const kinds: Readonly<Record<string, Kind>> = {
     next: (random, index) => (random.integer(0, 2) === 0 ? { f: 'read' } : { f: 'add', value: index }),
     apply: (state, f, value) => {
       const elements = state as number[];
-      if (f === 'read') return { state, value: elements };
+      if (f === 'read') {
+        return { state, value: elements };
+      }
       return { state: [...elements, value as number].sort(), value };
     },
     corrupt: (random, f, value) => (f === 'read' ? mangled(random, value as number[]) : value),
@@ -134,8 +152,12 @@ const kinds: Readonly<Record<string, Kind>> = {
     initial: 'free',
     next: (random) => ({ f: random.pick(['acquire', 'release']) }),
     apply: (state, f) => {
-      if (f === 'acquire' && state === 'held') return { state, value: false };
-      if (f === 'release' && state === 'free') return null;
+      if (f === 'acquire' && state === 'held') {
+        return { state, value: false };
+      }
+      if (f === 'release' && state === 'free') {
+        return null;
+      }
       return { state: f === 'acquire' ? 'held' : 'free', value: undefined };
     },
     corrupt: (_random, f, value) => (f === 'acquire' && value === undefined ? false : undefined),
@@ -152,7 +174,9 @@ const kinds: Readonly<Record<string, Kind>> = {
     apply: (state, _f, value) => {
       const registers = { ...(state as Record<string, unknown>) };
       const output = (value as [string, string, unknown][]).map(([f, register, written]) => {
-        if (f === 'write') registers[register] = written;
+        if (f === 'write') {
+          registers[register] = written;
+        }
         return [f, register, registers[register]];
       });
       return { state: registers, value: output };
@@ -181,13 +205,19 @@ function container(
     },
     apply: (state, f, value) => {
       const values = state as number[];
-      if (f === insert) return { state: [...values, value], value };
+      if (f === insert) {
+        return { state: [...values, value], value };
+      }
       const index = nextIndex(values);
-      if (values.length === 0) return { state, value: null };
+      if (values.length === 0) {
+        return { state, value: null };
+      }
       return { state: values.toSpliced(index, 1), value: values[index] };
     },
     corrupt: (random, f, value) => {
-      if (f === insert) return value;
+      if (f === insert) {
+        return value;
+      }
       return random.pick([null, undefined, 1, unique ? 8 : 2, unique ? 15 : 0]);
     },
   };
@@ -197,7 +227,9 @@ function log(unique: boolean): Kind {
   return {
     initial: [],
     next: (random, index) => {
-      if (random.integer(0, 2) === 0) return { f: 'read' };
+      if (random.integer(0, 2) === 0) {
+        return { f: 'read' };
+      }
       return { f: 'append', value: unique ? index : small(random) };
     },
     apply: (state, f, value) => {
@@ -210,9 +242,13 @@ function log(unique: boolean): Kind {
 
 function setApply(state: unknown, f: string, value: unknown): { readonly state: unknown; readonly value: unknown } {
   const elements = state as number[];
-  if (f === 'read') return { state, value: elements };
+  if (f === 'read') {
+    return { state, value: elements };
+  }
   const isIn = elements.includes(value as number);
-  if (f === 'contains') return { state, value: isIn };
+  if (f === 'contains') {
+    return { state, value: isIn };
+  }
   const others = elements.filter((element) => element !== value);
   const changed = isIn !== (f === 'add');
   const next = f === 'add' ? [...others, value as number].sort() : others;
@@ -221,7 +257,9 @@ function setApply(state: unknown, f: string, value: unknown): { readonly state: 
 }
 
 function corruptSet(random: Random, f: string, value: unknown): unknown {
-  if (f === 'read') return mangled(random, value as number[]);
+  if (f === 'read') {
+    return mangled(random, value as number[]);
+  }
   return f === 'contains' || typeof value === 'boolean' ? random.integer(0, 1) === 0 : value;
 }
 
@@ -266,8 +304,11 @@ class Recording {
       if (choice < 4 && started < operations && this.#pending.length < clients) {
         this.#invoke();
         started++;
-      } else if (choice < 7) this.#takeEffect();
-      else this.#complete();
+      } else if (choice < 7) {
+        this.#takeEffect();
+      } else {
+        this.#complete();
+      }
     }
     return this.#history;
   }
@@ -282,26 +323,35 @@ class Recording {
   #takeEffect(): void {
     const late = this.#random.integer(0, 5) === 0 ? this.#lost : this.#pending;
     const waiting = late.filter(({ done }) => done === null);
-    if (waiting.length === 0) return;
+    if (waiting.length === 0) {
+      return;
+    }
     const call = this.#random.pick(waiting);
     const applied = this.#kind.apply(this.#state, call.f, call.value);
     call.done = applied === null ? 'failed' : { value: applied.value };
-    if (applied !== null) this.#state = applied.state;
+    if (applied !== null) {
+      this.#state = applied.state;
+    }
   }
 
   #complete(): void {
-    if (this.#pending.length === 0) return;
+    if (this.#pending.length === 0) {
+      return;
+    }
     const call = this.#random.pick(this.#pending);
     const { process, f, value, done } = call;
     const common = { process, f };
     if (this.#random.integer(0, 7) === 0) {
       this.#lost.push(call);
-      if (this.#random.integer(0, 1) === 0) this.#record({ ...common, type: 'info', value: value ?? null });
+      if (this.#random.integer(0, 1) === 0) {
+        this.#record({ ...common, type: 'info', value: value ?? null });
+      }
     } else if (done === 'failed') {
       const isFaulty = this.#random.integer(0, 11) === 0;
       this.#record({ ...common, value, ...(isFaulty ? { type: 'ok' } : { type: 'fail', ...this.#reason() }) });
-    } else if (done === null) return;
-    else {
+    } else if (done === null) {
+      return;
+    } else {
       const isFaulty = this.#random.integer(0, 11) === 0;
       this.#record({
         ...common,

@@ -7,15 +7,21 @@ import { type OperationSpec, ok, pending, recorded, unlimited } from './historie
 function overlapping(planned: readonly OperationSpec[]): Operation[] {
   const history: Operation[] = [];
   const end = ({ f, type, output }: OperationSpec, process: number): void => {
-    if (type !== null) history.push({ index: history.length, type, process, f, value: output });
+    if (type !== null) {
+      history.push({ index: history.length, type, process, f, value: output });
+    }
   };
   planned.forEach((one, process) => {
     history.push({ index: history.length, type: 'invoke', process, f: one.f, value: one.input });
     const former = planned[process - 1];
-    if (former !== undefined) end(former, process - 1);
+    if (former !== undefined) {
+      end(former, process - 1);
+    }
   });
   const last = planned.at(-1);
-  if (last !== undefined) end(last, planned.length - 1);
+  if (last !== undefined) {
+    end(last, planned.length - 1);
+  }
   return history;
 }
 

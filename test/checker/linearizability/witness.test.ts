@@ -57,15 +57,21 @@ describe.each([
       const history = randomHistory(name, seed, { operations: 12, clients: 5 });
       const model = getModel(name.replace(/,.*/, ''));
       const [part] = partitionHistory(history, model, defaultSemantics).parts;
-      if (part === undefined) continue;
+      if (part === undefined) {
+        continue;
+      }
       const result = decide(part.problem, unlimited);
-      if (result.kind !== 'not-linearizable') continue;
+      if (result.kind !== 'not-linearizable') {
+        continue;
+      }
       const witness = findWitness(part.problem, result, unlimited);
       const { problem, unplaced, ids: numbers, explained } = witness;
       output++;
       calls += problem.calls.filter((call) => call.required).length;
       expect([seed, explainable(problem)]).toEqual([seed, false]);
-      for (const fewer of weakenCall(problem)) expect([seed, explainable(fewer)]).toEqual([seed, true]);
+      for (const fewer of weakenCall(problem)) {
+        expect([seed, explainable(fewer)]).toEqual([seed, true]);
+      }
       expect(problem.calls[unplaced]?.required).toBe(true);
       problem.calls.forEach((call, index) => {
         const original = part.problem.calls[numbers[index] ?? -1];
@@ -88,11 +94,17 @@ it('are non-linearizable from every state if they start from the wildcard state'
     const history = randomHistory('cas-register', seed, { operations: 14, clients: 5 });
     for (const { problem } of partitionHistory(history, casRegister, defaultSemantics).parts) {
       const result = search(problem, unlimited);
-      if (result.kind !== 'not-linearizable') continue;
+      if (result.kind !== 'not-linearizable') {
+        continue;
+      }
       const witness = findWitness(problem, result, unlimited).problem;
-      if (witness.initial !== casRegister.anyState) continue;
+      if (witness.initial !== casRegister.anyState) {
+        continue;
+      }
       const events = eventsOfProblem(witness);
-      for (const initial of ['null', '0', '1', '2', '3']) expect(linearizableByBruteForce(events, initial)).toBe(false);
+      for (const initial of ['null', '0', '1', '2', '3']) {
+        expect(linearizableByBruteForce(events, initial)).toBe(false);
+      }
     }
   }
 });

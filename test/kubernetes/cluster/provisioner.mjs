@@ -15,7 +15,9 @@ async function request(method, path, body) {
   const response = await fetch(`https://${controlIp}:6443${path}`, { method, headers, body: JSON.stringify(body) });
   // Handlers can run twice for one object, so "already exists" and "already deleted" are successes.
   const isRepeated = response.status === { POST: 409, DELETE: 404 }[method];
-  if (!response.ok && !isRepeated) throw new Error(`${method} ${path}: ${await response.text()}`);
+  if (!response.ok && !isRepeated) {
+    throw new Error(`${method} ${path}: ${await response.text()}`);
+  }
   return response;
 }
 
@@ -26,7 +28,9 @@ async function watch(path, onChange) {
       const { body } = await request('GET', `${path}?watch=true&timeoutSeconds=240&resourceVersion=0`);
       for await (const line of createInterface({ input: Readable.fromWeb(body) })) {
         const { type, object } = JSON.parse(line);
-        if (type === 'ADDED' || type === 'MODIFIED') await onChange(object);
+        if (type === 'ADDED' || type === 'MODIFIED') {
+          await onChange(object);
+        }
       }
     } catch (error) {
       process.stderr.write(`${error.stack}\n`);
@@ -38,7 +42,9 @@ async function watch(path, onChange) {
 /** Creates a claim's volume on the node that the scheduler has selected. */
 async function provision({ metadata, spec }) {
   const node = metadata.annotations?.['volume.kubernetes.io/selected-node'];
-  if (!node || spec.volumeName || spec.storageClassName !== 'local') return;
+  if (!node || spec.volumeName || spec.storageClassName !== 'local') {
+    return;
+  }
   const name = `pvc-${metadata.uid}`;
   const path = join(volumesFolder, name);
   await mkdir(path, { recursive: true });
@@ -60,7 +66,9 @@ async function provision({ metadata, spec }) {
 
 /** Deletes a volume whose claim is gone. */
 async function reclaim({ metadata, status }) {
-  if (status.phase !== 'Released' || metadata.annotations?.['pv.kubernetes.io/provisioned-by'] !== provisioner) return;
+  if (status.phase !== 'Released' || metadata.annotations?.['pv.kubernetes.io/provisioned-by'] !== provisioner) {
+    return;
+  }
   await rm(join(volumesFolder, metadata.name), { recursive: true, force: true });
   await request('DELETE', `/api/v1/persistentvolumes/${metadata.name}`);
 }

@@ -44,7 +44,9 @@ export const logMutants: readonly Mutant[] = [
     name: 'vote-for-shorter-log',
     summary: 'a vote is given to a candidate whose log is shorter than the own one',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'request-vote')) return null;
+      if (!receives(event, 'request-vote')) {
+        return null;
+      }
       const longest = { lastLogTerm: state.term, lastLogIndex: Number.MAX_SAFE_INTEGER };
       return step(state, { ...event, message: { ...event.message, ...longest } });
     }),
@@ -61,7 +63,9 @@ export const logMutants: readonly Mutant[] = [
     name: 'not-truncated',
     summary: 'a follower keeps its own entries if they conflict with those of the leader',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'append-entries')) return null;
+      if (!receives(event, 'append-entries')) {
+        return null;
+      }
       return step(state, { ...event, message: withOwnEntries(state, event.message) });
     }),
     scope: { ...elections, maxTerm: 3, initialCluster: deposed([noop(1)], [noop(2)]) },
@@ -70,10 +74,13 @@ export const logMutants: readonly Mutant[] = [
     name: 'commit-beyond-match',
     summary: 'a follower commits what it has up to the commit index of the leader, also what has not been compared',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'append-entries')) return null;
+      if (!receives(event, 'append-entries')) {
+        return null;
+      }
       const next = step(state, event);
-      if (!next.effects.some((effect) => effect.type === 'send' && effect.message.kind === 'append-accepted'))
+      if (!next.effects.some((effect) => effect.type === 'send' && effect.message.kind === 'append-accepted')) {
         return next;
+      }
       return committing(next, Math.min(event.message.leaderCommit, next.state.log.last));
     }),
     // Heartbeats sent during a snapshot transfer skip the consistency check.
@@ -83,7 +90,9 @@ export const logMutants: readonly Mutant[] = [
     name: 'heartbeat-promises-log',
     summary: 'a heartbeat response acknowledges entries that are not durable yet',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'append-entries') || event.message.entries.length > 0) return null;
+      if (!receives(event, 'append-entries') || event.message.entries.length > 0) {
+        return null;
+      }
       const { prevLogIndex } = event.message;
       return withEffects(step(state, event), (effect) =>
         effect.type === 'send' && effect.message.kind === 'append-accepted'
@@ -103,7 +112,9 @@ export const logMutants: readonly Mutant[] = [
     name: 'old-leader-followed',
     summary: 'entries of a leader of an earlier term are accepted',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'append-entries') || state.role.name === 'leader') return null;
+      if (!receives(event, 'append-entries') || state.role.name === 'leader') {
+        return null;
+      }
       return step(state, { ...event, message: { ...event.message, term: Math.max(state.term, event.message.term) } });
     }),
     scope: elections,
@@ -142,14 +153,18 @@ function deposed(first: readonly Entry[], second: readonly Entry[]): InitialClus
 
 function commitByCounting(next: Transition): Transition {
   const { state } = next;
-  if (state.role.name !== 'leader') return next;
+  if (state.role.name !== 'leader') {
+    return next;
+  }
   return committing(next, quorumIndex(latestConfiguration(state).map(({ id }) => durableOn(next, id))));
 }
 
 /** The message with the follower's own entries in place of those that conflict with them. */
 function withOwnEntries(state: State, append: Message & { kind: 'append-entries' }): Message {
   const { prevLogIndex, prevLogTerm, entries } = append;
-  if (prevLogIndex > state.log.last || termAt(state, prevLogIndex) !== prevLogTerm) return append;
+  if (prevLogIndex > state.log.last || termAt(state, prevLogIndex) !== prevLogTerm) {
+    return append;
+  }
   const own = entries.map((entry, at): Entry => {
     const index = prevLogIndex + 1 + at;
     return index <= state.log.last ? state.log.get(index) : entry;
@@ -162,18 +177,26 @@ function withNothing(effect: Effect): Effect {
 }
 
 function withoutPayload(effect: Effect): Effect {
-  if (effect.type !== 'deliver') return effect;
+  if (effect.type !== 'deliver') {
+    return effect;
+  }
   return { ...effect, deliveries: effect.deliveries.map((delivery) => ({ ...delivery, payload: new Uint8Array() })) };
 }
 
 function deliveredTwice(effect: Effect): Effect {
-  if (effect.type !== 'deliver') return effect;
+  if (effect.type !== 'deliver') {
+    return effect;
+  }
   return { ...effect, deliveries: effect.deliveries.flatMap((delivery) => [delivery, delivery]) };
 }
 
 export function markDefinite(effect: Effect): Effect {
-  if (effect.type === 'reply') return { ...effect, reply: definitely(effect.reply) };
-  if (effect.type !== 'send' || effect.message.kind !== 'forward-responses') return effect;
+  if (effect.type === 'reply') {
+    return { ...effect, reply: definitely(effect.reply) };
+  }
+  if (effect.type !== 'send' || effect.message.kind !== 'forward-responses') {
+    return effect;
+  }
   const responses = effect.message.responses.map(({ requestId, reply }) => ({ requestId, reply: definitely(reply) }));
   return { ...effect, message: { ...effect.message, responses } };
 }

@@ -121,7 +121,9 @@ function incoming(state: State): NodeId[] {
 
 /** A leader commits an entry once a majority of `count` among these nodes has it. */
 function committedBy(next: Transition, ids: readonly NodeId[], count = ids.length): Transition {
-  if (next.state.role.name !== 'leader') return next;
+  if (next.state.role.name !== 'leader') {
+    return next;
+  }
   const held = quorumIndex(
     ids.map((id) => durableOn(next, id)),
     count,
@@ -153,7 +155,9 @@ function settledEffect(effect: Effect): Effect {
   if (effect.type === 'persist') {
     return { ...effect, write: { ...effect.write, entries: effect.write.entries.map(withSettled) } };
   }
-  if (effect.type !== 'send' || effect.message.kind !== 'append-entries') return effect;
+  if (effect.type !== 'send' || effect.message.kind !== 'append-entries') {
+    return effect;
+  }
   return { ...effect, message: { ...effect.message, entries: effect.message.entries.map(withSettled) } };
 }
 
@@ -162,7 +166,9 @@ function usingConfigurations(state: State, configurations: State['configurations
   const before = latestConfiguration(state);
   const next = { ...state, configurations };
   const { role } = state;
-  if (role.name !== 'leader') return next;
+  if (role.name !== 'leader') {
+    return next;
+  }
   const progress = leaderProgress(next).map((unknown, index) => {
     const id = latestConfiguration(next)[index]?.id;
     return role.progress[before.findIndex((member) => member.id === id)] ?? unknown;
@@ -179,7 +185,9 @@ function usingCommitted(): Protocol {
 function known({ state, effects }: Transition): Transition {
   const { configurations, log, commitIndex, role } = state;
   const [first] = configurations;
-  if (first === undefined) return { state, effects };
+  if (first === undefined) {
+    return { state, effects };
+  }
   const later = configurationsIn(log.first, log.slice(log.first, log.last)).filter(({ index }) => index > first.index);
   const all = [first, ...later];
   const committed = all.findLastIndex(({ index }) => index <= commitIndex);

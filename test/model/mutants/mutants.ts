@@ -35,7 +35,9 @@ export const mutants: readonly Mutant[] = [
 
 export function mutantNamed(name: string): Mutant {
   const found = mutants.find((known) => known.name === name);
-  if (found !== undefined) return found;
+  if (found !== undefined) {
+    return found;
+  }
   const known = mutants.map((mutant) => mutant.name);
   throw unknownNameError('unknown-mutant', 'mutant', name, known);
 }

@@ -43,7 +43,9 @@ export function receives<K extends Message['kind']>(event: Event, kind: K): even
 
 /** Commits up to this index, as the core would. */
 export function committing({ state, effects }: Transition, index: number): Transition {
-  if (index <= state.commitIndex) return { state, effects };
+  if (index <= state.commitIndex) {
+    return { state, effects };
+  }
   const context = new StepContext(state);
   commitTo(context, index);
   return { state: context.state, effects: [...effects, ...context.effects] };
@@ -51,8 +53,12 @@ export function committing({ state, effects }: Transition, index: number): Trans
 
 /** The last index that the leader knows to be durable on each member, itself included. */
 export function durableOn({ state }: Transition, id: NodeId): number {
-  if (state.role.name !== 'leader') return 0;
-  if (id === state.config.id) return state.durableIndex;
+  if (state.role.name !== 'leader') {
+    return 0;
+  }
+  if (id === state.config.id) {
+    return state.durableIndex;
+  }
   return state.role.progress[latestConfiguration(state).findIndex((member) => member.id === id)]?.match ?? 0;
 }
 

@@ -10,8 +10,9 @@ export const requestMutants: readonly Mutant[] = [
     name: 'read-without-round',
     summary: 'a leader serves reads without confirming its leadership',
     protocol: mutant((state, event) => {
-      if (event.type !== 'read' || state.role.name !== 'leader' || state.commitIndex < state.role.termStart)
+      if (event.type !== 'read' || state.role.name !== 'leader' || state.commitIndex < state.role.termStart) {
         return null;
+      }
       return { state, effects: [readServed(state, event.requestId)] };
     }),
     scope: { ...broadcasting, network: 'ordered', reads: 1 },
@@ -21,7 +22,9 @@ export const requestMutants: readonly Mutant[] = [
     summary: 'a new leader takes its own commit index for that of its predecessors',
     protocol: mutant((state, event) => {
       const { role, commitIndex } = state;
-      if (role.name !== 'leader' || commitIndex >= role.termStart) return null;
+      if (role.name !== 'leader' || commitIndex >= role.termStart) {
+        return null;
+      }
       return step({ ...state, role: { ...role, termStart: commitIndex } }, event);
     }),
     scope: { ...broadcasting, network: 'ordered', reads: 1 },
@@ -30,7 +33,9 @@ export const requestMutants: readonly Mutant[] = [
     name: 'round-of-earlier-term',
     summary: 'a follower echoes the round of a message of an earlier term in its own term',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'append-entries') || event.message.term >= state.term) return null;
+      if (!receives(event, 'append-entries') || event.message.term >= state.term) {
+        return null;
+      }
       const { round } = event.message;
       const echoed = (effect: Effect): Effect =>
         effect.type === 'send' && effect.message.kind === 'append-rejected'
@@ -44,8 +49,12 @@ export const requestMutants: readonly Mutant[] = [
     name: 'stamp-ignored',
     summary: 'a retried message is delivered twice',
     protocol: mutant((state, event) => {
-      if (event.type === 'request') return step(state, { ...event, requests: event.requests.map(unstamped) });
-      if (!receives(event, 'forward')) return null;
+      if (event.type === 'request') {
+        return step(state, { ...event, requests: event.requests.map(unstamped) });
+      }
+      if (!receives(event, 'forward')) {
+        return null;
+      }
       return step(state, { ...event, message: { ...event.message, requests: event.message.requests.map(unstamped) } });
     }),
     scope: { ...elections, nodes: 1, members: 1, retries: 1 },
@@ -54,7 +63,9 @@ export const requestMutants: readonly Mutant[] = [
     name: 'prevote-counted',
     summary: 'a prevote that comes late counts as a vote',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'prevote') || state.role.name !== 'candidate' || !event.message.granted) return null;
+      if (!receives(event, 'prevote') || state.role.name !== 'candidate' || !event.message.granted) {
+        return null;
+      }
       return step(state, { ...event, message: { ...event.message, kind: 'vote' } });
     }),
     scope: { ...elections, preVote: true, maxTerm: 1 },
@@ -63,7 +74,9 @@ export const requestMutants: readonly Mutant[] = [
     name: 'transferee-not-compared',
     summary: 'a candidate that its leader chose gets all votes, with any log',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'request-vote') || !event.message.transfer) return null;
+      if (!receives(event, 'request-vote') || !event.message.transfer) {
+        return null;
+      }
       const longest = { lastLogTerm: state.term, lastLogIndex: Number.MAX_SAFE_INTEGER };
       return step(state, { ...event, message: { ...event.message, ...longest } });
     }),

@@ -52,7 +52,9 @@ export const snapshotMutants: readonly Mutant[] = [
     name: 'older-snapshot-installed',
     summary: 'a snapshot is installed also where more is committed already',
     protocol: mutant((state, event) => {
-      if (receives(event, 'install-snapshot')) return storedAgain(state, event.message, step(state, event));
+      if (receives(event, 'install-snapshot')) {
+        return storedAgain(state, event.message, step(state, event));
+      }
       const isOlder = isFromLeader(event) && event.snapshot.index < state.commitIndex;
       return isOlder ? installed(state, event.snapshot) : null;
     }),
@@ -73,9 +75,13 @@ export const snapshotMutants: readonly Mutant[] = [
     name: 'installed-before-stored',
     summary: 'a snapshot is installed, and entries behind it are acknowledged, before it is stored',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'install-snapshot')) return null;
+      if (!receives(event, 'install-snapshot')) {
+        return null;
+      }
       const next = step(state, event);
-      if (!next.effects.some((effect) => effect.type === 'store-snapshot' && effect.last)) return next;
+      if (!next.effects.some((effect) => effect.type === 'store-snapshot' && effect.last)) {
+        return next;
+      }
       const stored = step(next.state, { type: 'snapshot-stored', snapshot: event.message.snapshot, origin: 'leader' });
       return { state: stored.state, effects: [...next.effects, ...stored.effects] };
     }),
@@ -85,7 +91,9 @@ export const snapshotMutants: readonly Mutant[] = [
     name: 'compacted-beyond-commit',
     summary: 'compaction also discards uncommitted entries',
     protocol: mutant((state, event) => {
-      if (event.type !== 'snapshot-stored' || event.origin !== 'local') return null;
+      if (event.type !== 'snapshot-stored' || event.origin !== 'local') {
+        return null;
+      }
       const { last } = state.log;
       return step(state, { ...event, snapshot: { ...event.snapshot, index: last, term: termAt(state, last) } });
     }),
@@ -95,7 +103,9 @@ export const snapshotMutants: readonly Mutant[] = [
     name: 'piece-taken-twice',
     summary: 'pieces of a snapshot are put one behind the other, whichever they are',
     protocol: mutant((state, event) => {
-      if (!receives(event, 'install-snapshot') || state.role.name !== 'follower') return null;
+      if (!receives(event, 'install-snapshot') || state.role.name !== 'follower') {
+        return null;
+      }
       const offset = state.role.receiving?.received ?? event.message.offset;
       return step(state, { ...event, message: { ...event.message, offset } });
     }),
@@ -146,7 +156,9 @@ function isFromLeader(event: Event): event is Event & { readonly type: 'snapshot
 /** Stores a snapshot even if its entries are already committed. */
 function storedAgain(state: State, install: Message & { kind: 'install-snapshot' }, next: Transition): Transition {
   const { snapshot, offset, data, last } = install;
-  if (install.term < state.term || snapshot.index > state.commitIndex) return next;
+  if (install.term < state.term || snapshot.index > state.commitIndex) {
+    return next;
+  }
   const effect: Effect = { type: 'store-snapshot', snapshot, offset, data, last };
   return { state: next.state, effects: [...next.effects, effect] };
 }
@@ -163,7 +175,9 @@ function installed(state: State, snapshot: SnapshotMeta): Transition {
 /** Keeps the old log suffix after the snapshot. */
 function withSuffixOf(before: State, next: Transition): Transition {
   const { log, logStart } = next.state;
-  if (log.last >= before.log.last || logStart.index === before.logStart.index) return next;
+  if (log.last >= before.log.last || logStart.index === before.logStart.index) {
+    return next;
+  }
   const suffix = before.log.slice(log.last + 1, before.log.last);
   const retained = withEffects(next, (effect) =>
     effect.type === 'persist' ? { ...effect, write: { ...effect.write, entries: suffix } } : effect,
@@ -175,7 +189,9 @@ function withSuffixOf(before: State, next: Transition): Transition {
 function restoring(change: (snapshot: SnapshotMeta, initial: Configuration) => SnapshotMeta): Protocol {
   return {
     step: (state, event) => {
-      if (!isFromLeader(event)) return step(state, event);
+      if (!isFromLeader(event)) {
+        return step(state, event);
+      }
       return step(state, { ...event, snapshot: change(event.snapshot, state.config.initial) });
     },
     recover: (config, durable, nowMs) => {

@@ -59,7 +59,9 @@ class ScriptedCluster {
     this.#requests = new RequestNames(this.#names);
     this.#boots = this.#names.map(() => 0);
     const disks = initialClusterOf(scope)?.disks;
-    for (const id of this.#names.keys()) this.#boot(id, disks?.[id] ?? emptyDisk);
+    for (const id of this.#names.keys()) {
+      this.#boot(id, disks?.[id] ?? emptyDisk);
+    }
   }
 
   perform(model: RaftModel, before: readonly ActorView<RaftLocal>[], action: ActorAction): void {
@@ -96,7 +98,9 @@ class ScriptedCluster {
   }
 
   async settled(): Promise<void> {
-    for (const node of this.#nodes) await node.settled();
+    for (const node of this.#nodes) {
+      await node.settled();
+    }
   }
 
   compare(expected: readonly ActorView<RaftLocal>[], when: string): void {
@@ -104,9 +108,13 @@ class ScriptedCluster {
       const node = this.#node(id);
       const name = this.#names[id];
       assert(equalPlain(node.disk.content, local.disk), () => `the disk of ${name} is as the model has it: ${when}`);
-      if (!up) continue;
+      if (!up) {
+        continue;
+      }
       assert(node.failed === local.failure, () => `${name} fails as in the model: ${when}`);
-      if (node.failed !== null) continue;
+      if (node.failed !== null) {
+        continue;
+      }
       const state = this.#requests.inState(id, node.state);
       assert(equalPlain(state, local.state), () => `${name} is as the model has it: ${when}`);
       assert(equalPlain(node.messages, local.delivered), () => `${name} delivers as the model has it: ${when}`);
@@ -118,7 +126,9 @@ class ScriptedCluster {
     const envelope = model.envelope(id);
     const found = this.#network.findIndex((sent) => equalPlain(this.#requests.inMessage(sent), envelope));
     const sent = present(this.#network[found], 'the drivers have sent the message too');
-    if (lost || this.#scope.network !== 'unordered-duplicating') this.#network.splice(found, 1);
+    if (lost || this.#scope.network !== 'unordered-duplicating') {
+      this.#network.splice(found, 1);
+    }
     return sent;
   }
 
@@ -128,8 +138,11 @@ class ScriptedCluster {
       return;
     }
     this.#requests.add(id, this.#boots[id] ?? 0, input.requestId);
-    if (input.kind === 'read') this.#node(id).read();
-    else this.#node(id).request(input.request);
+    if (input.kind === 'read') {
+      this.#node(id).read();
+    } else {
+      this.#node(id).request(input.request);
+    }
   }
 
   #choose(id: number, local: RaftLocal, choice: number): void {
@@ -165,9 +178,13 @@ class ScriptedCluster {
     const node = this.#node(id);
     while (!this.#scope.lostWrites && node.failed === null) {
       const [index] = node.disk.unstored;
-      if (node.disk.unsynced > 0) node.sync(node.disk.unsynced);
-      else if (index !== undefined) node.storeSnapshot(index);
-      else return;
+      if (node.disk.unsynced > 0) {
+        node.sync(node.disk.unsynced);
+      } else if (index !== undefined) {
+        node.storeSnapshot(index);
+      } else {
+        return;
+      }
     }
   }
 

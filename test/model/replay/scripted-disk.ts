@@ -57,8 +57,12 @@ export class ScriptedDisk implements Storage {
   }
 
   crash(keptWrites: number, keptSnapshot: number | null): void {
-    if (keptWrites > 0) this.#write(keptWrites);
-    if (keptSnapshot !== null) this.#store(keptSnapshot);
+    if (keptWrites > 0) {
+      this.#write(keptWrites);
+    }
+    if (keptSnapshot !== null) {
+      this.#store(keptSnapshot);
+    }
     this.#content = recoverDisk(this.#content);
   }
 
@@ -78,8 +82,11 @@ export class ScriptedDisk implements Storage {
 
   receiveSnapshot({ snapshot, offset, data, last }: SnapshotChunkWrite, done: Callback<void>): void {
     this.#received = [...(offset === 0 ? [] : this.#received), ...data];
-    if (last) this.#snapshots.push({ snapshot, data: Uint8Array.from(this.#received), done });
-    else done(success(undefined));
+    if (last) {
+      this.#snapshots.push({ snapshot, data: Uint8Array.from(this.#received), done });
+    } else {
+      done(success(undefined));
+    }
   }
 
   readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotChunk | null>): void {

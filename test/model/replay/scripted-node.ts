@@ -155,7 +155,9 @@ export class ScriptedNode {
   }
 
   #settle(): void {
-    for (let next = this.#endOfTurnTasks.shift(); next !== undefined; next = this.#endOfTurnTasks.shift()) next();
+    for (let next = this.#endOfTurnTasks.shift(); next !== undefined; next = this.#endOfTurnTasks.shift()) {
+      next();
+    }
   }
 
   #application(): Application {
@@ -178,10 +180,14 @@ export class ScriptedNode {
       setTimer: (delayMs, fire): Timer => {
         const isElection = delayMs >= delaysMs.election && delayMs < delaysMs.voteResend;
         const name = isElection ? 'election' : delayMs === delaysMs.heartbeat ? 'heartbeat' : null;
-        if (name !== null) this.#timers.set(name, fire);
+        if (name !== null) {
+          this.#timers.set(name, fire);
+        }
         return {
           cancel: () => {
-            if (name !== null && this.#timers.get(name) === fire) this.#timers.delete(name);
+            if (name !== null && this.#timers.get(name) === fire) {
+              this.#timers.delete(name);
+            }
           },
         };
       },

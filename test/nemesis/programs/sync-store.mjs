@@ -15,7 +15,9 @@ function save() {
   const written = process.env.SAVE === 'in-place' ? path : `${path}.new`;
   fs.writeFileSync(written, keys.join('\n'));
   sync(written);
-  if (written !== path) fs.renameSync(written, path);
+  if (written !== path) {
+    fs.renameSync(written, path);
+  }
   sync('/data');
 }
 

@@ -1,4 +1,5 @@
 import { present } from '../../../src/base/assert.ts';
+import { wilsonInterval } from '../../../src/controller/store/replay.ts';
 import type {
   FailureGroup,
   NightlyRecord,
@@ -8,7 +9,6 @@ import type {
   SuccessTally,
 } from '../../../src/nightly/record.ts';
 import { toPastNightly } from '../../../src/nightly/triage.ts';
-import { wilsonInterval } from '../../../src/controller/store/replay.ts';
 
 const nemeses = ['partition', 'kill', 'pause', 'partition,kill'];
 const commits = ['9be1f04c7d2a6b5e8f3c1d0a4b7e6f5c2d1a0b9e', '3f2a9c01be47d5e6f8a9b0c1d2e3f4a5b6c7d8e9'] as const;

@@ -28,11 +28,15 @@ export async function withGitHub(use: (repository: Repository, issues: StoredIss
     };
     const change = (await contentOf(request)) as Partial<StoredIssue>;
     const issue = issues.find(({ number }) => pathname === `${path}/${number}`);
-    if (headers.authorization !== 'Bearer secret') return answer(401, { message: 'Bad credentials' });
+    if (headers.authorization !== 'Bearer secret') {
+      return answer(401, { message: 'Bad credentials' });
+    }
     if (method === 'PATCH' && issue !== undefined) {
       return answer(200, Object.assign(issue, change, change.state === 'open' ? { state_reason: 'reopened' } : {}));
     }
-    if (pathname !== path) return answer(404, { message: 'Not Found' });
+    if (pathname !== path) {
+      return answer(404, { message: 'Not Found' });
+    }
     if (method === 'POST') {
       const number = issues.length + 1;
       const html_url = `https://github.com/owner/name/issues/${number}`;
@@ -71,6 +75,8 @@ export async function withGitHub(use: (repository: Repository, issues: StoredIss
 
 async function contentOf(request: IncomingMessage): Promise<unknown> {
   const segments: Buffer[] = [];
-  for await (const segment of request) segments.push(segment as Buffer);
+  for await (const segment of request) {
+    segments.push(segment as Buffer);
+  }
   return JSON.parse(Buffer.concat(segments).toString() || '{}');
 }

@@ -16,8 +16,9 @@ describe('issues for the failures of a nightly run', () => {
         ['raft: 3 lost anomalies', ['raft-chaos']],
       ]);
       const [issue] = issues;
-      for (const part of ['**Cause:** n1 responds', '7 of 20 runs', 'raft-chaos run --system redis', page])
+      for (const part of ['**Cause:** n1 responds', '7 of 20 runs', 'raft-chaos run --system redis', page]) {
         expect(issue?.body).toContain(part);
+      }
 
       // More issues than fit on one page, and a pull request that quotes an issue.
       const others = Array.from({ length: 205 }, (_, at) => ({
@@ -39,7 +40,9 @@ describe('issues for the failures of a nightly run', () => {
       await reportFailures(failingNightly(), repository, page);
       expect(await reportFailures(passingNightly(), repository, page)).toEqual([]);
       expect(issues.map(({ state }) => state)).toEqual(['open', 'open']);
-      for (const issue of issues) issue.state = 'closed';
+      for (const issue of issues) {
+        issue.state = 'closed';
+      }
       Object.assign(issues[0] ?? {}, { state_reason: 'completed' });
       Object.assign(issues[1] ?? {}, { state_reason: 'not_planned' });
       const again = await reportFailures(failingNightly(), repository, page);
@@ -56,7 +59,9 @@ describe('issues for the failures of a nightly run', () => {
       await reportFailures(hostileNightly(text), repository, page);
       expect(issues).toHaveLength(count);
       expect(count).toBeGreaterThan(0);
-      for (const { body } of issues) expect(body.indexOf('-->')).toBe(body.split('\n')[0]?.lastIndexOf('-->'));
+      for (const { body } of issues) {
+        expect(body.indexOf('-->')).toBe(body.split('\n')[0]?.lastIndexOf('-->'));
+      }
     });
   });
 

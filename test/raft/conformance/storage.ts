@@ -52,8 +52,11 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       await use.open();
       const { life: incarnation } = use;
       for (let write = 1; write <= 20; write++) {
-        if (write % 5 === 0) await incarnation.commit(appending(write, message(1, `${write}`)));
-        else incarnation.storage.append(appending(write, message(1, `${write}`)));
+        if (write % 5 === 0) {
+          await incarnation.commit(appending(write, message(1, `${write}`)));
+        } else {
+          incarnation.storage.append(appending(write, message(1, `${write}`)));
+        }
       }
       expect(incarnation.durable).toEqual(incarnation.durable.toSorted((a, b) => a - b));
       expect(incarnation.durable.at(-1)).toBe(20);
@@ -125,7 +128,9 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
     scenario('keeps the newest two snapshots', async (use) => {
       await use.open();
       await use.life.commit(appending(1, ...[1, 2, 3, 4].map((at) => message(1, `${at}`))));
-      for (const index of [1, 2, 4]) await use.life.save(snapshotOf(index, 1), bytes(10, index));
+      for (const index of [1, 2, 4]) {
+        await use.life.save(snapshotOf(index, 1), bytes(10, index));
+      }
       await use.life.save(snapshotOf(3, 1), bytes(10, 3));
       for (const _ of [1, 2]) {
         const retained = await Promise.all([1, 2, 3, 4].map((index) => use.life.readAll(index, 100)));
@@ -258,20 +263,26 @@ async function randomIncarnations(use: Use, seed: number): Promise<void> {
     const found = (await use.again()).durable;
     expect(lives.textOf(found), `seed ${seed}`).toBe(lives.textOf(lives.recovered(contents)));
     const { snapshot, entries } = found;
-    if (snapshot !== null) contents = { ...contents, start: snapshot, entries };
+    if (snapshot !== null) {
+      contents = { ...contents, start: snapshot, entries };
+    }
     const writes: Promise<void>[] = [];
     for (let write = 1, count = random.integer(1, 30); write <= count; write++) {
       const next = lives.drawWrite(random, write, contents);
       contents = lives.applied(contents, next);
       writes.push(use.life.commit(next));
-      if (random.integer(0, 3) === 0) await writes.at(-1);
+      if (random.integer(0, 3) === 0) {
+        await writes.at(-1);
+      }
       const lastIndex = contents.start.index + contents.entries.length;
       const newest = contents.snapshots.at(-1)?.index ?? 0;
       if (random.integer(0, 9) === 0 && lastIndex > newest) {
         await writes.at(-1);
         const index = random.integer(newest + 1, lastIndex);
         const own = contents.entries[index - contents.start.index - 1];
-        if (own === undefined) continue;
+        if (own === undefined) {
+          continue;
+        }
         const stored = snapshotOf(index, own.term);
         await use.life.save(stored, bytes(random.integer(0, 3000), index));
         contents = { ...contents, snapshots: [...contents.snapshots, stored] };
@@ -313,7 +324,9 @@ class Use {
 
   /** The contents after a crash. */
   async again() {
-    if (this.#opened) await this.subject.crash(this.life);
+    if (this.#opened) {
+      await this.subject.crash(this.life);
+    }
     return await this.open();
   }
 

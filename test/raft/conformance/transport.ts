@@ -60,7 +60,9 @@ export function transportConformance(name: string, make: () => TransportSubject 
       const args = fc.sample(cluster.messages, { numRuns: 300, seed: 1 });
       for (const [from, to] of [[a, b] as const, [b, a] as const]) {
         const before = { sent: from.sent.length, received: to.received.length };
-        for (const word of args) from.transport.send(to.id, word);
+        for (const word of args) {
+          from.transport.send(to.id, word);
+        }
         await cluster.until(() => to.received.length === before.received + args.length);
         const received = to.received.slice(before.received);
         const byId = new Map(received.map((item) => [item.id, item]));
@@ -233,7 +235,9 @@ class Cluster {
 
   freeAddress(): string {
     const address = this.#subject.addresses[this.#addressesTaken++];
-    if (address === undefined) throw new Error('a scenario has more nodes than addresses');
+    if (address === undefined) {
+      throw new Error('a scenario has more nodes than addresses');
+    }
     return address;
   }
 
@@ -294,14 +298,20 @@ class Cluster {
   }
 
   async until(condition: () => boolean): Promise<void> {
-    while (!condition()) await sleep(this.#subject.clock, 5);
+    while (!condition()) {
+      await sleep(this.#subject.clock, 5);
+    }
   }
 
   async settle(): Promise<void> {
-    for (let turn = 0; turn < 5; turn++) await sleep(this.#subject.clock, 10);
+    for (let turn = 0; turn < 5; turn++) {
+      await sleep(this.#subject.clock, 10);
+    }
   }
 
   stop(): void {
-    for (const { transport } of this.members) transport.stop();
+    for (const { transport } of this.members) {
+      transport.stop();
+    }
   }
 }

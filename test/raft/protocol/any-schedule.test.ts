@@ -10,7 +10,9 @@ const count = Number(process.env['RAFT_CHAOS_SCHEDULES'] ?? 150);
 /** The cluster's invariants throw at once where they are broken. */
 function play({ config, events }: Schedule, step?: Step): Player {
   const player = new Player(config, step && { step });
-  for (const scheduleEvent of events) player.play(scheduleEvent);
+  for (const scheduleEvent of events) {
+    player.play(scheduleEvent);
+  }
   player.assertLiveness();
   return player;
 }
@@ -31,7 +33,9 @@ describe('any schedule', () => {
       { numRuns: count },
     );
     // A property that nothing exercises proves nothing.
-    for (const [description, count] of Object.entries(seen)) expect(count, description).toBeGreaterThan(20);
+    for (const [description, count] of Object.entries(seen)) {
+      expect(count, description).toBeGreaterThan(20);
+    }
   });
 
   it.each(mutants.filter((_, index) => isLong || index < 2))('detects the mutant: $name', ({ step }) => {

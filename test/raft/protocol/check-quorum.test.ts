@@ -36,7 +36,9 @@ describe('a leader checks its quorum (dissertation, section 6.2)', () => {
     cluster.broadcast('a', 1);
     cluster.sync('a');
     const deliverAll = () => {
-      while (cluster.network.length > 0) cluster.deliver(0);
+      while (cluster.network.length > 0) {
+        cluster.deliver(0);
+      }
     };
     for (let i = 0; i < 5; i++) {
       deliverAll();

@@ -1,7 +1,6 @@
 import { assert, present } from '../../../src/base/assert.ts';
 import type { RuleViolation } from '../../../src/checker/protocol.ts';
 import type { ProtocolObserver } from '../../../src/node/program/node-observer.ts';
-import { ProtocolMonitor } from '../../../src/raft-rules/rules/protocol-monitor.ts';
 import type { DriverTrace } from '../../../src/raft/driver/driver-ports.ts';
 import type { RequestResult } from '../../../src/raft/member.ts';
 import { latestConfiguration } from '../../../src/raft/protocol/configuration.ts';
@@ -20,6 +19,7 @@ import { isPlausible } from '../../../src/raft/protocol/plausibility.ts';
 import { snapshotOf } from '../../../src/raft/protocol/snapshots.ts';
 import type { ProtocolConfig, State } from '../../../src/raft/protocol/state.ts';
 import { step as protocolStep, recover } from '../../../src/raft/protocol/step.ts';
+import { ProtocolMonitor } from '../../../src/raft-rules/rules/protocol-monitor.ts';
 import { ProtocolDisk } from './disk.ts';
 import { perform } from './effects.ts';
 import { check, Invariants } from './invariants.ts';
@@ -130,11 +130,14 @@ export class ProtocolCluster {
 
   event(name: NodeId, event: Event): void {
     const member = this.member(name);
-    if (!member.up) return;
+    if (!member.up) {
+      return;
+    }
     const before = member.state;
     const transition = this.#step(before, event);
-    for (const observers of [this.#observers, this.#traces])
+    for (const observers of [this.#observers, this.#traces]) {
       observers.get(name)?.onStep(before, transition.state, [event], transition.effects);
+    }
     this.#checkInvariants();
     this.invariants.afterStep(name, before, transition.state);
     this.#take(name, member, transition);
@@ -154,8 +157,12 @@ export class ProtocolCluster {
 
   /** Several requests in one event. */
   requests(name: NodeId, requested: readonly ClientRequest[]): void {
-    if (!this.member(name).up) return;
-    for (const { requestId, request } of requested) this.#submit(name, requestId, request);
+    if (!this.member(name).up) {
+      return;
+    }
+    for (const { requestId, request } of requested) {
+      this.#submit(name, requestId, request);
+    }
     this.event(name, { type: 'request', requests: requested });
   }
 
@@ -164,7 +171,9 @@ export class ProtocolCluster {
   }
 
   read(name: NodeId, requestId: number): void {
-    if (!this.member(name).up) return;
+    if (!this.member(name).up) {
+      return;
+    }
     this.#submit(name, requestId, 'read');
     this.event(name, { type: 'read', requestId, nowMs: this.clock(name) });
   }
@@ -173,7 +182,9 @@ export class ProtocolCluster {
   sync(name: NodeId, count = Number.POSITIVE_INFINITY): void {
     const member = this.member(name);
     const write = member.disk.sync(count);
-    if (write === null) return;
+    if (write === null) {
+      return;
+    }
     member.effects.onDurable(write);
     this.event(name, { type: 'persisted', write });
   }
@@ -182,7 +193,9 @@ export class ProtocolCluster {
   snapshot(name: NodeId): void {
     const { state, disk, delivered, up } = this.member(name);
     const snapshot = snapshotOf(state);
-    if (!up || snapshot === null || snapshot.index === (state.snapshot?.index ?? 0)) return;
+    if (!up || snapshot === null || snapshot.index === (state.snapshot?.index ?? 0)) {
+      return;
+    }
     this.invariants.snapshotTaken(name, snapshot);
     this.#observers.get(name)?.onPersisted(snapshot.position);
     disk.storing.push({ snapshot, data: encodeState(name, this.nowMs, delivered), origin: 'local' });
@@ -191,7 +204,9 @@ export class ProtocolCluster {
   /** Makes the oldest snapshot that is being stored durable. */
   store(name: NodeId): void {
     const stored = this.member(name).disk.store();
-    if (stored === null) return;
+    if (stored === null) {
+      return;
+    }
     const { snapshot, origin } = stored;
     this.event(name, { type: 'snapshot-stored', snapshot, origin });
   }
@@ -199,7 +214,11 @@ export class ProtocolCluster {
   crash(name: NodeId, survivingWrites = 0, survivingSnapshots = 0): void {
     const member = this.member(name);
     member.up = false;
-    for (const [requestId, { node }] of this.pendingRequests) if (node === name) this.unheard.add(requestId);
+    for (const [requestId, { node }] of this.pendingRequests) {
+      if (node === name) {
+        this.unheard.add(requestId);
+      }
+    }
     member.disk.crash(survivingWrites, survivingSnapshots);
   }
 
@@ -213,14 +232,18 @@ export class ProtocolCluster {
       name,
       this.#watch.observer(name, () => this.clock(name)),
     );
-    if (this.#traceOf !== undefined) this.#traces.set(name, this.#traceOf(name));
+    if (this.#traceOf !== undefined) {
+      this.#traces.set(name, this.#traceOf(name));
+    }
     this.#take(name, member, recover(this.#configOf(name), member.disk.recover(), this.clock(name)));
   }
 
   /** Delivers one message of the network, by index. */
   deliver(index: number): void {
     const [envelope] = this.network.splice(index, 1);
-    if (envelope === undefined) return;
+    if (envelope === undefined) {
+      return;
+    }
     const { from, to, message, id } = envelope;
     if (this.isCut(from, to) || !this.member(to).up) {
       this.#lose(envelope);
@@ -234,7 +257,9 @@ export class ProtocolCluster {
 
   drop(matches: (envelope: Envelope) => boolean): void {
     const dropped = this.network.filter(matches);
-    for (const envelope of dropped) this.#lose(envelope);
+    for (const envelope of dropped) {
+      this.#lose(envelope);
+    }
     this.network = this.network.filter((envelope) => !dropped.includes(envelope));
   }
 
@@ -250,9 +275,13 @@ export class ProtocolCluster {
   /** Syncs and delivers until nothing is left to do; messages between `apart` nodes and others are lost. */
   settle(apart: readonly NodeId[] = []): void {
     for (let round = 0; round < 20_000; round++) {
-      for (const name of this.names) this.#settleDisk(name);
+      for (const name of this.names) {
+        this.#settleDisk(name);
+      }
       this.drop(({ from, to }) => apart.includes(from) !== apart.includes(to));
-      if (this.network.length === 0) return;
+      if (this.network.length === 0) {
+        return;
+      }
       this.deliver(0);
     }
     throw new Error('the cluster does not settle');
@@ -272,7 +301,9 @@ export class ProtocolCluster {
         .flatMap((name) => [...this.member(name).timers].map(([timer, { dueMs }]) => ({ name, timer, dueMs })))
         .filter(({ name, dueMs }) => this.member(name).up && dueMs <= end)
         .sort((a, b) => a.dueMs - b.dueMs);
-      if (next === undefined) break;
+      if (next === undefined) {
+        break;
+      }
       this.nowMs = Math.max(this.nowMs, next.dueMs);
       this.timeout(next.name, next.timer);
       this.settle();
@@ -300,9 +331,13 @@ export class ProtocolCluster {
 
   #submit(node: NodeId, requestId: number, request: Request | 'read'): void {
     this.pendingRequests.set(requestId, { node, request });
-    if (request !== 'read' && request.type !== 'broadcast') return;
+    if (request !== 'read' && request.type !== 'broadcast') {
+      return;
+    }
     const reported = this.#observers.get(node)?.onRequest(request === 'read' ? null : request);
-    if (reported !== undefined) this.#callers.set(requestId, reported);
+    if (reported !== undefined) {
+      this.#callers.set(requestId, reported);
+    }
   }
 
   /** The caller of a request gets its response. */
@@ -315,12 +350,16 @@ export class ProtocolCluster {
 
   /** If a request is lost on its way, its client hears nothing of it. */
   #lose({ message }: Envelope): void {
-    for (const requestId of requestsIn(message)) this.unheard.add(requestId);
+    for (const requestId of requestsIn(message)) {
+      this.unheard.add(requestId);
+    }
   }
 
   #settleDisk(name: NodeId): void {
     const member = this.member(name);
-    if (!member.up) return;
+    if (!member.up) {
+      return;
+    }
     while (member.disk.unsynced.length > 0 || member.disk.storing.length > 0) {
       this.sync(name);
       this.store(name);
@@ -362,7 +401,9 @@ export class ProtocolCluster {
 
   /** The timer's duration. An election timeout is randomized each time. */
   durationOf(timer: TimerName): number {
-    if (timer === 'heartbeat') return heartbeatIntervalMs;
+    if (timer === 'heartbeat') {
+      return heartbeatIntervalMs;
+    }
     this.#draw = (Math.imul(this.#draw, 1_664_525) + 1_013_904_223) >>> 0;
     return this.config.minElectionTimeoutMs * (1 + this.#draw / 2 ** 32);
   }
@@ -370,7 +411,11 @@ export class ProtocolCluster {
 
 /** The requests in this message, or those that it responds. */
 function requestsIn(message: Message): readonly number[] {
-  if (message.kind === 'forward') return message.requests.map(({ requestId }) => requestId);
-  if (message.kind === 'forward-responses') return message.responses.map(({ requestId }) => requestId);
+  if (message.kind === 'forward') {
+    return message.requests.map(({ requestId }) => requestId);
+  }
+  if (message.kind === 'forward-responses') {
+    return message.responses.map(({ requestId }) => requestId);
+  }
   return message.kind === 'forward-read' || message.kind === 'read-index' ? [message.requestId] : [];
 }

@@ -14,7 +14,9 @@ describe('compaction (section 7)', () => {
     expect(cluster.state('a').logStart).toEqual({ index: 10, term: 1 });
     expect(cluster.terms('a')).toEqual([]);
     broadcastMany(cluster, 'a', 1);
-    for (const name of three) expect(cluster.delivered(name)).toHaveLength(10);
+    for (const name of three) {
+      expect(cluster.delivered(name)).toHaveLength(10);
+    }
   });
 
   it('keeps the last entries, so that slightly lagging followers need no snapshot', () => {
@@ -60,16 +62,24 @@ describe('compaction (section 7)', () => {
   it('restarts from a snapshot and the log after it', () => {
     const cluster = led(three);
     broadcastMany(cluster, 'a', 5);
-    for (const name of three) cluster.snapshot(name);
+    for (const name of three) {
+      cluster.snapshot(name);
+    }
     cluster.settle();
     broadcastMany(cluster, 'a', 2);
-    for (const name of three) cluster.crash(name);
-    for (const name of three) cluster.restart(name);
+    for (const name of three) {
+      cluster.crash(name);
+    }
+    for (const name of three) {
+      cluster.restart(name);
+    }
     expect(cluster.delivered('b')).toHaveLength(5);
     expect(cluster.state('b')).toMatchObject({ commitIndex: 6, logStart: { index: 6, term: 1 }, durableIndex: 8 });
     cluster.timeout('b');
     cluster.settle();
-    for (const name of three) expect(cluster.delivered(name)).toHaveLength(7);
+    for (const name of three) {
+      expect(cluster.delivered(name)).toHaveLength(7);
+    }
   });
 
   it('loses nothing in a crash, whether the snapshot was durable or not', () => {
@@ -102,7 +112,9 @@ describe('compaction (section 7)', () => {
     broadcastMany(cluster, 'a', 20);
     cluster.request('a', 100, { type: 'change-membership', members: members('a', 'd') });
     for (let i = 0; i < 200 && cluster.state('d').commitIndex < 6; i++) {
-      for (const name of ['a', 'd']) cluster.sync(name);
+      for (const name of ['a', 'd']) {
+        cluster.sync(name);
+      }
       cluster.deliver(0);
     }
     expect(cluster.state('d').commitIndex).toBeGreaterThan(1);

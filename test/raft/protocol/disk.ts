@@ -37,7 +37,9 @@ export class ProtocolDisk {
   /** Makes the oldest `count` writes durable; the number of the last of them. */
   sync(count: number): number | null {
     const synced = this.unsynced.splice(0, count);
-    for (const write of synced) this.#apply(write);
+    for (const write of synced) {
+      this.#apply(write);
+    }
     return synced.at(-1)?.write ?? null;
   }
 
@@ -45,7 +47,9 @@ export class ProtocolDisk {
     const before = offset === 0 ? new Uint8Array() : this.#received?.data;
     assert(before?.length === offset, `a piece at ${offset} after ${before?.length} bytes`);
     this.#received = { snapshot, data: Uint8Array.from([...before, ...data]) };
-    if (!last) return;
+    if (!last) {
+      return;
+    }
     this.storing.push({ ...this.#received, origin: 'leader' });
     this.#received = null;
   }
@@ -66,7 +70,9 @@ export class ProtocolDisk {
 
   read(index: number, offset: number, maxBytes: number): SnapshotChunk | null {
     const found = this.find(index);
-    if (found === null) return null;
+    if (found === null) {
+      return null;
+    }
     const data = found.data.subarray(offset, offset + maxBytes);
     return { data, last: offset + data.length >= found.data.length };
   }
@@ -74,7 +80,9 @@ export class ProtocolDisk {
   /** Loses unsynced data, except what was persisted without being reported. */
   crash(survivingWrites: number, survivingSnapshots: number): void {
     this.sync(survivingWrites);
-    for (let i = 0; i < survivingSnapshots; i++) this.store();
+    for (let i = 0; i < survivingSnapshots; i++) {
+      this.store();
+    }
     this.unsynced.length = 0;
     this.storing.length = 0;
     this.#received = null;

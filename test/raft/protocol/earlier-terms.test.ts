@@ -73,7 +73,9 @@ describe('a response to a request of an earlier term', () => {
     cluster.snapshot('a');
     cluster.store('a');
     cluster.timeout('a', 'heartbeat');
-    while (!cluster.network.some(({ message }) => message.kind === 'snapshot-ack')) cluster.deliver(0);
+    while (!cluster.network.some(({ message }) => message.kind === 'snapshot-ack')) {
+      cluster.deliver(0);
+    }
     deliverOne(cluster, 'snapshot-ack', 'c', 'a');
     const chunks = delay(cluster).filter(({ message }) => message.kind === 'install-snapshot');
     expect(chunks).toMatchObject([{ message: { round: 1 } }]);

@@ -56,6 +56,9 @@ export function perform(cluster: ProtocolCluster, name: NodeId, member: ClusterM
 function sendSnapshot(cluster: ProtocolCluster, name: NodeId, disk: ProtocolDisk, effect: SendSnapshot): void {
   const { to, term, snapshot, offset, round } = effect;
   const chunk = disk.read(snapshot.index, offset, cluster.config.chunkBytes);
-  if (chunk === null) cluster.postpone(name, { type: 'snapshot-deleted', to });
-  else cluster.post(name, to, { kind: 'install-snapshot', term, snapshot, offset, ...chunk, round });
+  if (chunk === null) {
+    cluster.postpone(name, { type: 'snapshot-deleted', to });
+  } else {
+    cluster.post(name, to, { kind: 'install-snapshot', term, snapshot, offset, ...chunk, round });
+  }
 }

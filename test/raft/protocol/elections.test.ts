@@ -93,7 +93,9 @@ describe('election (section 5.2)', () => {
 
   it('finally elects a leader if all nodes are candidates at once', () => {
     const cluster = new ProtocolCluster(three);
-    for (const name of three) cluster.timeout(name);
+    for (const name of three) {
+      cluster.timeout(name);
+    }
     cluster.settle();
     expect(cluster.leader).toBeNull();
     cluster.pass(1000);

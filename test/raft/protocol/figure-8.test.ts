@@ -43,10 +43,14 @@ describe('figure 8: why a leader may not count replicas of earlier terms', () =>
     // (d) e is elected, and overwrites it everywhere.
     cluster.crash('a');
     cluster.restart('e');
-    for (let i = 0; i < 2; i++) cluster.timeout('e');
+    for (let i = 0; i < 2; i++) {
+      cluster.timeout('e');
+    }
     cluster.settle();
     expect(cluster.leader).toBe('e');
-    for (const name of ['b', 'c', 'd', 'e']) expect(cluster.delivered(name)).toEqual(['1.1', '2.3']);
+    for (const name of ['b', 'c', 'd', 'e']) {
+      expect(cluster.delivered(name)).toEqual(['1.1', '2.3']);
+    }
   });
 
   it('commits both entries once a majority has its own one, and then e cannot be elected', () => {
@@ -61,6 +65,8 @@ describe('figure 8: why a leader may not count replicas of earlier terms', () =>
     }
     expect(cluster.leader).not.toBe('e');
     cluster.pass(1000);
-    for (const name of five) expect(cluster.delivered(name)).toEqual(['1.1', '2.2']);
+    for (const name of five) {
+      expect(cluster.delivered(name)).toEqual(['1.1', '2.2']);
+    }
   });
 });

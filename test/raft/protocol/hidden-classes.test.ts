@@ -19,8 +19,9 @@ describe('the hidden classes of V8', () => {
     entries.write(writer, created);
     const read = entries.read(new ByteReader(writer.finish()));
     expect(created.map(({ kind }) => kind)).toEqual(['noop', 'message']);
-    for (const [index, entry] of created.entries())
+    for (const [index, entry] of created.entries()) {
       expect(haveSameClass(entry, read[index] ?? {}), entry.kind).toBe(true);
+    }
   });
 
   it('are the same for all states, and for all that a leader knows of its followers', () => {

@@ -45,10 +45,13 @@ export class Invariants {
 
   afterStep(name: NodeId, before: State, after: State): void {
     check(after.term >= before.term && after.commitIndex >= before.commitIndex, `${name} goes back`);
-    if (after.role.name === 'leader') this.#led.add(after.term);
+    if (after.role.name === 'leader') {
+      this.#led.add(after.term);
+    }
     const { log, logStart, commitIndex, snapshot } = after;
-    for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++)
+    for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++) {
       this.#committed[index - 1] ??= log.get(index);
+    }
     check(logStart.index <= (snapshot?.index ?? 0), `${name} drops entries that no snapshot covers`);
   }
 
@@ -78,7 +81,9 @@ export class Invariants {
     const { node, request } = present(this.#cluster.pendingRequests.get(requestId), `${requestId} was asked`);
     check(node === name, `${name} answers request ${requestId} of ${node}`);
     check(!this.#cluster.answers.has(requestId), `request ${requestId} is answered twice`);
-    if (request !== 'read' && reply.ok) this.#checkDone(request, reply.index);
+    if (request !== 'read' && reply.ok) {
+      this.#checkDone(request, reply.index);
+    }
   }
 
   #checkDone(request: Request, index: number): void {
@@ -110,5 +115,7 @@ export function describeConfiguration(configuration: Configuration): string {
 }
 
 export function check(holds: boolean, broken: string | (() => string)): asserts holds {
-  if (!holds) throw new Error(typeof broken === 'string' ? broken : broken());
+  if (!holds) {
+    throw new Error(typeof broken === 'string' ? broken : broken());
+  }
 }

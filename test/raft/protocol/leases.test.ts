@@ -47,7 +47,9 @@ describe('reads under a lease (dissertation, section 6.4.1)', () => {
     cluster.nowMs += 500;
     cluster.timeout('b');
     while (cluster.leader !== 'b') {
-      for (const name of three) cluster.sync(name);
+      for (const name of three) {
+        cluster.sync(name);
+      }
       cluster.deliver(0);
     }
     cluster.read('b', 1);
@@ -61,7 +63,9 @@ describe('reads under a lease (dissertation, section 6.4.1)', () => {
     cluster.read('a', 2);
     expect(cluster.answers.has(2)).toBe(false);
     cluster.timeout('a');
-    for (let i = 0; i < 3; i++) beat(cluster, 'a');
+    for (let i = 0; i < 3; i++) {
+      beat(cluster, 'a');
+    }
     cluster.read('a', 3);
     expect(cluster.answers.has(3)).toBe(false);
   });
@@ -110,17 +114,35 @@ function live(
   leaseMs: number,
 ): number {
   const cluster = leasing(five, leaseMs);
-  for (const name of five) if (name !== 'a') cluster.speedUpClock(name, drift);
+  for (const name of five) {
+    if (name !== 'a') {
+      cluster.speedUpClock(name, drift);
+    }
+  }
   let request = 0;
   for (const { deed, pick } of incarnation) {
     const name = five[pick % 5] ?? 'a';
-    if (deed === 'wait') cluster.nowMs += pick % 70;
+    if (deed === 'wait') {
+      cluster.nowMs += pick % 70;
+    }
     fireDue(cluster);
-    if (deed === 'flow') flow(cluster, pick % 60);
-    if (deed === 'broadcast') cluster.broadcast(cluster.leader ?? name, ++request);
-    if (deed === 'read') for (const item of five) cluster.read(item, ++request);
-    if (deed === 'cut') cluster.cutOff(...(pick % 3 === 0 ? [name] : [cluster.leader ?? name, name]));
-    if (deed === 'heal') cluster.heal();
+    if (deed === 'flow') {
+      flow(cluster, pick % 60);
+    }
+    if (deed === 'broadcast') {
+      cluster.broadcast(cluster.leader ?? name, ++request);
+    }
+    if (deed === 'read') {
+      for (const item of five) {
+        cluster.read(item, ++request);
+      }
+    }
+    if (deed === 'cut') {
+      cluster.cutOff(...(pick % 3 === 0 ? [name] : [cluster.leader ?? name, name]));
+    }
+    if (deed === 'heal') {
+      cluster.heal();
+    }
     if (deed === 'crash') {
       cluster.crash(name, pick % 3);
       cluster.restart(name);
@@ -134,7 +156,9 @@ function live(
 
 function flow(cluster: ProtocolCluster, count: number): void {
   for (let i = 0; i < count; i++) {
-    for (const name of five) cluster.sync(name);
+    for (const name of five) {
+      cluster.sync(name);
+    }
     cluster.deliver(i % 3 === 0 ? Math.floor(cluster.network.length / 2) : 0);
   }
 }
@@ -143,7 +167,9 @@ function fireDue(cluster: ProtocolCluster): void {
   for (const name of five) {
     for (const [timer, { setMs }] of [...cluster.member(name).timers]) {
       const elapsedMs = cluster.clock(name) - setMs;
-      if (elapsedMs >= (timer === 'heartbeat' ? 25 : 100)) cluster.timeout(name, timer);
+      if (elapsedMs >= (timer === 'heartbeat' ? 25 : 100)) {
+        cluster.timeout(name, timer);
+      }
     }
   }
 }
@@ -163,7 +189,11 @@ describe('leases and clocks', () => {
 
   it('fail if the clocks drift more', () => {
     const cluster = leasing(five, 95);
-    for (const name of five) if (name !== 'a') cluster.speedUpClock(name, 4);
+    for (const name of five) {
+      if (name !== 'a') {
+        cluster.speedUpClock(name, 4);
+      }
+    }
     cluster.cutOff('a');
     cluster.nowMs += 30;
     cluster.timeout('c');

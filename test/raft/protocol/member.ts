@@ -32,6 +32,8 @@ export function encodeState(by: string, nowMs: number, delivered: readonly Deliv
 export function decodeState(data: Uint8Array): DeliveredText[] {
   const lines = new TextDecoder().decode(data).split('\n');
   const parts = lines.filter((line) => line !== '').map((line) => line.split('|'));
-  if (new Set(parts.map(([by]) => by)).size > 1) throw new Error(`a snapshot of several: ${lines.join(' ')}`);
+  if (new Set(parts.map(([by]) => by)).size > 1) {
+    throw new Error(`a snapshot of several: ${lines.join(' ')}`);
+  }
   return parts.map(([, position, text = '']) => ({ position: Number(position), text }));
 }

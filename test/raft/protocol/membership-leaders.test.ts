@@ -13,8 +13,14 @@ function latest(cluster: ProtocolCluster, name: NodeId): string {
 /** Delivers messages one by one until this is the latest configuration there. */
 function until(cluster: ProtocolCluster, name: NodeId, configuration: string): void {
   for (let i = 0; i < 500; i++) {
-    if (latest(cluster, name) === configuration) return;
-    for (const item of cluster.names) if (cluster.member(item).up) cluster.sync(item);
+    if (latest(cluster, name) === configuration) {
+      return;
+    }
+    for (const item of cluster.names) {
+      if (cluster.member(item).up) {
+        cluster.sync(item);
+      }
+    }
     cluster.deliver(0);
   }
   throw new Error(`${name} does not come to ${configuration}, but to ${latest(cluster, name)}`);
@@ -41,9 +47,13 @@ describe('a leader that is removed', () => {
     until(cluster, 'a', 'b c');
     cluster.sync('a');
     cluster.drop(({ to }) => to === 'c');
-    while (inFlight(cluster).includes('a>b append-entries')) deliverOne(cluster, 'append-entries', 'a', 'b');
+    while (inFlight(cluster).includes('a>b append-entries')) {
+      deliverOne(cluster, 'append-entries', 'a', 'b');
+    }
     cluster.sync('b');
-    while (inFlight(cluster).includes('b>a append-accepted')) deliverOne(cluster, 'append-accepted', 'b', 'a');
+    while (inFlight(cluster).includes('b>a append-accepted')) {
+      deliverOne(cluster, 'append-accepted', 'b', 'a');
+    }
     expect(cluster.answers.has(100)).toBe(false);
     cluster.pass(100);
     expect(cluster.answers.get(100)).toMatchObject({ ok: true });

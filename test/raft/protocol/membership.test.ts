@@ -23,15 +23,21 @@ function configurationsOf(cluster: ProtocolCluster, name: NodeId): string[] {
 function settleOthers(cluster: ProtocolCluster, apart: NodeId): void {
   const next = () => cluster.network.findIndex(({ from, to }) => from !== apart && to !== apart);
   do {
-    for (const name of three) cluster.sync(name);
-    if (next() >= 0) cluster.deliver(next());
+    for (const name of three) {
+      cluster.sync(name);
+    }
+    if (next() >= 0) {
+      cluster.deliver(next());
+    }
   } while (next() >= 0);
 }
 
 /** All messages from `name` arrive, and then those to it. */
 function exchange(cluster: ProtocolCluster, name: NodeId): void {
   const sent = cluster.network.filter(({ from }) => from === name).length;
-  for (let count = 0; count < sent; count++) cluster.deliver(cluster.network.findIndex(({ from }) => from === name));
+  for (let count = 0; count < sent; count++) {
+    cluster.deliver(cluster.network.findIndex(({ from }) => from === name));
+  }
   while (cluster.network.some(({ to }) => to === name)) {
     cluster.deliver(cluster.network.findIndex(({ to }) => to === name));
   }
@@ -54,7 +60,9 @@ describe('joint consensus (section 6)', () => {
       'a b c d e',
     ]);
     expect(cluster.answers.get(100)).toEqual({ ok: true, index: 7, position: 3 });
-    for (const name of five) expect(cluster.delivered(name)).toEqual(['m1', 'm2', 'm3']);
+    for (const name of five) {
+      expect(cluster.delivered(name)).toEqual(['m1', 'm2', 'm3']);
+    }
     cluster.crash('b');
     cluster.crash('c');
     broadcastMany(cluster, 'a', 1);
@@ -78,7 +86,9 @@ describe('joint consensus (section 6)', () => {
     change(cluster, 'b', 100, members(...joining));
     cluster.settle();
     expect(cluster.answers.get(100)).toMatchObject({ ok: true });
-    for (const name of three) cluster.crash(name);
+    for (const name of three) {
+      cluster.crash(name);
+    }
     cluster.pass(1000);
     expect(joining).toContain(cluster.leader);
     cluster.broadcast('d', 101);
@@ -113,13 +123,17 @@ describe('joint consensus (section 6)', () => {
     const cluster = led(three, { joining });
     change(cluster, 'a', 100, members('d', 'e', 'f'));
     while (latest(cluster, 'a') !== 'a:outgoing b:outgoing c:outgoing d:incoming e:incoming f:incoming') {
-      for (const name of cluster.names) cluster.sync(name);
+      for (const name of cluster.names) {
+        cluster.sync(name);
+      }
       cluster.deliver(0);
     }
     const joint = cluster.state('a').log.last;
     cluster.settle(['d', 'e', 'f']);
     expect(cluster.state('a').commitIndex).toBeLessThan(joint);
-    for (let i = 0; i < 3; i++) beat(cluster, 'a', ['b', 'c']);
+    for (let i = 0; i < 3; i++) {
+      beat(cluster, 'a', ['b', 'c']);
+    }
     expect(cluster.answers.get(100)).toMatchObject({ ok: true });
   });
 
@@ -155,7 +169,9 @@ describe('a membership change is rejected for', () => {
     const cluster = new ProtocolCluster(three);
     cluster.timeout('a');
     while (cluster.leader === null) {
-      for (const name of three) cluster.sync(name);
+      for (const name of three) {
+        cluster.sync(name);
+      }
       cluster.deliver(0);
     }
     change(cluster, 'a', 1, members('a', 'b'));
@@ -172,7 +188,9 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     expect(latest(cluster, 'a')).toBe('a b c d:learner e:learner f:learner');
     broadcastMany(cluster, 'a', 1, ['d', 'e', 'f']);
     expect(cluster.delivered('b')).toHaveLength(21);
-    for (let i = 0; i < 3; i++) beat(cluster, 'a');
+    for (let i = 0; i < 3; i++) {
+      beat(cluster, 'a');
+    }
     expect(latest(cluster, 'a')).toBe('a b c d e f');
   });
 
@@ -181,7 +199,9 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
       const cluster = led(three, { joining, config: { checkQuorum: true } });
       change(cluster, 'a', 100, members(...three, 'd'));
       for (let round = 0; round < 40 && !cluster.answers.has(100); round++) {
-        for (let count = 0; count < 8; count++) cluster.broadcast('a', 1000 + 8 * round + count);
+        for (let count = 0; count < 8; count++) {
+          cluster.broadcast('a', 1000 + 8 * round + count);
+        }
         settleOthers(cluster, 'd');
         if (slow) {
           for (let inspect = 0; inspect < 2; inspect++) {
@@ -191,10 +211,14 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
           }
         }
         exchange(cluster, 'd');
-        if (latest(cluster, 'a').includes('incoming')) break;
+        if (latest(cluster, 'a').includes('incoming')) {
+          break;
+        }
       }
       expect(latest(cluster, 'a')).toBe(slow ? 'a b c d:learner' : 'a b c d:incoming');
-      if (slow) expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'not-caught-up', definite: true });
+      if (slow) {
+        expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'not-caught-up', definite: true });
+      }
       const { role, log } = cluster.state('a');
       expect(role.name === 'leader' && log.last - (role.progress[3]?.match ?? 0)).toBeGreaterThan(4);
     });
@@ -207,8 +231,12 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     change(cluster, 'b', 101, members(...three, 'd'));
     cluster.settle(['d']);
     expect(cluster.answers.size).toBe(0);
-    for (let i = 0; i < 3; i++) beat(cluster, 'a');
-    for (const id of [100, 101]) expect(cluster.answers.get(id)).toMatchObject({ ok: true });
+    for (let i = 0; i < 3; i++) {
+      beat(cluster, 'a');
+    }
+    for (const id of [100, 101]) {
+      expect(cluster.answers.get(id)).toMatchObject({ ok: true });
+    }
   });
 
   it('and a concurrent request for other members replaces the change', () => {
@@ -218,7 +246,9 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     change(cluster, 'a', 101, members(...three, 'e'));
     cluster.settle(['d']);
     expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'change-replaced', definite: true });
-    for (let i = 0; i < 3; i++) beat(cluster, 'a', ['d']);
+    for (let i = 0; i < 3; i++) {
+      beat(cluster, 'a', ['d']);
+    }
     expect(cluster.answers.get(101)).toMatchObject({ ok: true });
     expect(latest(cluster, 'a')).toBe('a b c e');
   });
@@ -259,7 +289,9 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     broadcastMany(cluster, 'a', 1);
     expect(cluster.delivered('a')).toEqual(['m2']);
     cluster.restart('d');
-    for (let i = 0; i < 2; i++) beat(cluster, 'a');
+    for (let i = 0; i < 2; i++) {
+      beat(cluster, 'a');
+    }
     expect(latest(cluster, 'a')).toBe('a d');
     expect(roleOf(cluster, 'a')).toBe('leader');
   });

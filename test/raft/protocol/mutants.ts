@@ -35,7 +35,9 @@ export const mutants: readonly { readonly name: string; readonly step: Step }[] 
   {
     name: 'every node answers reads by itself',
     step: (state, event) => {
-      if (event.type !== 'read') return step(state, event);
+      if (event.type !== 'read') {
+        return step(state, event);
+      }
       const reply = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
       return { state, effects: [{ type: 'reply', requestId: event.requestId, reply, afterWrite: 0 }] };
     },
@@ -80,7 +82,9 @@ export const mutants: readonly { readonly name: string; readonly step: Step }[] 
     step: (before, event) => {
       const { state, effects } = step(before, event);
       const hasVoted = event.type === 'receive' && event.message.kind === 'request-vote' && state.votedFor !== null;
-      if (!hasVoted || before.votedFor !== null) return { state, effects };
+      if (!hasVoted || before.votedFor !== null) {
+        return { state, effects };
+      }
       return { state: { ...state, votedFor: null }, effects: effects.map(refused) };
     },
   },
@@ -117,7 +121,9 @@ const settled = new WeakMap<Configuration, Configuration>();
 
 /** Instead of a joint configuration, the next one is there already. */
 function settle(configuration: Configuration): Configuration {
-  if (!isJoint(configuration)) return configuration;
+  if (!isJoint(configuration)) {
+    return configuration;
+  }
   const after = settled.get(configuration) ?? finalConfiguration(configuration);
   settled.set(configuration, after);
   return after;
@@ -125,7 +131,9 @@ function settle(configuration: Configuration): Configuration {
 
 function withoutJoint({ state, effects }: Transition): Transition {
   const joint = latestConfiguration(state);
-  if (!isJoint(joint)) return { state, effects };
+  if (!isJoint(joint)) {
+    return { state, effects };
+  }
   const { role, log } = state;
   const entries = log.slice(log.first, log.last).map(settleEntry);
   const stays = joint.map(({ id }) => settle(joint).some((member) => member.id === id));
@@ -145,7 +153,11 @@ function settleEntry(entry: Entry): Entry {
 }
 
 function settleEffect(effect: Effect): Effect {
-  if (effect.type === 'configure') return { ...effect, configuration: settle(effect.configuration) };
-  if (effect.type !== 'persist') return effect;
+  if (effect.type === 'configure') {
+    return { ...effect, configuration: settle(effect.configuration) };
+  }
+  if (effect.type !== 'persist') {
+    return effect;
+  }
   return { ...effect, write: { ...effect.write, entries: effect.write.entries.map(settleEntry) } };
 }

@@ -32,7 +32,9 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
       cluster.sync(name);
     }
     cluster.read('a', 1);
-    for (const name of ['b', 'c']) deliverOne(cluster, 'append-accepted', name, 'a');
+    for (const name of ['b', 'c']) {
+      deliverOne(cluster, 'append-accepted', name, 'a');
+    }
     expect(cluster.answers.has(1)).toBe(false);
     cluster.settle();
     expect(cluster.answers.get(1)).toMatchObject({ ok: true });
@@ -41,7 +43,9 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
   it('that arrive during a round share the next one', () => {
     const cluster = led(three);
     const rounds = counted(cluster, 'append-entries', () => {
-      for (let id = 1; id <= 10; id++) cluster.read('a', id);
+      for (let id = 1; id <= 10; id++) {
+        cluster.read('a', id);
+      }
       cluster.settle();
     });
     expect(rounds).toBe(4);
@@ -102,7 +106,9 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
   it('at a new leader do not wait for an entry that may never be committed', () => {
     const cluster = led(three);
     // Ten messages reach b only, who then leads term 2; c follows it, and lacks the entry before its first.
-    for (let id = 1; id <= 10; id++) cluster.broadcast('a', id);
+    for (let id = 1; id <= 10; id++) {
+      cluster.broadcast('a', id);
+    }
     while (inFlight(cluster).includes('a>b append-entries')) {
       deliverOne(cluster, 'append-entries', 'a', 'b');
       cluster.sync('b');
@@ -122,11 +128,17 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     cluster.sync('c');
     cluster.drop(({ message }) => message.kind === 'append-rejected' && message.round === 0);
     for (const { from, to, message } of [...cluster.network]) {
-      if (to === 'c' && message.kind === 'append-entries') deliverOne(cluster, 'append-entries', from, to);
+      if (to === 'c' && message.kind === 'append-entries') {
+        deliverOne(cluster, 'append-entries', from, to);
+      }
     }
     cluster.sync('c');
-    while (inFlight(cluster).includes('c>b append-rejected')) deliverOne(cluster, 'append-rejected', 'c', 'b');
-    while (inFlight(cluster).includes('b>c read-index')) deliverOne(cluster, 'read-index', 'b', 'c');
+    while (inFlight(cluster).includes('c>b append-rejected')) {
+      deliverOne(cluster, 'append-rejected', 'c', 'b');
+    }
+    while (inFlight(cluster).includes('b>c read-index')) {
+      deliverOne(cluster, 'read-index', 'b', 'c');
+    }
     cluster.crash('b');
     cluster.drop(() => true);
     cluster.restart('a');

@@ -6,9 +6,13 @@ import { entriesOf } from './setup.ts';
 describe('replication (section 5.3)', () => {
   it('delivers the same order on all nodes, whichever node receives the request', () => {
     const cluster = led(five);
-    for (const [index, name] of five.entries()) cluster.broadcast(name, index + 1);
+    for (const [index, name] of five.entries()) {
+      cluster.broadcast(name, index + 1);
+    }
     cluster.settle();
-    for (const name of five) expect(cluster.delivered(name)).toEqual(cluster.delivered('a'));
+    for (const name of five) {
+      expect(cluster.delivered(name)).toEqual(cluster.delivered('a'));
+    }
     expect(cluster.delivered('a').toSorted()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
     expect([...cluster.answers.values()].every((reply) => reply.ok)).toBe(true);
   });
@@ -49,13 +53,17 @@ describe('replication (section 5.3)', () => {
     beat(cluster, 'b');
     beat(cluster, 'b');
     expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
-    for (const name of three) expect(cluster.delivered(name)).toEqual(['m2']);
+    for (const name of three) {
+      expect(cluster.delivered(name)).toEqual(['m2']);
+    }
   });
 
   it('sends the missing entries to a lagging follower in batches', () => {
     const cluster = led(three);
     broadcastMany(cluster, 'a', 40, ['c']);
-    for (let i = 0; i < 3; i++) beat(cluster, 'a');
+    for (let i = 0; i < 3; i++) {
+      beat(cluster, 'a');
+    }
     expect(cluster.delivered('c')).toEqual(cluster.delivered('a'));
     expect(cluster.delivered('c')).toHaveLength(40);
   });
@@ -68,7 +76,9 @@ describe('replication (section 5.3)', () => {
       beat(cluster, 'a', ['c']);
       cluster.read('a', id);
       for (const { to, message } of cluster.network) {
-        if (to === 'c') expect(message).toMatchObject({ kind: 'append-entries', entries: [] });
+        if (to === 'c') {
+          expect(message).toMatchObject({ kind: 'append-entries', entries: [] });
+        }
       }
       cluster.settle(['c']);
     }
@@ -81,7 +91,9 @@ describe('replication (section 5.3)', () => {
     const cluster = led(three);
     cluster.broadcast('a', 1);
     cluster.settle();
-    for (const name of three) expect(cluster.delivered(name)).toEqual(['m1']);
+    for (const name of three) {
+      expect(cluster.delivered(name)).toEqual(['m1']);
+    }
   });
 
   it('drops no entries because of a delayed message', () => {
@@ -94,7 +106,9 @@ describe('replication (section 5.3)', () => {
     cluster.settle();
     beat(cluster, 'a');
     expect(cluster.delivered('b')).toEqual(['m1', 'm2']);
-    if (second !== undefined) cluster.network.push(second);
+    if (second !== undefined) {
+      cluster.network.push(second);
+    }
     cluster.broadcast('a', 3);
     cluster.settle();
     expect(cluster.delivered('b')).toEqual(['m1', 'm2', 'm3']);
@@ -112,7 +126,9 @@ describe('replication (section 5.3)', () => {
 describe('pipelining', () => {
   it('counts a very long message several times', () => {
     const cluster = led(three, { config: { maxBytesPerMessage: 10 } });
-    for (let i = 1; i <= 3; i++) cluster.broadcast('a', i, `${i}`.repeat(25));
+    for (let i = 1; i <= 3; i++) {
+      cluster.broadcast('a', i, `${i}`.repeat(25));
+    }
     expect(inFlight(cluster).filter((message) => message === 'a>b append-entries')).toHaveLength(1);
     cluster.settle();
     expect(cluster.delivered('b')).toHaveLength(3);
@@ -120,8 +136,12 @@ describe('pipelining', () => {
 
   it('does not confuse the response to a heartbeat with one to entries in flight', () => {
     const cluster = led(three, { config: { maxEntriesPerMessage: 1 } });
-    for (let i = 1; i <= 6; i++) cluster.broadcast('a', i);
-    for (let i = 0; i < 3; i++) deliverOne(cluster, 'append-entries', 'a', 'b');
+    for (let i = 1; i <= 6; i++) {
+      cluster.broadcast('a', i);
+    }
+    for (let i = 0; i < 3; i++) {
+      deliverOne(cluster, 'append-entries', 'a', 'b');
+    }
     // The disk of b is stalled: it responds heartbeats only.
     for (let i = 0; i < 4; i++) {
       cluster.timeout('a', 'heartbeat');
@@ -135,7 +155,9 @@ describe('pipelining', () => {
 
   it('keeps the allowed number of messages in flight, and sends more after each response', () => {
     const cluster = led(three, { config: { maxEntriesPerMessage: 1 } });
-    for (let i = 1; i <= 6; i++) cluster.broadcast('a', i);
+    for (let i = 1; i <= 6; i++) {
+      cluster.broadcast('a', i);
+    }
     const toB = () => inFlight(cluster).filter((message) => message === 'a>b append-entries');
     expect(toB()).toHaveLength(3);
     deliverOne(cluster, 'append-entries', 'a', 'b');
@@ -151,7 +173,9 @@ describe('pipelining', () => {
     const cluster = led(three);
     cluster.broadcast('a', 1, 'x'.repeat(5000));
     cluster.drop(() => true);
-    for (let i = 2; i <= 8; i++) cluster.broadcast('a', i, 'y'.repeat(400));
+    for (let i = 2; i <= 8; i++) {
+      cluster.broadcast('a', i, 'y'.repeat(400));
+    }
     cluster.drop(() => true);
     beat(cluster, 'a');
     expect(cluster.delivered('b')).toHaveLength(8);
@@ -162,8 +186,9 @@ describe('pipelining', () => {
     const deliver = slow.deliver.bind(slow);
     slow.deliver = (index) => {
       const { message, to } = slow.network[index] ?? {};
-      if (message?.kind === 'append-entries' && to === 'c' && message.entries.length > 0)
+      if (message?.kind === 'append-entries' && to === 'c' && message.entries.length > 0) {
         sizes.push(message.entries.length);
+      }
       deliver(index);
     };
     slow.settle();
@@ -174,7 +199,9 @@ describe('pipelining', () => {
 
   it('probes again after a lost message, and loses nothing', () => {
     const cluster = led(three, { config: { maxEntriesPerMessage: 1 } });
-    for (let i = 1; i <= 3; i++) cluster.broadcast('a', i);
+    for (let i = 1; i <= 3; i++) {
+      cluster.broadcast('a', i);
+    }
     const [lost] = cluster.network.filter(({ to }) => to === 'b');
     cluster.drop((envelope) => envelope === lost);
     cluster.settle();
@@ -183,10 +210,14 @@ describe('pipelining', () => {
 
   it('handles reordered messages', () => {
     const cluster = led(three, { config: { maxEntriesPerMessage: 1 } });
-    for (let i = 1; i <= 3; i++) cluster.broadcast('a', i);
+    for (let i = 1; i <= 3; i++) {
+      cluster.broadcast('a', i);
+    }
     cluster.network.reverse();
     cluster.settle();
-    for (const name of three) expect(cluster.delivered(name)).toEqual(['m1', 'm2', 'm3']);
+    for (const name of three) {
+      expect(cluster.delivered(name)).toEqual(['m1', 'm2', 'm3']);
+    }
   });
 });
 

@@ -14,7 +14,9 @@ describe('requests', () => {
     const cluster = new ProtocolCluster(three);
     cluster.broadcast('b', 1);
     cluster.read('b', 2);
-    for (const id of [1, 2]) expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'no-leader', definite: true });
+    for (const id of [1, 2]) {
+      expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'no-leader', definite: true });
+    }
   });
 
   it('of one turn are written and sent together, and answered one by one', () => {
@@ -64,7 +66,9 @@ describe('requests', () => {
 
   it('are rejected while there are too many uncommitted entries', () => {
     const cluster = led(three, { config: { maxUncommittedBytes: 150 } });
-    for (let id = 1; id <= 3; id++) cluster.broadcast('a', id);
+    for (let id = 1; id <= 3; id++) {
+      cluster.broadcast('a', id);
+    }
     cluster.broadcast('a', 4);
     cluster.broadcast('b', 5);
     cluster.deliver(cluster.network.findIndex(({ message }) => message.kind === 'forward'));

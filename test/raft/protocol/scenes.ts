@@ -36,7 +36,9 @@ export function beat(cluster: ProtocolCluster, leader: NodeId, apart: readonly N
 /** Delivers the oldest message of this kind between these two, wherever it stands in the network. */
 export function deliverOne(cluster: ProtocolCluster, kind: Message['kind'], from: NodeId, to: NodeId): void {
   const index = cluster.network.findIndex(isOne(kind, from, to));
-  if (index === -1) throw new Error(`no ${kind} from ${from} to ${to}`);
+  if (index === -1) {
+    throw new Error(`no ${kind} from ${from} to ${to}`);
+  }
   cluster.deliver(index);
 }
 
@@ -54,7 +56,9 @@ export function counted(cluster: ProtocolCluster, kind: Message['kind'], during:
   let count = 0;
   const deliver = cluster.deliver.bind(cluster);
   cluster.deliver = (index) => {
-    if (cluster.network[index]?.message.kind === kind) count++;
+    if (cluster.network[index]?.message.kind === kind) {
+      count++;
+    }
     deliver(index);
   };
   during();

@@ -83,10 +83,14 @@ class SessionClient {
 
   send(name: NodeId, requestId: number, pick: number): void {
     this.#useNewest();
-    if (this.#session === null) return;
+    if (this.#session === null) {
+      return;
+    }
     const retried = pick % 2 === 0 ? this.#sent[(pick >> 1) % Math.max(1, this.#sent.length)] : undefined;
     const sent = retried ?? { sequence: ++this.#last, requestIds: [] };
-    if (retried === undefined) this.#sent.push(sent);
+    if (retried === undefined) {
+      this.#sent.push(sent);
+    }
     sent.requestIds.push(requestId);
     const stamp: SessionStamp = { session: this.#session, sequence: sent.sequence, acknowledged: this.#acknowledged() };
     this.#cluster.broadcast(name, requestId, `s${stamp.session}.${stamp.sequence}`, stamp);
@@ -95,8 +99,11 @@ class SessionClient {
   #useNewest(): void {
     for (const requestId of this.#opening.splice(0)) {
       const reply = this.#cluster.answers.get(requestId);
-      if (reply === undefined) this.#opening.push(requestId);
-      else if (reply.ok) [this.#session, this.#sent, this.#last] = [reply.index, [], 0];
+      if (reply === undefined) {
+        this.#opening.push(requestId);
+      } else if (reply.ok) {
+        [this.#session, this.#sent, this.#last] = [reply.index, [], 0];
+      }
     }
   }
 
@@ -190,7 +197,9 @@ export class Player {
       return this.#request;
     });
     cluster.pass(500);
-    for (const request of requests) check(cluster.answers.get(request)?.ok === true, `${request} is not done`);
+    for (const request of requests) {
+      check(cluster.answers.get(request)?.ok === true, `${request} is not done`);
+    }
     for (const { id } of configuration) {
       const { commitIndex } = cluster.state(id);
       check(commitIndex === cluster.state(leader).commitIndex, `${id} is at ${commitIndex}`);
@@ -209,7 +218,9 @@ export class Player {
 
   #awaitLeader(): NodeId {
     for (let elections = 0; elections < 20; elections++) {
-      if (this.cluster.leader !== null) return this.cluster.leader;
+      if (this.cluster.leader !== null) {
+        return this.cluster.leader;
+      }
       this.cluster.pass(50);
     }
     throw new Error('there is no leader');
@@ -218,13 +229,23 @@ export class Player {
   /** A node that was left out of the cluster may time out for ever, if nodes vote while they hear from a leader. */
   #stopDisruptiveNodes(): void {
     const { cluster } = this;
-    if (this.#config.checkQuorum) return;
+    if (this.#config.checkQuorum) {
+      return;
+    }
     const configuration = latestConfiguration(cluster.state(this.#awaitLeader()));
-    for (const name of cluster.names) if (!configuration.some(({ id }) => id === name)) cluster.crash(name);
+    for (const name of cluster.names) {
+      if (!configuration.some(({ id }) => id === name)) {
+        cluster.crash(name);
+      }
+    }
   }
 
   #startAll(): void {
-    for (const name of this.cluster.names) if (!this.cluster.member(name).up) this.cluster.restart(name);
+    for (const name of this.cluster.names) {
+      if (!this.cluster.member(name).up) {
+        this.cluster.restart(name);
+      }
+    }
   }
 
   #place(pick: number): number {
@@ -245,14 +266,20 @@ export class Player {
   /** Messages come in order and disks work for a while, so that the cluster makes progress. */
   #flow(count: number): void {
     for (let i = 0; i < count; i++) {
-      for (const name of this.cluster.names) if (this.cluster.member(name).up) this.cluster.sync(name);
+      for (const name of this.cluster.names) {
+        if (this.cluster.member(name).up) {
+          this.cluster.sync(name);
+        }
+      }
       this.cluster.deliver(0);
     }
   }
 
   #fire(name: NodeId, timer: 'election' | 'heartbeat'): void {
     const { timers } = this.cluster.member(name);
-    if (timers.has(timer)) this.cluster.timeout(name, timer);
+    if (timers.has(timer)) {
+      this.cluster.timeout(name, timer);
+    }
   }
 
   #change(name: NodeId, pick: number): void {
@@ -267,7 +294,10 @@ export class Player {
   #cut(pick: number): void {
     const { cluster } = this;
     const apart = cluster.names.filter((_, at) => ((pick >> at) & 1) === 1);
-    if (pick % 3 === 0) cluster.isCut = (from, to) => apart.includes(from) && !apart.includes(to);
-    else cluster.cutOff(...apart);
+    if (pick % 3 === 0) {
+      cluster.isCut = (from, to) => apart.includes(from) && !apart.includes(to);
+    } else {
+      cluster.cutOff(...apart);
+    }
   }
 }

@@ -56,7 +56,9 @@ describe('a session (dissertation, section 6.3)', () => {
   it('accepts messages in any order', () => {
     const cluster = led(three);
     const session = open(cluster, 'a', 1);
-    for (const [at, sequence] of [3, 1, 2, 3, 1].entries()) send(cluster, 'a', 10 + at, [session, sequence, 0]);
+    for (const [at, sequence] of [3, 1, 2, 3, 1].entries()) {
+      send(cluster, 'a', 10 + at, [session, sequence, 0]);
+    }
     cluster.settle();
     expect(cluster.delivered('b')).toEqual([3, 1, 2].map((sequence) => `${session}.${sequence}`));
     expect(cluster.answers.get(14)).toMatchObject({ ok: true, position: 2 });
@@ -65,7 +67,9 @@ describe('a session (dissertation, section 6.3)', () => {
   it('forgets acknowledged messages, and does not deliver them again', () => {
     const cluster = led(three);
     const session = open(cluster, 'a', 1);
-    for (const sequence of [1, 2]) send(cluster, 'a', 10 + sequence, [session, sequence, 0]);
+    for (const sequence of [1, 2]) {
+      send(cluster, 'a', 10 + sequence, [session, sequence, 0]);
+    }
     send(cluster, 'a', 13, [session, 3, 2]);
     send(cluster, 'a', 14, [session, 1, 0]);
     cluster.settle();
@@ -98,14 +102,24 @@ describe('a session (dissertation, section 6.3)', () => {
     cluster.crash('c');
     send(cluster, 'a', 2, [session, 1, 0]);
     broadcastMany(cluster, 'a', 8);
-    for (const name of ['a', 'b']) cluster.snapshot(name);
+    for (const name of ['a', 'b']) {
+      cluster.snapshot(name);
+    }
     cluster.settle();
     cluster.restart('c');
-    for (let i = 0; i < 2; i++) beat(cluster, 'a');
+    for (let i = 0; i < 2; i++) {
+      beat(cluster, 'a');
+    }
     expect(cluster.state('c').applied).toEqual(cluster.state('a').applied);
-    for (const name of three) cluster.crash(name);
-    for (const name of three) cluster.restart(name);
-    for (let i = 0; i < 2; i++) cluster.timeout('c');
+    for (const name of three) {
+      cluster.crash(name);
+    }
+    for (const name of three) {
+      cluster.restart(name);
+    }
+    for (let i = 0; i < 2; i++) {
+      cluster.timeout('c');
+    }
     cluster.settle();
     send(cluster, 'c', 100, [session, 1, 0]);
     cluster.settle();

@@ -41,7 +41,9 @@ function chunksTo(cluster: ProtocolCluster, to: string): { readonly from: string
 }
 
 function beats(cluster: ProtocolCluster, leader: string, count: number): void {
-  for (let i = 0; i < count; i++) beat(cluster, leader);
+  for (let i = 0; i < count; i++) {
+    beat(cluster, leader);
+  }
 }
 
 describe('a snapshot is installed (figure 13)', () => {
@@ -80,7 +82,9 @@ describe('a snapshot is installed (figure 13)', () => {
     const deliver = cluster.deliver.bind(cluster);
     cluster.deliver = (index) => {
       const message = cluster.network[index]?.message;
-      if (message?.kind === 'install-snapshot') offsets.push(message.offset);
+      if (message?.kind === 'install-snapshot') {
+        offsets.push(message.offset);
+      }
       deliver(index);
     };
     beats(cluster, 'a', 2);
@@ -146,8 +150,11 @@ describe('a snapshot is installed (figure 13)', () => {
         const deliver = cluster.deliver.bind(cluster);
         cluster.deliver = (index) => {
           const envelope = cluster.network[index];
-          if (envelope?.message.kind === kind && seen++ === lost) cluster.drop((item) => item === envelope);
-          else deliver(index);
+          if (envelope?.message.kind === kind && seen++ === lost) {
+            cluster.drop((item) => item === envelope);
+          } else {
+            deliver(index);
+          }
         };
         beats(cluster, 'a', 14);
         expect(cluster.delivered('c'), `${kind} ${lost}`).toHaveLength(8);
@@ -160,9 +167,15 @@ describe('a snapshot is installed (figure 13)', () => {
     const sent: (typeof cluster.network)[number][] = [];
     for (let i = 0; i < 30; i++) {
       cluster.timeout('a', 'heartbeat');
-      for (const envelope of cluster.network) if (envelope.message.kind === 'install-snapshot') sent.push(envelope);
+      for (const envelope of cluster.network) {
+        if (envelope.message.kind === 'install-snapshot') {
+          sent.push(envelope);
+        }
+      }
       const again = sent[i % Math.max(1, sent.length)];
-      if (again !== undefined) cluster.network.push(again);
+      if (again !== undefined) {
+        cluster.network.push(again);
+      }
       cluster.network.reverse();
       cluster.settle();
     }

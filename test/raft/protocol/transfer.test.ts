@@ -91,7 +91,9 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     cluster.store('a');
     cluster.restart('c');
     transfer(cluster, 'a', 100, 'c');
-    for (let i = 0; i < 2; i++) beat(cluster, 'a');
+    for (let i = 0; i < 2; i++) {
+      beat(cluster, 'a');
+    }
     expect(cluster.leader).toBe('c');
   });
 

@@ -30,7 +30,9 @@ function formatEntry(entry: Entry): string {
       return `${entry.term}:{${formatConfiguration(entry.configuration)}}`;
     case 'message': {
       const text = new TextDecoder().decode(entry.payload);
-      if (placeholder.test(text)) return `${entry.term}`;
+      if (placeholder.test(text)) {
+        return `${entry.term}`;
+      }
       return entry.stamp === null ? `${entry.term}:${text}` : `${entry.term}:${text}#${entry.stamp.sequence}`;
     }
     default:
@@ -62,7 +64,9 @@ function formatLog(state: State): string {
 function formatRole(role: Role, term: number, votedFor: NodeId | null): string {
   switch (role.name) {
     case 'follower':
-      if (role.leader !== null) return `follower of ${role.leader}, term ${term}`;
+      if (role.leader !== null) {
+        return `follower of ${role.leader}, term ${term}`;
+      }
       return votedFor === null ? `follower, term ${term}` : `follower, term ${term}, voted for ${votedFor}`;
     case 'pre-candidate':
       return `pre-candidate, term ${term}, prevotes ${role.votes.join(' ')}`;
@@ -76,7 +80,9 @@ function formatRole(role: Role, term: number, votedFor: NodeId | null): string {
 }
 
 export function formatMember(name: NodeId, { state, up, disk, delivered }: ClusterMember): string {
-  if (!up) return `${name}  down`;
+  if (!up) {
+    return `${name}  down`;
+  }
   const role = formatRole(state.role, state.term, state.votedFor);
   const writing = disk.unsynced.length > 0 ? ' (writing)' : '';
   const output = delivered.length > 0 ? `   delivered ${formatDelivered(delivered.map(({ text }) => text))}` : '';
@@ -119,7 +125,9 @@ function formatMessage(message: Message): string {
       return `up to ${message.matchIndex}`;
     case 'append-rejected': {
       const { prevLogIndex, hintIndex, hintTerm } = message;
-      if (prevLogIndex === 0) return 'the request is of an earlier term';
+      if (prevLogIndex === 0) {
+        return 'the request is of an earlier term';
+      }
       return `not after ${prevLogIndex}, at most after ${hintIndex} of term ${hintTerm}`;
     }
     case 'install-snapshot': {
@@ -143,6 +151,8 @@ function formatMessage(message: Message): string {
 }
 
 export function formatReply(reply: RequestReply): string {
-  if (reply.ok) return `done, at entry ${reply.index}, message ${reply.position}`;
+  if (reply.ok) {
+    return `done, at entry ${reply.index}, message ${reply.position}`;
+  }
   return `${reply.code}, ${reply.definite ? 'certainly not done' : 'perhaps done'}`;
 }

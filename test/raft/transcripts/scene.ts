@@ -93,7 +93,9 @@ export class Scene {
   }
 
   #prepare(prepare: () => unknown): undefined {
-    if (this.#cluster !== null) throw new Error('the cluster runs already');
+    if (this.#cluster !== null) {
+      throw new Error('the cluster runs already');
+    }
     prepare();
   }
 
@@ -102,7 +104,9 @@ export class Scene {
     return this.#report((cluster) => {
       const before = new Set(cluster.network);
       happen(cluster);
-      if (this.#disksAreQuick) syncAll(cluster);
+      if (this.#disksAreQuick) {
+        syncAll(cluster);
+      }
       return cluster.network.filter((envelope) => !before.has(envelope)).map(formatEnvelope);
     });
   }
@@ -117,7 +121,9 @@ export class Scene {
 
   #report(happen: (cluster: ProtocolCluster) => readonly string[]): string[] {
     const cluster = this.#now;
-    if (this.#reported.size === 0) this.#changes(cluster);
+    if (this.#reported.size === 0) {
+      this.#changes(cluster);
+    }
     const messages = happen(cluster);
     return [...this.#changes(cluster), ...messages, ...this.#answers(cluster)];
   }
@@ -162,8 +168,9 @@ export class Scene {
   }
 
   #drop(cluster: ProtocolCluster, args: readonly string[]): void {
-    if (args[0] === 'all') cluster.drop(() => true);
-    else {
+    if (args[0] === 'all') {
+      cluster.drop(() => true);
+    } else {
       const dropped = this.#find(args);
       cluster.drop((envelope) => envelope === dropped);
     }
@@ -177,22 +184,32 @@ function optionOf(word: string | undefined): boolean | number {
 /** `d`, or `d:learner`. */
 function memberOf(word: string): readonly [NodeId, MemberRole] {
   const [id = '', role = 'voter'] = word.split(':');
-  if (role !== 'voter' && role !== 'learner') throw new Error(`no such role: ${role}`);
+  if (role !== 'voter' && role !== 'learner') {
+    throw new Error(`no such role: ${role}`);
+  }
   return [id, role];
 }
 
 function syncAll(cluster: ProtocolCluster): void {
-  for (const name of cluster.names) if (cluster.member(name).up) cluster.sync(name);
+  for (const name of cluster.names) {
+    if (cluster.member(name).up) {
+      cluster.sync(name);
+    }
+  }
 }
 
 /** All messages of a kind between these arrive, until there are no more; the rest stays where it is. */
 function exchange(cluster: ProtocolCluster, names: readonly NodeId[], isMeant: (envelope: Envelope) => boolean): void {
   for (let i = 0; i < 10_000; i++) {
-    for (const name of names) cluster.sync(name);
+    for (const name of names) {
+      cluster.sync(name);
+    }
     const index = cluster.network.findIndex(
       (envelope) => names.includes(envelope.from) && names.includes(envelope.to) && isMeant(envelope),
     );
-    if (index === -1) return;
+    if (index === -1) {
+      return;
+    }
     cluster.deliver(index);
   }
   throw new Error('they do not come to an end');

@@ -8,8 +8,11 @@ export function play(transcript: string): string {
   const scene = new Scene();
   const lines: string[] = [];
   for (const [at, line] of transcript.split('\n').entries()) {
-    if (line.startsWith('>')) lines.push(line, ...outcome(scene, line.slice(1).trim(), at + 1));
-    else if (line.startsWith('#') || line.trim() === '') lines.push(line);
+    if (line.startsWith('>')) {
+      lines.push(line, ...outcome(scene, line.slice(1).trim(), at + 1));
+    } else if (line.startsWith('#') || line.trim() === '') {
+      lines.push(line);
+    }
   }
   return lines.join('\n');
 }

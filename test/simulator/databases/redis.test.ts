@@ -146,8 +146,9 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
       const lostMs: number[] = [];
       for (let cut = 0; cut < (isLong ? 40 : 6); cut++) {
         const acknowledged = 60 + ((cut * 17) % 100);
-        for (let count = 1; count <= acknowledged; count++)
+        for (let count = 1; count <= acknowledged; count++) {
           expect(await sendCommands(stepMs, `INCR n${cut}`)).toEqual([`:${count}`]);
+        }
         host.powerLoss();
         await begin();
         const [, survivors] = await sendCommands(500, `GET n${cut}`);

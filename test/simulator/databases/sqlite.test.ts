@@ -38,5 +38,7 @@ async function lostRows(seed: number, pragma: string): Promise<number> {
 
 it.runIf(isLong)('node-sqlite3-wasm keeps its rows through power cuts, if it syncs their directory too', async () => {
   expect(await lostRows(3, 'PRAGMA synchronous = FULL')).toBeGreaterThan(0);
-  for (let seed = 1; seed <= 6; seed++) expect(await lostRows(seed, 'PRAGMA synchronous = EXTRA')).toBe(0);
+  for (let seed = 1; seed <= 6; seed++) {
+    expect(await lostRows(seed, 'PRAGMA synchronous = EXTRA')).toBe(0);
+  }
 });

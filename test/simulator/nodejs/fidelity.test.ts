@@ -39,8 +39,9 @@ type Said = Readonly<Record<string, readonly string[]>>;
 
 function linesByPart(output: string): Said {
   const lines = new Map<string, string[]>();
-  for (const [, part = '', fields = ''] of output.matchAll(/^> (.*?): (.*)/gm))
+  for (const [, part = '', fields = ''] of output.matchAll(/^> (.*?): (.*)/gm)) {
     getOrCreate(lines, part, () => []).push(fields);
+  }
   return Object.fromEntries(lines);
 }
 
@@ -82,8 +83,11 @@ it.each(sharedProcessFiles)('simulated machines run %s as Node does', { retry },
   for (const [index, name] of names.entries()) {
     const { output } = await runSimulated(file, name);
     const isSame = isDeepStrictEqual(linesByPart(output), linesByPart(outputs[index] ?? ''));
-    if (name in knownDifferences) expect(isSame, `${name} differs no more`).toBe(false);
-    else expect(linesByPart(output), name).toEqual(linesByPart(outputs[index] ?? ''));
+    if (name in knownDifferences) {
+      expect(isSame, `${name} differs no more`).toBe(false);
+    } else {
+      expect(linesByPart(output), name).toEqual(linesByPart(outputs[index] ?? ''));
+    }
   }
 });
 

@@ -42,12 +42,18 @@ it.runIf(isLong)('stops at a breakpoint in TypeScript, and shows its variables',
       send('Runtime.runIfWaitingForDebugger');
       for await (const [{ data }] of on(socket, 'message', { signal: AbortSignal.timeout(100_000) })) {
         const { method, params, result } = JSON.parse(data);
-        if (result?.result !== undefined) return expect(result.result.value).toBe(1);
-        if (method !== 'Debugger.paused') continue;
+        if (result?.result !== undefined) {
+          return expect(result.result.value).toBe(1);
+        }
+        if (method !== 'Debugger.paused') {
+          continue;
+        }
         const [{ callFrameId }] = params.callFrames;
-        if (params.hitBreakpoints?.length)
+        if (params.hitBreakpoints?.length) {
           send('Debugger.evaluateOnCallFrame', { callFrameId, expression: 'order.id' });
-        else send('Debugger.resume');
+        } else {
+          send('Debugger.resume');
+        }
       }
     } finally {
       child.kill('SIGKILL');

@@ -97,7 +97,8 @@ it('lists the obstacles of all programs at once', async () => {
     /\d\. n., n.: the child process `convert` .* server.cjs:5:.*\n.*optionalCommands/,
     /\d\. n., n.: dgram.createSocket .* server.cjs:6:.*\n.*UDP/,
     /may not need them:\n +- the add-on optional .* server.cjs:2:.*\n.*addOns: \['optional'\]/,
-  ])
+  ]) {
     expect(stderr).toMatch(item);
+  }
   expect(status).toBe(254);
 });

@@ -199,7 +199,9 @@ describe.skipIf(certificate === '')('simulated programs', () => {
       received += bytes.length;
     });
     const pass = async (turns: number): Promise<void> => {
-      for (let count = 0; count < turns; count++) await turn();
+      for (let count = 0; count < turns; count++) {
+        await turn();
+      }
     };
     await pass(3);
     for (let next = sent.shift(); next !== undefined; next = sent.shift()) {

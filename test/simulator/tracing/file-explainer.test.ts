@@ -9,7 +9,9 @@ async function explainFileCalls(code: string, run: SimRunOptions = {}): Promise<
   const steps: string[] = [];
   const traced = (line: string): void => {
     const step = explainer.explain(0, JSON.parse(line));
-    if (step !== null) steps.push(`${step.priority} ${step.text}`);
+    if (step !== null) {
+      steps.push(`${step.priority} ${step.text}`);
+    }
   };
   const files = { 'package.json': '{}', 'main.js': `const fs = require('fs'); setInterval(() => {}, 1000); ${code}` };
   await withProgramFiles(files, (folder) => runSimulated({ n1: join(folder, 'main.js') }, { ...run, traced }));
@@ -57,6 +59,8 @@ it.each([
   const explainer = new FileCallExplainer(() => false, ['n1']);
   const file = { time: 0, what: 'file', node: 'n1', path: '/db' } as const;
   explainer.explain(0, { ...file, call: 'write', bytes: 6 });
-  if (isCut) explainer.addPowerLoss('n1');
+  if (isCut) {
+    explainer.addPowerLoss('n1');
+  }
   expect(explainer.explain(0, { ...file, call: 'read', bytes: 2, end })?.isDataLoss).toBe(isDataLoss);
 });

@@ -18,7 +18,9 @@ function explain(kind: string, messages: readonly Message[], details: Record<str
     ...(from.startsWith('client') ? [] : [{ time: sentNs, what: 'sent', from, to, text }]),
     ...(arrivedNs === null ? [] : [{ time: arrivedNs, what: 'received', from, to, text }]),
   ]);
-  for (const event of events.sort((a, b) => a.time - b.time)) explainer.addEvent(event.time, event);
+  for (const event of events.sort((a, b) => a.time - b.time)) {
+    explainer.addEvent(event.time, event);
+  }
   explainer.finish(100);
   return { explainer, steps, causes: steps.filter(({ isViolation }) => isViolation).map(({ text }) => text) };
 }

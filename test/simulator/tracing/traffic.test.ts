@@ -14,7 +14,9 @@ it.each([30, 50, 1000])('decodes HTTP messages in chunks of %i bytes', (size) =>
   const reader = new TrafficDecoder((text) => summaries.push(text));
   for (const message of stream) {
     const bytes = Buffer.from(message);
-    for (let offset = 0; offset < bytes.length; offset += size) reader.push(bytes.subarray(offset, offset + size));
+    for (let offset = 0; offset < bytes.length; offset += size) {
+      reader.push(bytes.subarray(offset, offset + size));
+    }
   }
   expect(summaries).toEqual(['POST /orders {"item":3}', 'GET /orders/1', '201 "é"']);
 });
@@ -39,7 +41,9 @@ it.each([1000, 9])('decodes Redis commands and replies in chunks of %i bytes', (
     const reader = new TrafficDecoder((text) => summaries.push(text));
     // The protocol is detected from the first chunk.
     reader.push(bytes.subarray(0, 30));
-    for (let offset = 30; offset < bytes.length; offset += size) reader.push(bytes.subarray(offset, offset + size));
+    for (let offset = 30; offset < bytes.length; offset += size) {
+      reader.push(bytes.subarray(offset, offset + size));
+    }
   }
   expect(summaries).toEqual(['set k4-1 7', 'PING', 'OK', 'OK [7 nil]', 'OK 3', 'ERROR ERR no such key']);
 });
@@ -78,7 +82,9 @@ it.each([1000, 11])('decodes PostgreSQL requests and responses in chunks of %i b
   ] as const) {
     const reader = new TrafficDecoder((text) => summaries.push(text));
     const bytes = Buffer.concat([first, rest]);
-    for (let offset = 0; offset < bytes.length; offset += size) reader.push(bytes.subarray(offset, offset + size));
+    for (let offset = 0; offset < bytes.length; offset += size) {
+      reader.push(bytes.subarray(offset, offset + size));
+    }
   }
   expect(summaries).toEqual([
     "SELECT id FROM orders WHERE key = 'k4-1'",

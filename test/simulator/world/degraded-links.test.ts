@@ -32,7 +32,9 @@ async function chatter(seed: number, options: MemoryNetworkOptions = steady) {
       for (let i = 0; i < count; i++) {
         const word = `<${++sentCount}${'.'.repeat(Math.max(0, byteCount - 2 - `${sentCount}`.length))}>`;
         client.connection.write(new TextEncoder().encode(word));
-        if (everyMs > 0) await runFor(everyMs / 1000);
+        if (everyMs > 0) {
+          await runFor(everyMs / 1000);
+        }
       }
     },
     /** The messages that b has received, in order. Throws if one is incomplete. */

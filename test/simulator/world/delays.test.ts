@@ -29,12 +29,16 @@ describe.each(SEEDS)('delays sampled with seed %i', (seed) => {
     expect(drawn.filter((ns) => !Number.isSafeInteger(ns) || ns < low || ns > high)).toEqual([]);
     const few = drawn.slice(0, 1000);
     expect(draws(delays, seed, 1000)).toEqual(few);
-    if (delays.kind !== 'constant') expect(draws(delays, seed + 1, 1000)).not.toEqual(few);
+    if (delays.kind !== 'constant') {
+      expect(draws(delays, seed + 1, 1000)).not.toEqual(few);
+    }
   });
 
   it('are evenly distributed if uniform, including both bounds', () => {
     const drawn = draws({ kind: 'uniform', minNs: 0, maxNs: 9 }, seed);
-    for (let value = 0; value < 10; value++) expect(shareOf(drawn, (ns) => ns === value)).toBeCloseTo(0.1, 2);
+    for (let value = 0; value < 10; value++) {
+      expect(shareOf(drawn, (ns) => ns === value)).toBeCloseTo(0.1, 2);
+    }
   });
 
   it('have an exponential mean and tail above the minimum', () => {

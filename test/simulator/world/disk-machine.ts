@@ -57,7 +57,9 @@ export const textOf = (bytes: Uint8Array | null): string | null =>
 /** The distinct outcomes of a scenario over all seeds. */
 export async function outcomes(scenario: (seed: number) => Promise<unknown>): Promise<Set<string>> {
   const seen = new Set<string>();
-  for (const seed of SEEDS) seen.add(JSON.stringify(await scenario(seed)));
+  for (const seed of SEEDS) {
+    seen.add(JSON.stringify(await scenario(seed)));
+  }
   return seen;
 }
 

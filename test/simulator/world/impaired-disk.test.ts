@@ -55,11 +55,16 @@ describe('a disk with errors', () => {
     let expected = '';
     for (let i = 0; i < 1000; i++) {
       const code = await codeOf(write(file, 0, bytesOf(`${i}`.padStart(4))));
-      if (code === 'EIO') failed += 1;
-      else expected = `${i}`.padStart(4);
+      if (code === 'EIO') {
+        failed += 1;
+      } else {
+        expected = `${i}`.padStart(4);
+      }
       await sync(file);
       const found = await read('a').then(textOf, () => null);
-      if (found === null) failed += 1;
+      if (found === null) {
+        failed += 1;
+      }
       reads.push(found === null || found === expected ? null : found);
     }
     expect(reads.filter((wrong) => wrong !== null)).toEqual([]);
@@ -67,7 +72,9 @@ describe('a disk with errors', () => {
     expect(medium.counters().refused).toEqual({ ENOSPC: 0, EIO: failed });
     expect(medium.counters().operations).toBe(3001);
     medium.heal('fault');
-    for (let i = 0; i < 50; i++) await write(file, 0, bytesOf('well'));
+    for (let i = 0; i < 50; i++) {
+      await write(file, 0, bytesOf('well'));
+    }
     expect(medium.counters().refused.EIO).toBe(failed);
   });
 
@@ -77,7 +84,9 @@ describe('a disk with errors', () => {
     for (const fault of ['first', 'second']) {
       medium.impair(fault, { kind: 'error', code: 'EIO', ratio: 0.5, operations: ['fdatasync'] });
     }
-    for (let i = 0; i < 1000; i++) await codeOf(sync(file));
+    for (let i = 0; i < 1000; i++) {
+      await codeOf(sync(file));
+    }
     expect(medium.counters().refused.EIO / 1000).toBeCloseTo(0.75, 1);
   });
 
@@ -152,7 +161,9 @@ describe('a flipped bit', () => {
       await sync(file);
       await write(file, 1, bytesOf('bb'));
       medium.flipBit('a', 1, 0);
-      if (seed % 2 === 0) await sync(file);
+      if (seed % 2 === 0) {
+        await sync(file);
+      }
       medium.flipBit('a', 1, 0);
       powerLoss();
       return textOf(await read('a'));
@@ -211,10 +222,14 @@ describe('a disk fault', () => {
       const { medium, virtual, open, write } = machine(seed);
       const file = await open('a');
       const extra = { kind: 'uniform', minNs: 0, maxNs: MS } as const;
-      if (impaired) medium.impair('fault', { kind: 'slow', operations: ['write'], extra });
+      if (impaired) {
+        medium.impair('fault', { kind: 'slow', operations: ['write'], extra });
+      }
       const times: number[] = [];
       for (let i = 0; i < 20; i++) {
-        if (i === 10 && impaired) medium.heal('fault');
+        if (i === 10 && impaired) {
+          medium.heal('fault');
+        }
         const start = virtual.nowNs();
         await write(file, 0, bytesOf('x'));
         times.push(virtual.nowNs() - start);

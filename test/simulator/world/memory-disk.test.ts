@@ -24,11 +24,19 @@ describe('a power loss', () => {
           const possible: number[][] = [];
           for (const [number, { at, length, sync: synced }] of writes.entries()) {
             await write(file, at, filled(length, number + 1));
-            for (let i = 0; i < at + length; i++) possible[i] ??= [0];
-            for (let i = at; i < at + length; i++) possible[i]?.push(number + 1);
-            if (!synced) continue;
+            for (let i = 0; i < at + length; i++) {
+              possible[i] ??= [0];
+            }
+            for (let i = at; i < at + length; i++) {
+              possible[i]?.push(number + 1);
+            }
+            if (!synced) {
+              continue;
+            }
             await sync(file);
-            for (let i = 0; i < possible.length; i++) possible[i] = possible[i]?.slice(-1) ?? [];
+            for (let i = 0; i < possible.length; i++) {
+              possible[i] = possible[i]?.slice(-1) ?? [];
+            }
           }
           powerLoss();
           const left = (await read('log')) ?? new Uint8Array(0);
@@ -82,7 +90,9 @@ describe('a power loss', () => {
       const file = await open('d/a');
       await write(file, 0, bytesOf('x'));
       await sync(file);
-      if (syncsDirectory) await syncDirectory('d');
+      if (syncsDirectory) {
+        await syncDirectory('d');
+      }
       powerLoss();
       expect(await list('d')).toEqual((await read('d/a')) === null ? [] : ['a']);
       return textOf(await read('d/a'));
@@ -119,7 +129,9 @@ describe('a power loss', () => {
       await sync(file);
       await syncDirectory('from');
       await rename('from/a', 'to/b');
-      if (syncs !== null) await syncDirectory(syncs);
+      if (syncs !== null) {
+        await syncDirectory(syncs);
+      }
       powerLoss();
       return [...(await list('from')), ...(await list('to'))];
     };
@@ -155,7 +167,9 @@ describe('a power loss', () => {
   it('keeps any of the new files of a directory that was not synced', async () => {
     const seen = await outcomes(async (seed) => {
       const { open, powerLoss, list } = machine(seed);
-      for (const name of ['a', 'b', 'c']) await open(name);
+      for (const name of ['a', 'b', 'c']) {
+        await open(name);
+      }
       powerLoss();
       return list();
     });
@@ -168,7 +182,9 @@ describe('a power loss', () => {
       await open('a');
       await syncDirectory();
       await remove('a');
-      if (syncs) await syncDirectory();
+      if (syncs) {
+        await syncDirectory();
+      }
       powerLoss();
       return list();
     };

@@ -86,7 +86,9 @@ describe('a partition', () => {
     client.connection.write(bytesOf('before,'));
     await runFor(1);
     cutBoth();
-    for (const piece of ['one,', 'two,', 'three']) client.connection.write(bytesOf(piece));
+    for (const piece of ['one,', 'two,', 'three']) {
+      client.connection.write(bytesOf(piece));
+    }
     await runFor(5);
     expect(server.received()).toBe('before,');
     expect(client.connection.bufferedBytes).toBe('one,two,three'.length);
@@ -216,8 +218,12 @@ describe('a partition', () => {
             }
             expect(sent.forth.startsWith(server.received()) && sent.back.startsWith(client.received())).toBe(true);
           }
-          for (; cuts.forth > 0; cuts.forth--) network.heal('a', 'b');
-          for (; cuts.back > 0; cuts.back--) network.heal('b', 'a');
+          for (; cuts.forth > 0; cuts.forth--) {
+            network.heal('a', 'b');
+          }
+          for (; cuts.back > 0; cuts.back--) {
+            network.heal('b', 'a');
+          }
           await runFor(900);
           expect([server.received(), client.received()]).toEqual([sent.forth, sent.back]);
           expect([client.connection.bufferedBytes, server.connection.bufferedBytes]).toEqual([0, 0]);
@@ -290,7 +296,9 @@ describe('process termination', () => {
       world.host('b').powerLoss();
       world.host('b').start();
       await runFor(1);
-      if (client.log.includes('opened')) client.connection.write(bytesOf('x'));
+      if (client.log.includes('opened')) {
+        client.connection.write(bytesOf('x'));
+      }
       await runFor(2);
       expect(client.error()?.code, `seed ${seed}`).toMatch(/^ECONN(RESET|REFUSED)$/);
     }
@@ -339,7 +347,9 @@ describe('a host that catches up after a pause', () => {
     const { world, pair, runFor } = twoHosts({ network: { splitOneIn: 1 } });
     const { client, server } = await pair();
     world.host('b').pause();
-    for (const piece of ['one', 'two', 'three']) client.connection.write(bytesOf(piece));
+    for (const piece of ['one', 'two', 'three']) {
+      client.connection.write(bytesOf(piece));
+    }
     await runFor(1);
     void server.until(() => server.received() !== '').then(() => server.connection.close());
     world.host('b').resume();
@@ -433,7 +443,9 @@ describe('a simulated network', () => {
         () => {},
       );
       disk.open('log', (opened) => {
-        if (opened.ok) opened.value.write(0, bytesOf('x'), () => note('written'));
+        if (opened.ok) {
+          opened.value.write(0, bytesOf('x'), () => note('written'));
+        }
       });
       for (const peer of names) {
         const connection = network.connect({ host: peer, port: 1 }, observe(peer));

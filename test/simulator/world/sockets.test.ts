@@ -41,7 +41,9 @@ class End implements SocketEvents {
       throw new Error(`wrong bytes after the first ${this.readBytes}`);
     }
     this.readBytes += bytes.length;
-    if (this.log.at(-1) !== 'received') this.log.push('received');
+    if (this.log.at(-1) !== 'received') {
+      this.log.push('received');
+    }
   }
   ended(): void {
     this.log.push('ended');
@@ -78,7 +80,9 @@ function hosts(options: MemoryWorldOptions = steady, worldSeed = 1) {
     const client = connect();
     await runFor(10);
     const server = accepted.at(-1);
-    if (server === undefined) throw new Error('b accepts the connection');
+    if (server === undefined) {
+      throw new Error('b accepts the connection');
+    }
     client.log.length = 0;
     return [client, server];
   };
@@ -111,28 +115,41 @@ class Expected {
     const { peer } = this;
     switch (action.kind) {
       case 'write':
-        if (this.error === null && peer.isClosed) this.error = 'EPIPE';
-        else if (this.error !== null) this.fail();
-        else peer.incomingBytes += action.byteCount;
+        if (this.error === null && peer.isClosed) {
+          this.error = 'EPIPE';
+        } else if (this.error !== null) {
+          this.fail();
+        } else {
+          peer.incomingBytes += action.byteCount;
+        }
         break;
       case 'end':
         this.hasEnded = true;
         break;
       case 'pause':
-        if (this.reading === 'on') this.reading = 'paused';
+        if (this.reading === 'on') {
+          this.reading = 'paused';
+        }
         break;
       case 'resume':
-        if (this.reading === 'paused') this.reading = 'on';
+        if (this.reading === 'paused') {
+          this.reading = 'on';
+        }
         break;
       default: {
         this.isClosed = true;
-        if (this.error !== null) break;
+        if (this.error !== null) {
+          break;
+        }
         const hasSentEnd = this.hasEnded && waitingBytes === 0;
         peer.incomingBytes -= waitingBytes;
-        if (action.kind === 'close' && this.incomingBytes === this.readBytes) this.hasEnded = true;
-        else {
+        if (action.kind === 'close' && this.incomingBytes === this.readBytes) {
+          this.hasEnded = true;
+        } else {
           this.hasEnded = hasSentEnd;
-          if (!peer.isClosed) peer.error = hasSentEnd ? 'EPIPE' : 'ECONNRESET';
+          if (!peer.isClosed) {
+            peer.error = hasSentEnd ? 'EPIPE' : 'ECONNRESET';
+          }
         }
       }
     }
@@ -140,20 +157,30 @@ class Expected {
 
   /** Processes pending events. `isBlocked` is whether this end is waiting to write. */
   look(isBlocked: boolean): void {
-    if (this.isClosed) return;
+    if (this.isClosed) {
+      return;
+    }
     if (this.reading === 'on') {
-      if (this.incomingBytes > this.readBytes && this.log.at(-1) !== 'received') this.log.push('received');
+      if (this.incomingBytes > this.readBytes && this.log.at(-1) !== 'received') {
+        this.log.push('received');
+      }
       this.readBytes = this.incomingBytes;
       if (this.peer.hasEnded) {
         this.reading = 'over';
         this.log.push('ended');
-      } else if (this.error !== null) this.fail();
+      } else if (this.error !== null) {
+        this.fail();
+      }
     }
-    if (this.error !== null && isBlocked) this.fail();
+    if (this.error !== null && isBlocked) {
+      this.fail();
+    }
   }
 
   private fail(): void {
-    if (!this.isClosed) this.log.push(this.error!);
+    if (!this.isClosed) {
+      this.log.push(this.error!);
+    }
     this.isClosed = true;
   }
 }
@@ -168,23 +195,37 @@ describe('a socket', () => {
       [expected[0].peer, expected[1].peer] = [expected[1], expected[0]];
       for (const { at, action } of steps) {
         const [end, model] = at === 0 ? [ends[0], expected[0]] : [ends[1], expected[1]];
-        if (model.isClosed || (model.hasEnded && (action.kind === 'write' || action.kind === 'end'))) continue;
+        if (model.isClosed || (model.hasEnded && (action.kind === 'write' || action.kind === 'end'))) {
+          continue;
+        }
         const blocked = ends.map(({ socket }) => socket.bufferedBytes > 0);
         model.act(action, end.socket.bufferedBytes);
-        if (action.kind === 'write') end.write(action.byteCount);
-        else if (action.kind === 'reset') end.socket.close('reset');
-        else end.socket[action.kind]();
-        if (action.kind === 'write' && action.byteCount > 128 * KIB) blocked[at] = true;
+        if (action.kind === 'write') {
+          end.write(action.byteCount);
+        } else if (action.kind === 'reset') {
+          end.socket.close('reset');
+        } else {
+          end.socket[action.kind]();
+        }
+        if (action.kind === 'write' && action.byteCount > 128 * KIB) {
+          blocked[at] = true;
+        }
         await runFor(10);
-        for (const i of [0, 1, 0] as const) expected[i].look(blocked[i] === true);
+        for (const i of [0, 1, 0] as const) {
+          expected[i].look(blocked[i] === true);
+        }
         for (const i of [0, 1] as const) {
           expect(ends[i].log).toEqual(expected[i].log);
           expect(ends[i].readBytes).toBe(expected[i].readBytes);
-          if (expected[i].isClosed || expected[i].error !== null) continue;
+          if (expected[i].isClosed || expected[i].error !== null) {
+            continue;
+          }
           const heldBytes = expected[i].peer.incomingBytes - expected[i].peer.readBytes;
           const { bufferedBytes } = ends[i].socket;
           expect(bufferedBytes).toBeGreaterThanOrEqual(heldBytes - 128 * KIB);
-          if (heldBytes <= 64 * KIB) expect(bufferedBytes).toBe(0);
+          if (heldBytes <= 64 * KIB) {
+            expect(bufferedBytes).toBe(0);
+          }
         }
       }
     });
@@ -226,11 +267,17 @@ describe('a socket', () => {
           default:
             end.write(random.integer(1, random.pick([100, 10_000, 300_000])));
         }
-        while (undo.length > 4) undo.shift()?.();
+        while (undo.length > 4) {
+          undo.shift()?.();
+        }
         await runFor(random.integer(0, random.pick([1, 30, 1000])));
       }
-      for (const restore of undo) restore();
-      for (const { socket } of ends) socket.end();
+      for (const restore of undo) {
+        restore();
+      }
+      for (const { socket } of ends) {
+        socket.end();
+      }
       await runFor(3_600_000);
       expect(ends.map(({ log }) => log)).toEqual([
         ['received', 'ended'],
@@ -284,7 +331,9 @@ describe('a socket', () => {
     const { world, pair, runFor } = hosts();
     const [client] = await pair();
     const [without] = await pair();
-    for (const end of [client, without]) end.socket.setKeepAlive(2000);
+    for (const end of [client, without]) {
+      end.socket.setKeepAlive(2000);
+    }
     without.socket.setKeepAlive(null);
     await runFor(60_000);
     world.host('b').powerLoss();
@@ -325,7 +374,9 @@ describe('a socket', () => {
   it('reaches its own host immediately despite address changes and partitions', async () => {
     const { world, a, runFor, connect, accept, accepted } = hosts();
     world.network.setAddress('a', 'x');
-    for (const to of ['a', 'b']) world.network.cut('a', to);
+    for (const to of ['a', 'b']) {
+      world.network.cut('a', to);
+    }
     a.listen(80, accept);
     const client = connect(a, { host: 'a', port: 80 });
     client.write(5);
@@ -420,7 +471,9 @@ async function real(): Promise<SocketPair> {
   const settle = async (): Promise<void> => {
     await sleep(5);
     // The kernel acts immediately, and Node polls for the result in each event loop turn.
-    for (let i = 0; i < 10; i++) await turn();
+    for (let i = 0; i < 10; i++) {
+      await turn();
+    }
   };
   await settle();
   return { client, server, settle, stopListening: () => void listener.close(), connect: connectOnce };
@@ -474,7 +527,9 @@ describe('simulated sockets behave like real ones', () => {
       const late = pair.connect();
       await pair.settle();
       logs.push([pair.client.log, pair.server.log, late.log]);
-      for (const program of [pair.client, pair.server]) program.close();
+      for (const program of [pair.client, pair.server]) {
+        program.close();
+      }
     }
     expect(logs[0]).toEqual(logs[1]);
   });
@@ -498,13 +553,18 @@ it('drops a response and resets the connection after the server has read the req
 it('delivers part or all of a response before the reset', async () => {
   const { world, runFor, pair } = hosts();
   const pairs = [];
-  for (let count = 0; count < 20; count++) pairs.push(await pair());
+  for (let count = 0; count < 20; count++) {
+    pairs.push(await pair());
+  }
   world.network.degrade('cut', 'b', 'a', { resetRatios: { 'cut-responses': 1 } });
-  for (const [, server] of pairs) server.write(2);
+  for (const [, server] of pairs) {
+    server.write(2);
+  }
   await runFor(10);
   expect(new Set(pairs.map(([client]) => client.readBytes))).toEqual(new Set([1, 2]));
-  for (const [client, server] of pairs)
+  for (const [client, server] of pairs) {
     expect([client.log, server.log]).toEqual([['received', 'ECONNRESET'], ['ECONNRESET']]);
+  }
 });
 
 it('resets a connection only once both directions are silent, and only while the fault lasts', async () => {
@@ -530,7 +590,9 @@ it('resets new connections at each of their first three responses, and never lat
   const delivered = new Set<number>();
   for (let i = 0; i < 40; i++) {
     const [client, server] = await pair();
-    for (let response = 0; response < 8; response++) server.write(1);
+    for (let response = 0; response < 8; response++) {
+      server.write(1);
+    }
     await runFor(10);
     delivered.add(client.readBytes);
   }

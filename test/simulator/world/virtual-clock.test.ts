@@ -26,7 +26,9 @@ describe('virtualClock', () => {
   it('advances to a given time', async () => {
     const clock = virtualClock();
     const ran: number[] = [];
-    for (const at of [5, 10, 11]) clock.schedule(at, () => ran.push(at));
+    for (const at of [5, 10, 11]) {
+      clock.schedule(at, () => ran.push(at));
+    }
     await clock.run(10);
     expect([ran, clock.nowNs()]).toEqual([[5, 10], 10]);
     await clock.run(20);
@@ -40,7 +42,9 @@ describe('virtualClock', () => {
       for (let i = 0; i < 3; i++) {
         await sleep(clock, 1);
         log.push(`${name}${i} awake`);
-        for (let j = 0; j < 20; j++) await Promise.resolve();
+        for (let j = 0; j < 20; j++) {
+          await Promise.resolve();
+        }
         log.push(`${name}${i} on`);
       }
     };
@@ -98,8 +102,9 @@ describe('a virtual process', () => {
     const clock = virtualClock();
     const { process, clock: own } = clock.startProcess('n1');
     const fired: string[] = [];
-    for (const delayMs of [10, 20, 30, 40])
+    for (const delayMs of [10, 20, 30, 40]) {
       own.setTimer(delayMs, () => fired.push(`${delayMs} at ${own.nowNs() / MS}`));
+    }
     clock.schedule(15 * MS, () => process.pause());
     // The process resumes first at 40 ms, so its deferred events run before the timer that is due then.
     clock.schedule(35 * MS, () => process.resume());
@@ -116,7 +121,9 @@ describe('a virtual process', () => {
     for (const delayMs of [10, 20, 30, 40]) {
       own.setTimer(delayMs, () => {
         fired.push(delayMs);
-        if (delayMs === 20) process.pause();
+        if (delayMs === 20) {
+          process.pause();
+        }
       });
     }
     await clock.run();
@@ -181,7 +188,9 @@ describe('a hold', () => {
         isInside = false;
       };
     };
-    for (let delayMs = 1; delayMs < 200; delayMs++) own.setTimer(delayMs, () => undefined);
+    for (let delayMs = 1; delayMs < 200; delayMs++) {
+      own.setTimer(delayMs, () => undefined);
+    }
     const seen: boolean[] = [];
     clock.schedule(0, () => {
       setImmediate(() => seen.push(isInside));

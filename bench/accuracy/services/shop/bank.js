@@ -39,7 +39,9 @@ export const styles = {
                     return redis.call('hincrby', 'bank', ARGV[2], ARGV[3])`;
     return {
       async transfer(...args) {
-        if ((await lua(script, ...args)) === 0) throw httpError(402);
+        if ((await lua(script, ...args)) === 0) {
+          throw httpError(402);
+        }
       },
     };
   },
@@ -52,7 +54,9 @@ export const styles = {
     await Promise.allSettled(['ann', 'bob', 'cy'].map((name) => db.hsetnx('bank', name, 10)));
     return {
       async transfer(from, to, amount) {
-        if (Number(await db.hget('bank', from)) < amount) throw httpError(402);
+        if (Number(await db.hget('bank', from)) < amount) {
+          throw httpError(402);
+        }
         await sleep(20);
         await transfer(from, to, amount);
       },

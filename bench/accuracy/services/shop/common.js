@@ -15,7 +15,9 @@ export const db = new Redis('redis://db', {
 });
 db.on('error', () => undefined);
 // This style relies on a supervisor, as under Kubernetes or systemd.
-if (style === 'ok-crash-only') db.on('close', () => process.exit(1));
+if (style === 'ok-crash-only') {
+  db.on('close', () => process.exit(1));
+}
 await new Promise((resolve) => db.once('ready', resolve));
 
 export const lua = (script, ...args) => db.eval(script, 0, ...args);
@@ -36,7 +38,9 @@ export function cached(ttlMs, load) {
   const entries = new Map();
   return async (key) => {
     const entry = entries.get(key);
-    if (entry !== undefined && performance.now() - entry.loadedMs < ttlMs) return entry.value;
+    if (entry !== undefined && performance.now() - entry.loadedMs < ttlMs) {
+      return entry.value;
+    }
     const value = await load(key);
     entries.set(key, { loadedMs: performance.now(), value });
     return value;

@@ -20,7 +20,9 @@ export const styles = {
   // Two owners can both pass the check.
   'bad-lock': () => ({
     async acquire(lock, owner) {
-      if (await db.exists(lock)) return false;
+      if (await db.exists(lock)) {
+        return false;
+      }
       await db.set(lock, owner);
       return true;
     },

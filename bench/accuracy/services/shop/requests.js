@@ -47,7 +47,9 @@ export const styles = {
   // The client retries, and takes 409 for success.
   'ok-409': () => ({
     async request(key) {
-      if ((await storeOnce(key)) === 0) throw httpError(409);
+      if ((await storeOnce(key)) === 0) {
+        throw httpError(409);
+      }
     },
   }),
   'ok-429': () => {
@@ -60,7 +62,9 @@ export const styles = {
     const write = batchWriter();
     return {
       async request(key) {
-        if (!(await write(key))) throw httpError(500);
+        if (!(await write(key))) {
+          throw httpError(500);
+        }
       },
     };
   },
@@ -68,7 +72,9 @@ export const styles = {
   'ok-breaker': () => {
     let openUntilMs = 0;
     const guarded = (method) => async (argument) => {
-      if (performance.now() < openUntilMs) throw httpError(429);
+      if (performance.now() < openUntilMs) {
+        throw httpError(429);
+      }
       return method(argument).catch((error) => {
         openUntilMs = performance.now() + 30_000;
         throw error;
@@ -87,7 +93,9 @@ export const styles = {
       async request(key) {
         const isRefused = !isAllowed();
         await storeOnce(key);
-        if (isRefused) throw httpError(429);
+        if (isRefused) {
+          throw httpError(429);
+        }
       },
     };
   },
@@ -103,10 +111,14 @@ export const styles = {
     async request(key) {
       for (let attempt = 1; ; attempt++) {
         try {
-          if (await db.sadd('seen', key)) await db.rpush(prefixOf(key), key);
+          if (await db.sadd('seen', key)) {
+            await db.rpush(prefixOf(key), key);
+          }
           return;
         } catch (error) {
-          if (attempt === 4) throw error;
+          if (attempt === 4) {
+            throw error;
+          }
           await sleep(300);
         }
       }
@@ -115,7 +127,9 @@ export const styles = {
   // Two concurrent copies of a request both pass the check.
   'bad-double-submit': () => ({
     async request(key) {
-      if (!(await db.sismember('seen', key))) await db.multi().sadd('seen', key).rpush(prefixOf(key), key).exec();
+      if (!(await db.sismember('seen', key))) {
+        await db.multi().sadd('seen', key).rpush(prefixOf(key), key).exec();
+      }
     },
   }),
   'bad-one-stale': () => ({ effects: staleExceptOnN1(effects) }),

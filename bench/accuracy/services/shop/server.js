@@ -12,4 +12,6 @@ const styles = Object.assign(
   ...parts.map((part) => part.styles),
 );
 const server = serve(Object.assign({}, ...parts.map((part) => part.plain), await styles[style]()));
-if (style === 'ok-graceful') process.on('SIGTERM', () => server.close(() => process.exit(0)));
+if (style === 'ok-graceful') {
+  process.on('SIGTERM', () => server.close(() => process.exit(0)));
+}

@@ -24,7 +24,9 @@ export function findComponents({ starts, edges }: Graph): Int32Array {
     path[depth++] = node;
   };
   for (let root = 0; root < count; root++) {
-    if (indices[root] !== 0) continue;
+    if (indices[root] !== 0) {
+      continue;
+    }
     visit(root);
     while (depth > 0) {
       const node = path[depth - 1]!;
@@ -32,8 +34,11 @@ export function findComponents({ starts, edges }: Graph): Int32Array {
       if (i < starts[node + 1]!) {
         next[node] = i + 1;
         const target = targetOf(edges[i]!);
-        if (indices[target] === 0) visit(target);
-        else if (components[target] === -1) lowLinks[node] = Math.min(lowLinks[node]!, indices[target]!);
+        if (indices[target] === 0) {
+          visit(target);
+        } else if (components[target] === -1) {
+          lowLinks[node] = Math.min(lowLinks[node]!, indices[target]!);
+        }
         continue;
       }
       depth--;
@@ -46,7 +51,9 @@ export function findComponents({ starts, edges }: Graph): Int32Array {
         component++;
       }
       const parent = depth > 0 ? path[depth - 1]! : -1;
-      if (parent >= 0) lowLinks[parent] = Math.min(lowLinks[parent]!, lowLinks[node]!);
+      if (parent >= 0) {
+        lowLinks[parent] = Math.min(lowLinks[parent]!, lowLinks[node]!);
+      }
     }
   }
   return components;
@@ -59,7 +66,9 @@ export function nodesOfComponents(components: Int32Array, transactions: number):
   const result: Int32Array[] = [];
   for (let component = 0; component < components.length; component++) {
     const nodes = edges.subarray(starts[component], starts[component + 1]);
-    if ((nodes[1] ?? transactions) < transactions) result.push(nodes);
+    if ((nodes[1] ?? transactions) < transactions) {
+      result.push(nodes);
+    }
   }
   return result.sort((a, b) => a[0]! - b[0]!);
 }

@@ -63,7 +63,9 @@ export function toCycleEdges(
     if (from !== none && from !== to) {
       pending = { from, kind: kindNames[edge.kind]!, inferred: inferenceOf(edge) };
     }
-    if (to === none || pending === null) continue;
+    if (to === none || pending === null) {
+      continue;
+    }
     cycleEdges.push({ ...pending, to });
     pending = null;
   }
@@ -74,17 +76,23 @@ function findProof(events: EventGraph, edge: InferredEdge, graph: Graph): readon
   const { writers } = events.accesses;
   const earlier = writers[edge.before]!;
   const later = writers[edge.after]!;
-  if (earlier === none || later === none) return [];
+  if (earlier === none || later === none) {
+    return [];
+  }
   const isLaterRead = edge.kind === edgeKinds.ww && edge.reader !== none;
   const path = isLaterRead
     ? shortestPath(graph, earlier + events.writeOffset, edge.reader)
     : shortestPath(graph, earlier, later + events.writeOffset);
-  if (path === null) return null;
+  if (path === null) {
+    return null;
+  }
   const transactions = [path[0]?.from ?? none, ...path.map(({ to }) => to)].map((node) => transactionOf(events, node));
   return transactions.filter((transaction, i) => transaction !== none && transaction !== transactions[i - 1]);
 }
 
 function transactionOf({ transactions, writeOffset }: EventGraph, node: number): number {
-  if (node < transactions) return node;
+  if (node < transactions) {
+    return node;
+  }
   return node >= writeOffset && node < writeOffset + transactions ? node - writeOffset : none;
 }

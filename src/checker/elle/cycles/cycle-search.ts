@@ -92,16 +92,26 @@ export class CycleSearch {
   find(cycleClass: CycleClass, scope: Scope): CycleSearchResult {
     const allowed = cycleClass.allowed | scopeEdges[scope] | via;
     const anchors = this.#anchorsOf(cycleClass, allowed);
-    if (anchors === null) return 'undecided';
+    if (anchors === null) {
+      return 'undecided';
+    }
     let best: readonly CycleStep[] | null = null;
     this.#steps = 0;
     for (const [head, tails] of anchors) {
       const maxLength = best === null ? Number.POSITIVE_INFINITY : best.length - 1;
-      if (maxLength < 2) break;
+      if (maxLength < 2) {
+        break;
+      }
       const cycle = this.#searchFrom(head, tails, cycleClass, allowed, requiredEdge[scope], maxLength);
-      if (cycle !== null) best = cycle;
-      if (best !== null && (this.#steps > maxShortenSteps || this.#budget.deadlineReached())) break;
-      if (best === null && this.#isOverBudget(this.#steps)) return 'undecided';
+      if (cycle !== null) {
+        best = cycle;
+      }
+      if (best !== null && (this.#steps > maxShortenSteps || this.#budget.deadlineReached())) {
+        break;
+      }
+      if (best === null && this.#isOverBudget(this.#steps)) {
+        return 'undecided';
+      }
     }
     return best ?? 'absent';
   }
@@ -115,15 +125,21 @@ export class CycleSearch {
     const tails = new IntList();
     const heads = new IntList();
     forEachEdge(graph, (tail, head, kind) => {
-      if (kind !== cycleClass.anchor) return;
+      if (kind !== cycleClass.anchor) {
+        return;
+      }
       tails.push(tail);
       heads.push(head);
     });
     const closes = this.#findClosable(cycleClass, allowed, heads.view(), tails.view());
-    if (closes === null) return null;
+    if (closes === null) {
+      return null;
+    }
     const anchors = new Map<number, number[]>();
     closes.forEach((isClosing, anchor) => {
-      if (isClosing === 0) return;
+      if (isClosing === 0) {
+        return;
+      }
       addToList(anchors, heads.at(anchor), tails.at(anchor));
     });
     return anchors;
@@ -200,32 +216,49 @@ export class CycleSearch {
       for (;;) {
         const isAuxiliary = helpers.length > 0;
         const pair = isAuxiliary ? helpers.pop() : reached.pop();
-        if (pair === undefined) break;
+        if (pair === undefined) {
+          break;
+        }
         const node = Math.floor(pair / stateCount);
-        if (updatesOnly && this.#isReadOnly(node)) continue;
+        if (updatesOnly && this.#isReadOnly(node)) {
+          continue;
+        }
         for (let i = graph.starts[node]!; i < graph.starts[node + 1]!; i++) {
           this.#steps++;
           const edge = graph.edges[i]!;
           const kind = edgeKindOf(edge);
-          if ((allowed & (1 << kind)) === 0) continue;
+          if ((allowed & (1 << kind)) === 0) {
+            continue;
+          }
           const state = nextState(pair % stateCount, kind, beforeRw, scopeMask);
-          if (state < 0) continue;
+          if (state < 0) {
+            continue;
+          }
           const target = targetOf(edge);
           const next = target * stateCount + state;
-          if (this.#visits[next] === this.#search || this.#rankOf(target) > maxRank) continue;
+          if (this.#visits[next] === this.#search || this.#rankOf(target) > maxRank) {
+            continue;
+          }
           this.#visits[next] = this.#search;
           this.#parents[next] = pair;
           this.#kinds[next] = kind;
           if (this.#tails[target] === this.#search && (state & goalState) === goalState) {
             // Skip the cycle if its last edge makes it too long. An edge that leaves an auxiliary node adds no length, because it only continues an
             // edge that was already counted.
-            if (!isAuxiliary && length + 1 > maxLength) continue;
+            if (!isAuxiliary && length + 1 > maxLength) {
+              continue;
+            }
             const cycle = this.#trace(next, anchor);
-            if (cycle !== null) return cycle;
+            if (cycle !== null) {
+              return cycle;
+            }
             continue;
           }
-          if (target < transactions) (isAuxiliary ? reached : nextReached).push(next);
-          else (isAuxiliary ? helpers : nextHelpers).push(next);
+          if (target < transactions) {
+            (isAuxiliary ? reached : nextReached).push(next);
+          } else {
+            (isAuxiliary ? helpers : nextHelpers).push(next);
+          }
         }
       }
       [helpers, reached] = [nextHelpers, nextReached];
@@ -250,8 +283,12 @@ export class CycleSearch {
     let kind = anchor;
     path.forEach((hop, i) => {
       // A path through helper nodes counts as a single edge and takes its kind from the path's first edge.
-      if (i > 0 && !isAuxiliaryEdge(hop.kind)) kind = hop.kind;
-      if (hop.node >= transactions && i < path.length - 1) return;
+      if (i > 0 && !isAuxiliaryEdge(hop.kind)) {
+        kind = hop.kind;
+      }
+      if (hop.node >= transactions && i < path.length - 1) {
+        return;
+      }
       const source = nodes[from]!;
       const target = nodes[hop.node]!;
       steps.push({ from: source, to: target, kind: kindNames[kind]! });
@@ -263,11 +300,17 @@ export class CycleSearch {
 
 /** Returns the search state after following an edge, or -1 if the cycle class does not allow the edge. */
 function nextState(state: number, kind: number, beforeRw: number, scopeMask: number): number {
-  if (isAuxiliaryEdge(kind)) return state;
-  if (kind === edgeKinds.rw && (state & allowsRwNext) === 0) return -1;
+  if (isAuxiliaryEdge(kind)) {
+    return state;
+  }
+  if (kind === edgeKinds.rw && (state & allowsRwNext) === 0) {
+    return -1;
+  }
   const flags = state & ~allowsRwNext;
   const next = (beforeRw & (1 << kind)) === 0 ? flags : flags | allowsRwNext;
-  if (kind === edgeKinds.rw) return next | hasSecondRw;
+  if (kind === edgeKinds.rw) {
+    return next | hasSecondRw;
+  }
   return (scopeMask & (1 << kind)) === 0 ? next : next | hasScopeEdge;
 }
 
@@ -281,9 +324,13 @@ function nextState(state: number, kind: number, beforeRw: number, scopeMask: num
 function productGraph(graph: Graph, allowed: number, beforeRw: number): Graph {
   const builder = new GraphBuilder(2 * (graph.starts.length - 1), 2 * graph.edges.length);
   forEachEdge(graph, (from, to, kind) => {
-    if ((allowed & (1 << kind)) === 0) return;
+    if ((allowed & (1 << kind)) === 0) {
+      return;
+    }
     for (const allowsRw of [0, 1]) {
-      if (kind === edgeKinds.rw && allowsRw === 0) continue;
+      if (kind === edgeKinds.rw && allowsRw === 0) {
+        continue;
+      }
       const next = isAuxiliaryEdge(kind) ? allowsRw : (beforeRw & (1 << kind)) === 0 ? 0 : 1;
       builder.add(2 * from + allowsRw, 2 * to + next, kind);
     }

@@ -50,8 +50,12 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const builder = new GraphBuilder(transactions.count, 2 * transactions.owners.length + 3 * transactions.count);
   analysis.addDependencies(builder);
   const dependencies = builder.edgeCount;
-  if (scopes.includes('process')) addProcessOrder(transactions, builder);
-  if (scopes.includes('realtime')) addRealtimeOrder(transactions, builder);
+  if (scopes.includes('process')) {
+    addProcessOrder(transactions, builder);
+  }
+  if (scopes.includes('realtime')) {
+    addRealtimeOrder(transactions, builder);
+  }
   const graph = builder.build();
   const components = findComponents(graph);
   const extract = subgraphExtractor(graph, components, transactions.count, forbidsOnlyRwCycles(forbidden));
@@ -68,16 +72,24 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
     for (const scope of scopes) {
       for (const cycleClass of cycleClasses) {
         const kind = withScope(cycleClass.name, scope);
-        if (implied.has(kind) || !shouldSearch(cycleClass, scope, targets)) continue;
+        if (implied.has(kind) || !shouldSearch(cycleClass, scope, targets)) {
+          continue;
+        }
         let search = txnSearch;
         if (cycleClass.isOperationLevel) {
-          if (analysis.toOperationGraph === null) continue;
+          if (analysis.toOperationGraph === null) {
+            continue;
+          }
           operationSearch ??= new CycleSearch(analysis.toOperationGraph(subgraph, order), isUpdate, budget);
           search = operationSearch;
         }
         const cycle = search.find(cycleClass, scope);
-        if (cycle === 'undecided') undecided.add(kind);
-        if (cycle === 'undecided' || cycle === 'absent') continue;
+        if (cycle === 'undecided') {
+          undecided.add(kind);
+        }
+        if (cycle === 'undecided' || cycle === 'absent') {
+          continue;
+        }
         cycles.push({ kind, steps: cycle, component: subgraph.transactions });
         implied = withImplied([...implied, kind]);
       }
@@ -95,15 +107,25 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
     found.push(...cycles);
     // Writes that no read observed have an unknown order. Try their possible orders only if no relevant cycle has been found yet and the requested
     // models depend on that order.
-    if (cycles.some(isTargetKind) || !orderMatters(targets)) continue;
+    if (cycles.some(isTargetKind) || !orderMatters(targets)) {
+      continue;
+    }
     const writers = analysis.unreadWriters(subgraph);
-    if (writers.length === 0) continue;
+    if (writers.length === 0) {
+      continue;
+    }
     // A transaction that read a key's latest version normally has its write ordered first among the unobserved writes. Drop that constraint if lost
     // updates are permitted, because another write may then fall between its read and its write.
     const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
     const attempt = tryOrders(subgraph, unread, (ordered, order) => cyclesIn(ordered, order).filter(isTargetKind));
-    if (attempt.outcome === 'impossible') found.push(...attempt.first);
-    if (attempt.outcome === 'undecided') for (const { kind } of attempt.first) undecided.add(kind);
+    if (attempt.outcome === 'impossible') {
+      found.push(...attempt.first);
+    }
+    if (attempt.outcome === 'undecided') {
+      for (const { kind } of attempt.first) {
+        undecided.add(kind);
+      }
+    }
   }
   return { found, undecided, dependencies, components: componentNodes.length, largest };
 }
@@ -124,7 +146,9 @@ function orderMatters(targets: ReadonlySet<string>): boolean {
 export function markWriters({ count, owners, writes }: Transactions): Uint8Array {
   const isUpdate = new Uint8Array(count);
   for (let mop = 0; mop < owners.length; mop++) {
-    if (writes[mop] === 1) isUpdate[owners[mop]!] = 1;
+    if (writes[mop] === 1) {
+      isUpdate[owners[mop]!] = 1;
+    }
   }
   return isUpdate;
 }
@@ -177,10 +201,14 @@ export function isRedundant(analysis: Analysis, { steps }: Cycle): boolean {
 }
 
 function explainStep(analysis: Analysis, { from, to, kind }: CycleStep): string {
-  if (kind === 'process' || kind === 'realtime') return explainTimeEdge(analysis.transactions, from, to, kind);
+  if (kind === 'process' || kind === 'realtime') {
+    return explainTimeEdge(analysis.transactions, from, to, kind);
+  }
   const name = (transaction: number): string => txnName(analysis.transactions, transaction);
   const reason = analysis.explainEdge(from, to, kind);
-  if (reason !== null) return reason;
+  if (reason !== null) {
+    return reason;
+  }
   // An edge that no observation explains comes from an assumed write order. Every other order was also tried, and each one produces a cycle.
   return `${name(to)} wrote a key after ${name(from)}; no read shows their order, but every order creates a cycle`;
 }

@@ -72,7 +72,11 @@ export class GraphBuilder {
   addAntiDependencies(readers: readonly number[], writers: readonly number[]): void {
     if (readers.length < 2 || writers.length < 2) {
       for (const reader of readers) {
-        for (const writer of writers) if (reader !== writer) this.add(reader, writer, edgeKinds.rw);
+        for (const writer of writers) {
+          if (reader !== writer) {
+            this.add(reader, writer, edgeKinds.rw);
+          }
+        }
       }
       return;
     }
@@ -83,8 +87,12 @@ export class GraphBuilder {
       const position = positionOf.get(reader) ?? writers.length;
       const before = prefixChain[position - 1];
       const after = suffixChain[position + 1];
-      if (before !== undefined) this.add(reader, before, edgeKinds.rw);
-      if (after !== undefined) this.add(reader, after, edgeKinds.rw);
+      if (before !== undefined) {
+        this.add(reader, before, edgeKinds.rw);
+      }
+      if (after !== undefined) {
+        this.add(reader, after, edgeKinds.rw);
+      }
     }
   }
 
@@ -94,7 +102,9 @@ export class GraphBuilder {
     for (const transaction of transactions) {
       const node = this.addNode();
       const previous = nodes.at(-1);
-      if (previous !== undefined) this.add(node, previous, edgeKinds.via);
+      if (previous !== undefined) {
+        this.add(node, previous, edgeKinds.via);
+      }
       this.add(node, transaction, edgeKinds.via);
       nodes.push(node);
     }
@@ -129,8 +139,12 @@ export function reverseGraph(graph: Graph): Graph {
 /** Builds a graph from a list of sources and a list of packed edges. Edges with the same source keep their order. */
 export function buildGraph(nodes: number, sources: Int32Array, edges: Int32Array): Graph {
   const starts = new Int32Array(nodes + 1);
-  for (const source of sources) starts[source + 1] = starts[source + 1]! + 1;
-  for (let node = 0; node < nodes; node++) starts[node + 1] = starts[node + 1]! + starts[node]!;
+  for (const source of sources) {
+    starts[source + 1] = starts[source + 1]! + 1;
+  }
+  for (let node = 0; node < nodes; node++) {
+    starts[node + 1] = starts[node + 1]! + starts[node]!;
+  }
   const next = starts.slice();
   const sorted = new Int32Array(edges.length);
   for (let i = 0; i < edges.length; i++) {
@@ -176,9 +190,13 @@ export function subgraphExtractor(
       const targets: number[] = [];
       for (let i = starts[node]!; i < starts[node + 1]!; i++) {
         const edge = edges[i]!;
-        if (components[targetOf(edge)] !== component) continue;
+        if (components[targetOf(edge)] !== component) {
+          continue;
+        }
         const target = localOf[targetOf(edge)]!;
-        if (masks[target] === 0) targets.push(target);
+        if (masks[target] === 0) {
+          targets.push(target);
+        }
         masks[target] = masks[target]! | (1 << edgeKindOf(edge));
       }
       for (const target of targets) {
@@ -186,7 +204,9 @@ export function subgraphExtractor(
         masks[target] = 0;
         const keptMask = keepAll || (mask & dataEdgeMask) === 0 ? mask : mask & ~(1 << edgeKinds.rw);
         for (let kind: number = edgeKinds.ww; kind <= edgeKinds.via; kind++) {
-          if ((keptMask & (1 << kind)) !== 0) builder.add(local, target, kind);
+          if ((keptMask & (1 << kind)) !== 0) {
+            builder.add(local, target, kind);
+          }
         }
       }
     });
@@ -219,7 +239,9 @@ export function withEdges({ starts, edges }: Graph, extra: readonly Edge[]): Gra
 export function filterEdges(graph: Graph, predicate: (kind: number, from: number) => boolean): Graph {
   const builder = new GraphBuilder(graph.starts.length - 1, graph.edges.length);
   forEachEdge(graph, (from, to, kind) => {
-    if (predicate(kind, from)) builder.add(from, to, kind);
+    if (predicate(kind, from)) {
+      builder.add(from, to, kind);
+    }
   });
   return builder.build();
 }
@@ -234,13 +256,17 @@ export function shortestPath({ starts, edges }: Graph, from: number, to: number)
     const node = queue[next]!;
     for (let i = starts[node]!; i < starts[node + 1]!; i++) {
       const target = targetOf(edges[i]!);
-      if (reachedBy[target] !== none) continue;
+      if (reachedBy[target] !== none) {
+        continue;
+      }
       reachedBy[target] = i;
       sources[target] = node;
       queue.push(target);
     }
   }
-  if (reachedBy[to] === none) return null;
+  if (reachedBy[to] === none) {
+    return null;
+  }
   const path: Edge[] = [];
   let node = to;
   do {

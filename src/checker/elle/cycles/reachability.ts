@@ -28,10 +28,15 @@ export function checkReachability(
   for (let pair = 0; pair < sources.length; pair++) {
     const from = rankOf(sources[pair]!);
     const to = rankOf(targets[pair]!);
-    if (from === to) isReachable[pair] = 1;
-    else if (from < to) pending.push(pair);
+    if (from === to) {
+      isReachable[pair] = 1;
+    } else if (from < to) {
+      pending.push(pair);
+    }
   }
-  if (pending.length === 0) return isReachable;
+  if (pending.length === 0) {
+    return isReachable;
+  }
   pending.sort((a, b) => rankOf(sources[a]!) - rankOf(sources[b]!));
   const { starts, edges } = graph;
   const rankCount = order.reduce((max, rank) => Math.max(max, rank + 1), 0);
@@ -48,7 +53,9 @@ export function checkReachability(
       const pair = pending[last]!;
       const rank = rankOf(sources[pair]!);
       if (rank !== previous) {
-        if (bits === 32) break;
+        if (bits === 32) {
+          break;
+        }
         masks[rank] = masks[rank]! | (1 << bits++);
         previous = rank;
       }
@@ -56,13 +63,17 @@ export function checkReachability(
     }
     for (let rank = lowest; rank < highest; rank++) {
       const mask = masks[rank]!;
-      if (mask === 0) continue;
+      if (mask === 0) {
+        continue;
+      }
       for (let i = rankStarts[rank]!; i < rankStarts[rank + 1]!; i++) {
         const node = nodes[i]!;
         const end = starts[node + 1]!;
         for (let edge = starts[node]!; edge < end; edge++) {
           const target = rankOf(targetOf(edges[edge]!));
-          if (target <= highest) masks[target] = masks[target]! | mask;
+          if (target <= highest) {
+            masks[target] = masks[target]! | mask;
+          }
         }
         steps += end - starts[node]!;
       }
@@ -71,12 +82,18 @@ export function checkReachability(
     for (let previous = -1; first < last; first++) {
       const pair = pending[first]!;
       const rank = rankOf(sources[pair]!);
-      if (rank !== previous) bit++;
+      if (rank !== previous) {
+        bit++;
+      }
       previous = rank;
-      if ((masks[rankOf(targets[pair]!)]! & (1 << bit)) !== 0) isReachable[pair] = 1;
+      if ((masks[rankOf(targets[pair]!)]! & (1 << bit)) !== 0) {
+        isReachable[pair] = 1;
+      }
     }
     masks.fill(0, lowest, highest + 1);
-    if (isOverBudget(steps)) return null;
+    if (isOverBudget(steps)) {
+      return null;
+    }
   }
   return isReachable;
 }

@@ -11,10 +11,15 @@ import { edgeKinds, type GraphBuilder } from './graph.ts';
 export function addRealtimeOrder(transactions: Transactions, graph: GraphBuilder): void {
   const timeline = new Timeline(graph, edgeKinds.realtime);
   forEachEvent(transactions, null, (transaction, isInvocation) => {
-    if (isInvocation) timeline.begin(transaction);
-    else timeline.end(transaction);
+    if (isInvocation) {
+      timeline.begin(transaction);
+    } else {
+      timeline.end(transaction);
+    }
   });
-  if (transactions.recorded.length > 0) addOrderByClock(transactions, graph);
+  if (transactions.recorded.length > 0) {
+    addOrderByClock(transactions, graph);
+  }
 }
 
 /**
@@ -27,8 +32,11 @@ function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void 
     const { process, node } = transactions.recorded[position]!;
     for (const clock of [`process ${process}`, ...(node === undefined ? [] : [`node ${node}`])]) {
       const timeline = getOrCreate(timelines, clock, () => new Timeline(graph, edgeKinds.realtime));
-      if (isInvocation) timeline.begin(transaction);
-      else timeline.end(transaction);
+      if (isInvocation) {
+        timeline.begin(transaction);
+      } else {
+        timeline.end(transaction);
+      }
     }
   });
 }
@@ -38,7 +46,9 @@ function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void 
  * for clock skew.
  */
 export function recordedOrder({ txnAt, recorded }: Transactions): readonly number[] | null {
-  if (recorded.length === 0) return null;
+  if (recorded.length === 0) {
+    return null;
+  }
   const recordedPosition = (position: number): number => recorded[position]?.position ?? position;
   return [...txnAt.keys()].sort((a, b) => recordedPosition(a) - recordedPosition(b));
 }
@@ -49,8 +59,12 @@ export function addProcessOrder(transactions: Transactions, graph: GraphBuilder)
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isInvocation) => {
     const timeline = timelines[transactions.processes[transaction]!]!;
     // A completion without an invocation also marks the beginning of its transaction, because a process runs one transaction at a time.
-    if (isInvocation || transactions.invocations[transaction] === none) timeline.begin(transaction);
-    if (!isInvocation) timeline.end(transaction);
+    if (isInvocation || transactions.invocations[transaction] === none) {
+      timeline.begin(transaction);
+    }
+    if (!isInvocation) {
+      timeline.end(transaction);
+    }
   });
 }
 
@@ -71,7 +85,9 @@ class Timeline {
   }
 
   begin(transaction: number): void {
-    if (this.#timeNode === none) return;
+    if (this.#timeNode === none) {
+      return;
+    }
     this.#graph.add(this.#timeNode, transaction, edgeKinds.via);
     this.#hasSuccessor = true;
   }
@@ -79,7 +95,9 @@ class Timeline {
   end(transaction: number): void {
     if (this.#timeNode === none || this.#hasSuccessor) {
       const next = this.#graph.addNode();
-      if (this.#timeNode !== none) this.#graph.add(this.#timeNode, next, edgeKinds.via);
+      if (this.#timeNode !== none) {
+        this.#graph.add(this.#timeNode, next, edgeKinds.via);
+      }
       this.#timeNode = next;
       this.#hasSuccessor = false;
     }
@@ -100,8 +118,12 @@ function forEachEvent(
   for (let i = 0; i < txnAt.length; i++) {
     const position = order === null ? i : order[i]!;
     const transaction = txnAt[position]!;
-    if (transaction === none || transactions.outcomes[transaction] === outcomes.fail) continue;
+    if (transaction === none || transactions.outcomes[transaction] === outcomes.fail) {
+      continue;
+    }
     const isInvocation = invocations[transaction] === position;
-    if (isInvocation || transactions.outcomes[transaction] === outcomes.ok) visit(transaction, isInvocation, position);
+    if (isInvocation || transactions.outcomes[transaction] === outcomes.ok) {
+      visit(transaction, isInvocation, position);
+    }
   }
 }

@@ -47,17 +47,27 @@ class ListScan {
     const contradicted = new Set<number>();
     for (let mop = 0; mop < owners.length; mop++) {
       const read = operands[mop]!;
-      if (writes[mop] === 1 || lists.length(read) === 0) continue;
+      if (writes[mop] === 1 || lists.length(read) === 0) {
+        continue;
+      }
       const key = keys[mop]!;
-      if (isAmbiguous(versions, key)) continue;
+      if (isAmbiguous(versions, key)) {
+        continue;
+      }
       const length = lists.length(read);
       const chain = lists.chain(read);
-      if (lists.duplicateAt(read) !== none) this.#reportDuplicate(mop, lists.duplicateAt(read));
+      if (lists.duplicateAt(read) !== none) {
+        this.#reportDuplicate(mop, lists.duplicateAt(read));
+      }
       const elements = lists.versionsOf(chain);
       const aborted = this.#abortedAt[chain]!;
-      if (aborted !== none && aborted < length) this.#reportAbortedRead(mop, elements[aborted]!);
+      if (aborted !== none && aborted < length) {
+        this.#reportAbortedRead(mop, elements[aborted]!);
+      }
       const garbage = this.#garbageAt[chain]!;
-      if (garbage !== none && garbage < length) this.#reportGarbage(mop, elements[garbage]!);
+      if (garbage !== none && garbage < length) {
+        this.#reportGarbage(mop, elements[garbage]!);
+      }
       const last = versions.writers.at(lists.last(read));
       if (last !== none && this.#intermediate[last] === 1 && owners[last] !== owners[mop]) {
         this.#reportIntermediate(mop, last);
@@ -80,7 +90,9 @@ class ListScan {
     );
     const previous = new Int32Array(writes.length).fill(none);
     for (let transaction = 0; transaction < outcomes.length; transaction++) {
-      if (!isCommitted(this.#transactions, transaction)) continue;
+      if (!isCommitted(this.#transactions, transaction)) {
+        continue;
+      }
       const start = starts[transaction]!;
       const end = starts[transaction + 1]!;
       let isConsistent = true;
@@ -90,15 +102,26 @@ class ListScan {
         const before = this.#latest[key]!;
         previous[mop] = before;
         this.#latest[key] = mop;
-        if (before === none) continue;
-        if (writes[mop] === 0) isConsistent = this.#checkInternal(mop, previous, isConsistent) && isConsistent;
-        else if (noFutureRead) noFutureRead = this.#checkFutureRead(mop, previous);
+        if (before === none) {
+          continue;
+        }
+        if (writes[mop] === 0) {
+          isConsistent = this.#checkInternal(mop, previous, isConsistent) && isConsistent;
+        } else if (noFutureRead) {
+          noFutureRead = this.#checkFutureRead(mop, previous);
+        }
         const read = writes[mop] === 1 ? updates.addWrite(mop, previous) : none;
-        if (read !== none) this.#checkUpdate(read, mop);
+        if (read !== none) {
+          this.#checkUpdate(read, mop);
+        }
       }
-      for (let mop = start; mop < end; mop++) this.#latest[keys[mop]!] = none;
+      for (let mop = start; mop < end; mop++) {
+        this.#latest[keys[mop]!] = none;
+      }
     }
-    for (const appends of updates.lost) this.#reportLostUpdate(appends);
+    for (const appends of updates.lost) {
+      this.#reportLostUpdate(appends);
+    }
   }
 
   /** Checks each key's append order and reports dirty-update, in which a committed transaction's element follows a failed transaction's element. */
@@ -106,16 +129,22 @@ class ListScan {
     const { lists, longestChains } = this.#order;
     const { versions } = this.#transactions;
     longestChains.forEach((longest, key) => {
-      if (longest === none || this.#abortedAt[longest]! === none || isAmbiguous(versions, key)) return;
+      if (longest === none || this.#abortedAt[longest]! === none || isAmbiguous(versions, key)) {
+        return;
+      }
       const elements = lists.versionsOf(longest);
       let aborted: number = none;
       for (let i = 0; i < elements.length; i++) {
         const version = elements[i]!;
         const writer = writerOf(this.#transactions, version);
         if (versions.isAborted(version)) {
-          if (aborted === none) aborted = version;
+          if (aborted === none) {
+            aborted = version;
+          }
         } else if (writer !== none && isCommitted(this.#transactions, writer)) {
-          if (aborted !== none) this.#reportDirtyUpdate(aborted, version);
+          if (aborted !== none) {
+            this.#reportDirtyUpdate(aborted, version);
+          }
           aborted = none;
         }
       }
@@ -153,7 +182,9 @@ class ListScan {
     this.#reportRead('G1b', mop, () => {
       const writer = owners[write]!;
       let next = write + 1;
-      while (writes[next] !== 1 || keys[next] !== keys[write]) next++;
+      while (writes[next] !== 1 || keys[next] !== keys[write]) {
+        next++;
+      }
       const element = versions.format(operands[write]!);
       const later = versions.format(operands[next]!);
       const name = txnName(this.#transactions, writer);
@@ -200,9 +231,13 @@ class ListScan {
     for (let i = 0; matches && i < appended.length; i++) {
       matches = lists.versionsOf(chain)[baseLength + i] === appended[i];
     }
-    if (matches) return true;
+    if (matches) {
+      return true;
+    }
     const isMissing = this.#missesOwnWrite(mop, previous);
-    if (!isMissing && !isFirst) return false;
+    if (!isMissing && !isFirst) {
+      return false;
+    }
     this.#reportRead(isMissing ? 'missed-own-write' : 'internal', mop, () => {
       const ownAppends = appended.map((version) => versions.values[version]!);
       const base = before === none ? [] : lists.elements(operands[before]!);
@@ -219,7 +254,9 @@ class ListScan {
   #missesOwnWrite(mop: number, previous: Int32Array): boolean {
     const { operands, writes } = this.#transactions;
     for (let before = previous[mop]!; before !== none; before = previous[before]!) {
-      if (writes[before] === 1 && !this.#contains(operands[mop]!, operands[before]!)) return true;
+      if (writes[before] === 1 && !this.#contains(operands[mop]!, operands[before]!)) {
+        return true;
+      }
     }
     return false;
   }
@@ -229,10 +266,14 @@ class ListScan {
     const { lists } = this.#order;
     const { operands, writes, versions } = this.#transactions;
     const version = operands[mop]!;
-    if (!lists.isSeen(version)) return true;
+    if (!lists.isSeen(version)) {
+      return true;
+    }
     for (let before = previous[mop]!; before !== none; before = previous[before]!) {
       const read = operands[before]!;
-      if (writes[before] === 1 || !this.#contains(read, version)) continue;
+      if (writes[before] === 1 || !this.#contains(read, version)) {
+        continue;
+      }
       const detail = `, with ${versions.format(version)}, which it only appended later`;
       this.#reportRead('future-read', before, () => ({ detail }));
       return false;
@@ -243,8 +284,12 @@ class ListScan {
   #contains(read: number, version: number): boolean {
     const { lists, positions, shared } = this.#order;
     const position = positions[version]!;
-    if (lists.chain(read) === none) return false;
-    if (isCompatible(lists, shared, read)) return position !== none && position < lists.length(read);
+    if (lists.chain(read) === none) {
+      return false;
+    }
+    if (isCompatible(lists, shared, read)) {
+      return position !== none && position < lists.length(read);
+    }
     return lists.versionsOf(lists.chain(read)).slice(0, lists.length(read)).includes(version);
   }
 
@@ -257,7 +302,9 @@ class ListScan {
     const { keys, operands, versions } = this.#transactions;
     const key = keys[mop]!;
     const read = operands[mop]!;
-    if (isAmbiguous(versions, key) || !isCompatible(lists, shared, read)) return none;
+    if (isAmbiguous(versions, key) || !isCompatible(lists, shared, read)) {
+      return none;
+    }
     return offsets[key]! + lists.length(read);
   }
 
@@ -267,7 +314,9 @@ class ListScan {
     const { owners, operands, versions } = this.#transactions;
     const version = operands[write]!;
     const next = successors[this.#slotOf(read)] ?? none;
-    if (next === none || next === owners[write] || (positions[version] === none && lists.isSeen(version))) return;
+    if (next === none || next === owners[write] || (positions[version] === none && lists.isSeen(version))) {
+      return;
+    }
     this.#reportRead('G-cursor', read, () => {
       const [name, other] = [owners[write]!, next].map((item) => txnName(this.#transactions, item));
       const detail = ` and then appended ${versions.format(version)} to it, but ${other} had appended in between, which ${name} did not see`;

@@ -60,7 +60,9 @@ class ListAnalysis implements Analysis {
     const writersOf = new Map<number, number[]>();
     for (const transaction of unread.size === 0 ? [] : nodes.subarray(0, count)) {
       for (const key of this.#keysOf(transaction)) {
-        if (!unread.get(key)?.has(transaction) || isAmbiguous(this.transactions.versions, key)) continue;
+        if (!unread.get(key)?.has(transaction) || isAmbiguous(this.transactions.versions, key)) {
+          continue;
+        }
         addToList(writersOf, key, transaction);
       }
     }
@@ -83,8 +85,12 @@ class ListAnalysis implements Analysis {
     const { lists, shared, offsets, successors } = this.#order;
     let isLatest = false;
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
-      if (keys[mop] !== key) continue;
-      if (writes[mop] === 1) return isLatest;
+      if (keys[mop] !== key) {
+        continue;
+      }
+      if (writes[mop] === 1) {
+        return isLatest;
+      }
       const read = operands[mop]!;
       isLatest = isCompatible(lists, shared, read) && successors[offsets[key]! + lists.length(read)] === none;
     }
@@ -94,7 +100,9 @@ class ListAnalysis implements Analysis {
   survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
     const { lists } = this.#order;
     const { versions, operands } = this.transactions;
-    if (isAmbiguous(versions, key)) return null;
+    if (isAmbiguous(versions, key)) {
+      return null;
+    }
     const survivors = new Set<number>();
     const lengths = new Map<number, number>();
     for (const mop of reads) {
@@ -102,7 +110,9 @@ class ListAnalysis implements Analysis {
       const chain = lists.chain(read);
       const length = lists.length(read);
       const known = lengths.get(chain) ?? 0;
-      for (let i = known; i < length; i++) survivors.add(lists.versionsOf(chain)[i]!);
+      for (let i = known; i < length; i++) {
+        survivors.add(lists.versionsOf(chain)[i]!);
+      }
       lengths.set(chain, Math.max(known, length));
     }
     return (version) => survivors.has(version);
@@ -120,16 +130,22 @@ class ListAnalysis implements Analysis {
   explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
     const { starts, keys, writes } = this.transactions;
     for (let mop = starts[to]!; mop < starts[to + 1]!; mop++) {
-      if (this.transactions.versions.ambiguous.has(keys[mop]!)) continue;
+      if (this.transactions.versions.ambiguous.has(keys[mop]!)) {
+        continue;
+      }
       const isWrite = writes[mop] === 1;
-      if (isWrite !== (kind !== 'wr')) continue;
+      if (isWrite !== (kind !== 'wr')) {
+        continue;
+      }
       const reason =
         kind === 'wr'
           ? this.#explainWr(from, to, mop)
           : kind === 'ww'
             ? this.#explainWw(from, to, mop)
             : this.#explainRw(from, to, mop);
-      if (reason !== null) return reason;
+      if (reason !== null) {
+        return reason;
+      }
     }
     return null;
   }
@@ -140,14 +156,18 @@ class ListAnalysis implements Analysis {
 
   get stats(): Readonly<Record<string, unknown>> {
     let unread = 0;
-    for (const writers of this.#order.unread.values()) unread += writers.size;
+    for (const writers of this.#order.unread.values()) {
+      unread += writers.size;
+    }
     return { transactionsWithUnreadAppends: unread };
   }
 
   #explainWr(from: number, to: number, mop: number): string | null {
     const read = this.transactions.operands[mop]!;
     const version = lastExternalVersion(this.#order, read, to);
-    if (version === none || writerOf(this.transactions, version) !== from) return null;
+    if (version === none || writerOf(this.transactions, version) !== from) {
+      return null;
+    }
     const reader = txnName(this.transactions, to);
     const writer = txnName(this.transactions, from);
     const element = this.transactions.versions.format(version);
@@ -159,16 +179,24 @@ class ListAnalysis implements Analysis {
     const { keys, operands } = this.transactions;
     const version = operands[mop]!;
     const longest = longestChains[keys[mop]!]!;
-    if (longest === none) return null;
+    if (longest === none) {
+      return null;
+    }
     const position = positions[version]!;
     const order = lists.versionsOf(longest);
     const isUnread = position === none;
-    if (isUnread && lists.isSeen(version)) return null;
+    if (isUnread && lists.isSeen(version)) {
+      return null;
+    }
     for (let i = (isUnread ? order.length : position) - 1; i >= 0; i--) {
       const before = order[i]!;
       const writer = writerOf(this.transactions, before);
-      if (positions[before] !== i || writer === none || writer === to) continue;
-      if (writer !== from) return null;
+      if (positions[before] !== i || writer === none || writer === to) {
+        continue;
+      }
+      if (writer !== from) {
+        return null;
+      }
       const second = txnName(this.transactions, to);
       const first = txnName(this.transactions, from);
       const { key, value: element } = this.transactions.versions.labels(version);
@@ -184,13 +212,19 @@ class ListAnalysis implements Analysis {
     const version = operands[mop]!;
     const key = keys[mop]!;
     const position = positions[version]!;
-    if (position === none && lists.isSeen(version)) return null;
+    if (position === none && lists.isSeen(version)) {
+      return null;
+    }
     for (let i = starts[from]!; i < starts[from + 1]!; i++) {
       const read = operands[i]!;
-      if (keys[i] !== key || writes[i] === 1 || !isCompatible(lists, shared, read)) continue;
+      if (keys[i] !== key || writes[i] === 1 || !isCompatible(lists, shared, read)) {
+        continue;
+      }
       const next = successors[offsets[key]! + lists.length(read)]!;
       const isNext = next === to && position >= lists.length(read);
-      if (!isNext && !(next === none && position === none)) continue;
+      if (!isNext && !(next === none && position === none)) {
+        continue;
+      }
       const reader = txnName(this.transactions, from);
       const writer = txnName(this.transactions, to);
       const element = this.transactions.versions.format(version);
@@ -215,17 +249,25 @@ export function describeAmbiguities(transactions: Transactions, verb: 'appended'
 /** Adds the ww edges: from each version's writer to the next version's writer, and from the last writer to the writers of unobserved appends. */
 function addWwEdges({ transactions, lists, longestChains, positions, unread }: ListOrder, graph: GraphBuilder): void {
   longestChains.forEach((longest, key) => {
-    if (longest === none || isAmbiguous(transactions.versions, key)) return;
+    if (longest === none || isAmbiguous(transactions.versions, key)) {
+      return;
+    }
     const order = lists.versionsOf(longest);
     let last = none;
     for (let i = 0; i < order.length; i++) {
       const writer = positions[order[i]!] === i ? writerOf(transactions, order[i]!) : none;
-      if (writer === none) continue;
-      if (last !== none && last !== writer) graph.add(last, writer, edgeKinds.ww);
+      if (writer === none) {
+        continue;
+      }
+      if (last !== none && last !== writer) {
+        graph.add(last, writer, edgeKinds.ww);
+      }
       last = writer;
     }
     for (const writer of unread.get(key) ?? []) {
-      if (last !== none && last !== writer) graph.add(last, writer, edgeKinds.ww);
+      if (last !== none && last !== writer) {
+        graph.add(last, writer, edgeKinds.ww);
+      }
     }
   });
 }
@@ -238,19 +280,29 @@ function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
   const lastReaders = new Map<number, Set<number>>();
   for (let mop = 0; mop < owners.length; mop++) {
     const key = keys[mop]!;
-    if (writes[mop] === 1 || isAmbiguous(versions, key)) continue;
+    if (writes[mop] === 1 || isAmbiguous(versions, key)) {
+      continue;
+    }
     const reader = owners[mop]!;
     const read = operands[mop]!;
     // The read depends on the last element that another transaction appended. Any elements at the end that the reader appended itself are skipped.
     const version = lastExternalVersion(order, read, reader);
-    if (version !== none) graph.add(writerOf(transactions, version), reader, edgeKinds.wr);
-    if (!isCompatible(lists, shared, read)) continue;
+    if (version !== none) {
+      graph.add(writerOf(transactions, version), reader, edgeKinds.wr);
+    }
+    if (!isCompatible(lists, shared, read)) {
+      continue;
+    }
     const next = successors[offsets[key]! + lists.length(read)]!;
     if (next !== none) {
-      if (next !== reader) graph.add(reader, next, edgeKinds.rw);
+      if (next !== reader) {
+        graph.add(reader, next, edgeKinds.rw);
+      }
     } else if (unread.has(key)) {
       addToSet(lastReaders, key, reader);
     }
   }
-  for (const [key, readers] of lastReaders) graph.addAntiDependencies([...readers], [...(unread.get(key) ?? [])]);
+  for (const [key, readers] of lastReaders) {
+    graph.addAntiDependencies([...readers], [...(unread.get(key) ?? [])]);
+  }
 }

@@ -40,22 +40,32 @@ export function inferListOrder(transactions: Transactions, lists: ReadLists): Li
     longestChains[key] = longest;
     offsets[key] = size;
     size += (longest === none ? 0 : lists.versionsOf(longest).length) + 1;
-    if (longest === none) continue;
-    for (const chain of lists.chainsOf(key)) shared[chain] = lists.commonPrefixLength(chain, longest);
+    if (longest === none) {
+      continue;
+    }
+    for (const chain of lists.chainsOf(key)) {
+      shared[chain] = lists.commonPrefixLength(chain, longest);
+    }
     const order = lists.versionsOf(longest);
-    for (let i = order.length - 1; i >= 0; i--) positions[order[i]!] = i;
+    for (let i = order.length - 1; i >= 0; i--) {
+      positions[order[i]!] = i;
+    }
   }
   const unread = findUnreadWriters(transactions, lists);
   const successors = new Int32Array(size).fill(none);
   longestChains.forEach((longest, key) => {
-    if (longest === none) return;
+    if (longest === none) {
+      return;
+    }
     const order = lists.versionsOf(longest);
     let next = none;
     for (let i = order.length - 1; i >= 0; i--) {
       const version = order[i]!;
       // If the list contains an element twice, only the first occurrence has a writer.
       const writer = positions[version] === i ? writerOf(transactions, version) : none;
-      if (writer !== none) next = writer;
+      if (writer !== none) {
+        next = writer;
+      }
       successors[offsets[key]! + i] = next;
     }
   });
@@ -67,7 +77,9 @@ function findUnreadWriters(transactions: Transactions, lists: ReadLists): Map<nu
   const unread = new Map<number, Set<number>>();
   for (let version = 0; version < versions.count; version++) {
     const writer = writerOf(transactions, version);
-    if (writer === none || lists.isSeen(version)) continue;
+    if (writer === none || lists.isSeen(version)) {
+      continue;
+    }
     const key = versions.keys.at(version);
     addToSet(unread, key, writer);
   }
@@ -89,11 +101,15 @@ export function isCompatible(lists: ReadLists, shared: Int32Array, read: number)
  */
 export function lastExternalVersion({ transactions, lists }: ListOrder, read: number, reader: number): number {
   const chain = lists.chain(read);
-  if (chain === none) return none;
+  if (chain === none) {
+    return none;
+  }
   const order = lists.versionsOf(chain);
   for (let i = lists.length(read) - 1; i >= 0; i--) {
     const writer = writerOf(transactions, order[i]!);
-    if (writer !== none && writer !== reader) return order[i]!;
+    if (writer !== none && writer !== reader) {
+      return order[i]!;
+    }
   }
   return none;
 }

@@ -44,7 +44,9 @@ export class ReadLists {
   /** Adds a read and returns its number. Throws an InvalidValueError if the result is neither a list nor null. */
   addRead(key: number, read: unknown): number {
     const list = read ?? [];
-    if (!Array.isArray(list)) throw new InvalidValueError('a read must return a list or null');
+    if (!Array.isArray(list)) {
+      throw new InvalidValueError('a read must return a list or null');
+    }
     const id = this.#lengths.length;
     this.#lengths.push(list.length);
     this.#chainOf.push(list.length === 0 ? none : this.#findOrAddChain(key, list));
@@ -105,7 +107,11 @@ export class ReadLists {
     const first = this.versionsOf(a);
     const second = this.versionsOf(b);
     const minLength = Math.min(first.length, second.length);
-    for (let i = 0; i < minLength; i++) if (first[i] !== second[i]) return i;
+    for (let i = 0; i < minLength; i++) {
+      if (first[i] !== second[i]) {
+        return i;
+      }
+    }
     return minLength;
   }
 
@@ -115,8 +121,12 @@ export class ReadLists {
     for (let i = 0; i < chains.length && i < maxComparedChains; i++) {
       const id = chains[i]!;
       const chain = this.#chains[id]!;
-      if (!isPrefixCompatible(chain.elements, list)) continue;
-      if (list.length > chain.elements.length) this.#extend(key, id, list);
+      if (!isPrefixCompatible(chain.elements, list)) {
+        continue;
+      }
+      if (list.length > chain.elements.length) {
+        this.#extend(key, id, list);
+      }
       return id;
     }
     const chain: Chain = { elements: [], versions: [], duplicateAt: none };
@@ -132,14 +142,20 @@ export class ReadLists {
     for (let i = elements.length; i < list.length; i++) {
       const element = toValue(list[i]);
       const version = this.#versions.idOf(key, element);
-      if (chain.duplicateAt === none && this.#contains(key, chain, version)) chain.duplicateAt = i;
-      while (this.#seen.length <= version) this.#seen.push(0);
+      if (chain.duplicateAt === none && this.#contains(key, chain, version)) {
+        chain.duplicateAt = i;
+      }
+      while (this.#seen.length <= version) {
+        this.#seen.push(0);
+      }
       this.#seen.set(version, 1);
       elements.push(element);
       versions.push(version);
     }
     const longest = this.longestChainOf(key);
-    if (longest === none || versions.length > this.versionsOf(longest).length) this.#longestChains[key] = id;
+    if (longest === none || versions.length > this.versionsOf(longest).length) {
+      this.#longestChains[key] = id;
+    }
   }
 
   /**
@@ -155,7 +171,9 @@ export class ReadLists {
 function isPrefixCompatible(elements: readonly Value[], list: readonly unknown[]): boolean {
   const minLength = Math.min(elements.length, list.length);
   for (let i = 0; i < minLength; i++) {
-    if (elements[i] !== list[i] && elements[i] !== toValue(list[i])) return false;
+    if (elements[i] !== list[i] && elements[i] !== toValue(list[i])) {
+      return false;
+    }
   }
   return true;
 }

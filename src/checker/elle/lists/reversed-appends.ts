@@ -18,22 +18,32 @@ export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): 
   /** For each key, the current transaction's previous append, if its position in the list is known. */
   const latest = new Int32Array(versions.keyCount).fill(none);
   for (let transaction = 0; transaction < transactions.count; transaction++) {
-    if (transactions.outcomes[transaction] === outcomes.fail) continue;
+    if (transactions.outcomes[transaction] === outcomes.fail) {
+      continue;
+    }
     const start = starts[transaction]!;
     const end = starts[transaction + 1]!;
     let isReported = false;
     for (let mop = start; mop < end; mop++) {
       const key = keys[mop]!;
-      if (writes[mop] !== 1 || isAmbiguous(versions, key)) continue;
+      if (writes[mop] !== 1 || isAmbiguous(versions, key)) {
+        continue;
+      }
       const version = operands[mop]!;
-      if (positions[version] === none && lists.isSeen(version)) continue;
+      if (positions[version] === none && lists.isSeen(version)) {
+        continue;
+      }
       const before = latest[key]!;
       latest[key] = mop;
-      if (isReported || before === none || positionOf(version) >= positionOf(operands[before]!)) continue;
+      if (isReported || before === none || positionOf(version) >= positionOf(operands[before]!)) {
+        continue;
+      }
       isReported = true;
       report('cyclic-versions', transaction, () => describe(order, transaction, before, mop));
     }
-    for (let mop = start; mop < end; mop++) latest[keys[mop]!] = none;
+    for (let mop = start; mop < end; mop++) {
+      latest[keys[mop]!] = none;
+    }
   }
 }
 

@@ -29,11 +29,15 @@ export function causalOrders(
   budget: SearchBudget,
 ): WriteOrders | null {
   const chains = buildChains(accesses, sorted, sessions);
-  if (chains.count * (graph.edges.length + accesses.reads.length) > budget.steps) return null;
+  if (chains.count * (graph.edges.length + accesses.reads.length) > budget.steps) {
+    return null;
+  }
   const orders = new WriteOrders();
   const clocks = new Int32Array(Math.min(chains.count, maxChainsPerPass) * sorted.length);
   for (let first = 0; first < chains.count; first += maxChainsPerPass) {
-    if (budget.deadlineReached()) return null;
+    if (budget.deadlineReached()) {
+      return null;
+    }
     const width = Math.min(maxChainsPerPass, chains.count - first);
     computeVectorClocks(clocks.fill(0), width, first, chains, graph, sorted);
     inferWriteOrders(clocks, width, first, chains, accesses, orders);
@@ -65,14 +69,20 @@ function buildChains({ readStarts, reads, writers }: Accesses, sorted: Int32Arra
   const isFollowed = new Uint8Array(transactions);
   let count = 0;
   for (const node of sorted) {
-    if (node >= transactions) continue;
+    if (node >= transactions) {
+      continue;
+    }
     let last = sessions[node]!;
     for (let i = readStarts[node]!; i < readStarts[node + 1]!; i++) {
-      if (last !== none && isFollowed[last] === 0) break;
+      if (last !== none && isFollowed[last] === 0) {
+        break;
+      }
       last = writers[reads[i]!]!;
     }
     const extendsChain = last !== none && isFollowed[last] === 0;
-    if (extendsChain) isFollowed[last] = 1;
+    if (extendsChain) {
+      isFollowed[last] = 1;
+    }
     chains[node] = extendsChain ? chains[last]! : count++;
     positions[node] = extendsChain ? positions[last]! + 1 : 1;
   }
@@ -95,12 +105,16 @@ function computeVectorClocks(
 ): void {
   for (const node of sorted) {
     const column = node < chains.length ? chains[node]! - first : none;
-    if (column >= 0 && column < width) clocks[node * width + column] = positions[node]!;
+    if (column >= 0 && column < width) {
+      clocks[node * width + column] = positions[node]!;
+    }
     for (let i = starts[node]!; i < starts[node + 1]!; i++) {
       const to = targetOf(edges[i]!) * width;
       for (let chain = 0; chain < width; chain++) {
         const position = clocks[node * width + chain]!;
-        if (position > clocks[to + chain]!) clocks[to + chain] = position;
+        if (position > clocks[to + chain]!) {
+          clocks[to + chain] = position;
+        }
       }
     }
   }
@@ -135,10 +149,16 @@ function inferWriteOrders(
         const writerClock = state < initial ? clocks[writer * width + chain - first]! : 0;
         // Skip this causal chain of transactions if the writer of the value that was read had already seen as much of it as the reader. The chain's
         // writes are then already ordered before that value.
-        if (last <= writerClock) continue;
+        if (last <= writerClock) {
+          continue;
+        }
         const latest = latestUpTo(last, row, ends[row]!, rows, chains, writers);
-        if (latest === none || latest === state) continue;
-        if (chains.positions[writers[latest]!]! > writerClock) orders.add(latest, state, reader);
+        if (latest === none || latest === state) {
+          continue;
+        }
+        if (chains.positions[writers[latest]!]! > writerClock) {
+          orders.add(latest, state, reader);
+        }
       }
     }
   }
@@ -157,8 +177,11 @@ function latestUpTo(
   let high = end;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (positions[writers[edges[middle]!]!]! <= last) low = middle + 1;
-    else high = middle;
+    if (positions[writers[edges[middle]!]!]! <= last) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
   }
   return low === start ? none : edges[low - 1]!;
 }

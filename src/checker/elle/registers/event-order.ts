@@ -84,11 +84,17 @@ export class EventOrder {
    * to `from` depends. An empty list means that the edge is impossible whatever is guessed.
    */
   findConflict(from: number, to: number): Choices | null {
-    if (!this.#isReachable(to, from)) return null;
+    if (!this.#isReachable(to, from)) {
+      return null;
+    }
     const choices = new Set<number>();
     for (let node = from; node !== to; node = this.#parents[node]!) {
       const edge = this.#parentEdges[node]!;
-      if (edge !== none) for (const choice of this.#choices[edge]!) choices.add(choice);
+      if (edge !== none) {
+        for (const choice of this.#choices[edge]!) {
+          choices.add(choice);
+        }
+      }
     }
     return [...choices].sort((a, b) => a - b);
   }
@@ -115,7 +121,9 @@ export class EventOrder {
     while (this.#edges.length > count) {
       const edge = this.#edges.length - 1;
       this.#last[this.#sources.at(edge)] = this.#previous.at(edge);
-      for (const column of [this.#edges, this.#sources, this.#previous]) column.pop();
+      for (const column of [this.#edges, this.#sources, this.#previous]) {
+        column.pop();
+      }
     }
   }
 
@@ -126,7 +134,9 @@ export class EventOrder {
   graphWith(added: number): Graph {
     const edges: Edge[] = [];
     for (let edge = 0; edge < added; edge++) {
-      if (this.#choices[edge]!.length > 0) continue;
+      if (this.#choices[edge]!.length > 0) {
+        continue;
+      }
       const packed = this.#edges.at(edge);
       edges.push({ from: this.#sources.at(edge), to: targetOf(packed), kind: edgeKindOf(packed) });
     }
@@ -136,7 +146,9 @@ export class EventOrder {
   /** Whether there is a path from `from` to `to`. The search visits only nodes that lie between the two in the current order. */
   #isReachable(from: number, to: number): boolean {
     const last = this.#positions[to]!;
-    if (this.#positions[from]! > last) return false;
+    if (this.#positions[from]! > last) {
+      return false;
+    }
     const { starts, edges } = this.#graph;
     this.#search++;
     this.#visits[from] = this.#search;
@@ -159,7 +171,9 @@ export class EventOrder {
 
   #visit(from: number, node: number, edge: number, last: number): void {
     this.#steps++;
-    if (this.#visits[node] === this.#search || this.#positions[node]! > last) return;
+    if (this.#visits[node] === this.#search || this.#positions[node]! > last) {
+      return;
+    }
     this.#visits[node] = this.#search;
     this.#parents[node] = from;
     this.#parentEdges[node] = edge;
@@ -179,10 +193,15 @@ export class EventOrder {
     };
     for (let i = first; i <= last; i++) {
       const node = this.#nodes[i]!;
-      if (this.#visits[node] === this.#search) moved.push(node);
-      else placeNode(node);
+      if (this.#visits[node] === this.#search) {
+        moved.push(node);
+      } else {
+        placeNode(node);
+      }
     }
-    for (const node of moved) placeNode(node);
+    for (const node of moved) {
+      placeNode(node);
+    }
     this.#steps += last - first;
     this.#firstMoved = Math.min(this.#firstMoved, first);
   }

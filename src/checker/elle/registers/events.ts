@@ -29,7 +29,9 @@ export interface EventGraph {
  * that must come later.
  */
 export function buildEventGraph(rule: OrderRule, accesses: Accesses, transactions: number, known: Graph): EventGraph {
-  if (rule === 'serial') return { rule, accesses, transactions, graph: known, writeOffset: 0 };
+  if (rule === 'serial') {
+    return { rule, accesses, transactions, graph: known, writeOffset: 0 };
+  }
   const nodes = known.starts.length - 1;
   const graph = new GraphBuilder(nodes + transactions, known.edges.length + transactions);
   forEachEdge(known, (from, to, kind) => {

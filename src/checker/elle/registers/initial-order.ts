@@ -17,7 +17,9 @@ export function initialOrder({ graph, transactions, writeOffset }: EventGraph, e
  */
 export function closestOrder(graph: Graph, positions: Int32Array): Int32Array | null {
   const sorted = topologicalSort(graph);
-  if (sorted === null) return null;
+  if (sorted === null) {
+    return null;
+  }
   const priorities = earliestOfSuccessors(graph, sorted, positions);
   // Sort by the adjusted preferred position, and break ties by topological rank. No node's adjusted position is later than that of its successors, so
   // the result is still a topological order.
@@ -30,17 +32,25 @@ export function closestOrder(graph: Graph, positions: Int32Array): Int32Array | 
 export function topologicalSort({ starts, edges }: Graph): Int32Array | null {
   const count = starts.length - 1;
   const inDegree = new Int32Array(count);
-  for (const edge of edges) inDegree[targetOf(edge)] = inDegree[targetOf(edge)]! + 1;
+  for (const edge of edges) {
+    inDegree[targetOf(edge)] = inDegree[targetOf(edge)]! + 1;
+  }
   const sorted = new Int32Array(count);
   let length = 0;
-  for (let node = 0; node < count; node++) if (inDegree[node] === 0) sorted[length++] = node;
+  for (let node = 0; node < count; node++) {
+    if (inDegree[node] === 0) {
+      sorted[length++] = node;
+    }
+  }
   for (let next = 0; next < length; next++) {
     const node = sorted[next]!;
     for (let i = starts[node]!; i < starts[node + 1]!; i++) {
       const target = targetOf(edges[i]!);
       const remaining = inDegree[target]! - 1;
       inDegree[target] = remaining;
-      if (remaining === 0) sorted[length++] = target;
+      if (remaining === 0) {
+        sorted[length++] = target;
+      }
     }
   }
   return length === count ? sorted : null;

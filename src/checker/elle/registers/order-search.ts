@@ -59,27 +59,43 @@ export class OrderSearch {
    * the same transactions but may number its nodes differently. Returns a position for each of its nodes, or null if this search has no order.
    */
   positionsFor({ transactions, writeOffset, graph }: EventGraph): Int32Array | null {
-    if (this.#order === null) return null;
+    if (this.#order === null) {
+      return null;
+    }
     const positions = new Int32Array(graph.starts.length - 1).fill(0x7fff_ffff);
     this.#order.nodes.forEach((node, position) => {
       const writer = node - this.#events.writeOffset;
-      if (node < transactions) positions[node] = position;
-      if (writer >= 0 && writer < transactions) positions[writer + writeOffset] = position;
+      if (node < transactions) {
+        positions[node] = position;
+      }
+      if (writer >= 0 && writer < transactions) {
+        positions[writer + writeOffset] = position;
+      }
     });
     return positions;
   }
 
   run(budget: SearchBudget): OrderDecision {
     const order = this.#order;
-    if (order === null) return { kind: 'violated', cycle: null };
+    if (order === null) {
+      return { kind: 'violated', cycle: null };
+    }
     const replay = new Replay(this.#events, order);
     for (let mismatch = replay.next(); mismatch !== null; mismatch = replay.next()) {
-      if (order.steps > budget.steps) return { kind: 'undecided', reason: 'steps' };
-      if (budget.deadlineReached()) return { kind: 'undecided', reason: 'time' };
+      if (order.steps > budget.steps) {
+        return { kind: 'undecided', reason: 'steps' };
+      }
+      if (budget.deadlineReached()) {
+        return { kind: 'undecided', reason: 'time' };
+      }
       const choice = this.#choiceFor(mismatch);
       const conflict = this.#resolve(order, choice);
-      if (conflict !== null && conflict.length === 0) return { kind: 'violated', cycle: this.#cycle(order, choice) };
-      if (conflict !== null) this.#backjump(order, conflict);
+      if (conflict !== null && conflict.length === 0) {
+        return { kind: 'violated', cycle: this.#cycle(order, choice) };
+      }
+      if (conflict !== null) {
+        this.#backjump(order, conflict);
+      }
       replay.rewindTo(order.takeFirstMoved());
     }
     return { kind: 'holds' };
@@ -92,10 +108,14 @@ export class OrderSearch {
   #resolve(order: EventOrder, { first, second }: EdgeChoice): Choices | null {
     const firstConflict = order.findConflict(first.from, first.to);
     const secondConflict = order.findConflict(second.from, second.to);
-    if (firstConflict !== null && secondConflict !== null) return mergeChoices(firstConflict, secondConflict);
-    if (firstConflict !== null) this.#add(order, second, firstConflict, null);
-    else if (secondConflict !== null) this.#add(order, first, secondConflict, null);
-    else {
+    if (firstConflict !== null && secondConflict !== null) {
+      return mergeChoices(firstConflict, secondConflict);
+    }
+    if (firstConflict !== null) {
+      this.#add(order, second, firstConflict, null);
+    } else if (secondConflict !== null) {
+      this.#add(order, first, secondConflict, null);
+    } else {
       // Neither ordering creates a cycle, so choose the one that changes the current topological order less.
       const isFirstNearer = order.distance(first.to, first.from) < order.distance(second.to, second.from);
       const [chosen, other] = isFirstNearer ? [first, second] : [second, first];
@@ -149,7 +169,9 @@ export class OrderSearch {
    */
   #cycle(order: EventOrder, { second }: EdgeChoice): readonly CycleEdge[] | null {
     const path = shortestPath(order.graphWith(order.addedCount), second.to, second.from);
-    if (path === null) return null;
+    if (path === null) {
+      return null;
+    }
     const inferred = this.#addedEdges.slice(0, order.addedCount);
     return toCycleEdges(this.#events, [second, ...path], [...inferred, second], (edge) => order.graphWith(edge));
   }
@@ -200,7 +222,9 @@ export class Replay {
       const mismatch =
         (node < transactions ? this.#read(node) : null) ??
         (node >= writeOffset && node < writeOffset + transactions ? this.#write(node - writeOffset) : null);
-      if (mismatch !== null) return mismatch;
+      if (mismatch !== null) {
+        return mismatch;
+      }
     }
     return null;
   }
@@ -220,7 +244,9 @@ export class Replay {
     for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
       const state = reads[i]!;
       const other = this.#current[keys[state]!]!;
-      if (other !== state) return { reader, state, other };
+      if (other !== state) {
+        return { reader, state, other };
+      }
     }
     return null;
   }
@@ -234,7 +260,9 @@ export class Replay {
       const other = this.#current[key]!;
       if (rule === 'snapshot' && other < writers.length - keyCount) {
         const hadEnded = this.#order.isBefore(writers[other]! + writeOffset, writer);
-        if (!hadEnded) return { reader: none, state, other };
+        if (!hadEnded) {
+          return { reader: none, state, other };
+        }
       }
       this.#overwritten.push(other);
       this.#current[key] = state;

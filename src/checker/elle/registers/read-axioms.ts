@@ -47,7 +47,9 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrder
   for (let reader = 0; reader + 1 < readStarts.length; reader++) {
     const start = readStarts[reader]!;
     const end = readStarts[reader + 1]!;
-    if (end - start < 2) continue;
+    if (end - start < 2) {
+      continue;
+    }
     for (let i = start; i < end; i++) {
       const key = keys[reads[i]!]!;
       previous[i] = lastRead[key]!;
@@ -60,29 +62,41 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrder
     const compare = (version: number, since: number): void => {
       for (let i = lastRead[keys[version]!]!; i !== none; i = previous[i]!) {
         const state = reads[i]!;
-        if (state === version || (axiom === 'monotonic' && i < since)) continue;
+        if (state === version || (axiom === 'monotonic' && i < since)) {
+          continue;
+        }
         orders.add(version, state, reader);
       }
     };
     for (let since = start; since < end; since++) {
       const writer = writers[reads[since]!]!;
-      if (writer === none || lastReaderOf[writer] === reader) continue;
+      if (writer === none || lastReaderOf[writer] === reader) {
+        continue;
+      }
       lastReaderOf[writer] = reader;
       const first = writeStarts[writer]!;
       const last = writeStarts[writer + 1]!;
       if (last - first <= 2 * (end - start)) {
-        for (let i = first; i < last; i++) compare(writes[i]!, since);
+        for (let i = first; i < last; i++) {
+          compare(writes[i]!, since);
+        }
         continue;
       }
       for (let i = start; i < end; i++) {
         const key = keys[reads[i]!]!;
         // `compare` visits all reads of a key, so call it only once per key.
-        if (previous[i] !== none) continue;
+        if (previous[i] !== none) {
+          continue;
+        }
         const version = versionOf(accesses, first, last, key);
-        if (version !== none) compare(version, since);
+        if (version !== none) {
+          compare(version, since);
+        }
       }
     }
-    for (let i = start; i < end; i++) lastRead[keys[reads[i]!]!] = none;
+    for (let i = start; i < end; i++) {
+      lastRead[keys[reads[i]!]!] = none;
+    }
   }
   return orders;
 }

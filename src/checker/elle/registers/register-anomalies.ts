@@ -28,7 +28,9 @@ export function reportRegisterAnomalies(
 
   for (let mop = 0; mop < owners.length; mop++) {
     const version = operands[mop]!;
-    if (writes[mop] === 1 || version === none || isAmbiguous(keys[mop]!)) continue;
+    if (writes[mop] === 1 || version === none || isAmbiguous(keys[mop]!)) {
+      continue;
+    }
     const reader = owners[mop]!;
     const writer = versions.writers.at(version);
     if (versions.isGarbage(version)) {
@@ -54,23 +56,31 @@ export function reportRegisterAnomalies(
   /** Reports future-read if the transaction read a value that it only wrote later. */
   const checkFutureRead = (write: number): void => {
     for (let before = previous[write]!; before !== none; before = previous[before]!) {
-      if (writes[before] === 1 || operands[before] !== operands[write]) continue;
+      if (writes[before] === 1 || operands[before] !== operands[write]) {
+        continue;
+      }
       reportRead('future-read', before, [owners[write]!], () => 'which it only wrote later');
       return;
     }
   };
   for (let transaction = 0; transaction < count; transaction++) {
-    if (!isCommitted(transactions, transaction)) continue;
+    if (!isCommitted(transactions, transaction)) {
+      continue;
+    }
     const start = starts[transaction]!;
     const end = starts[transaction + 1]!;
     const reported = new Set<string>();
     for (let mop = start; mop < end; mop++) {
       const key = keys[mop]!;
-      if (isAmbiguous(key)) continue;
+      if (isAmbiguous(key)) {
+        continue;
+      }
       const before = latest[key]!;
       previous[mop] = before;
       latest[key] = mop;
-      if (before === none) continue;
+      if (before === none) {
+        continue;
+      }
       if (writes[mop] === 1) {
         updates.addWrite(mop, previous);
         checkFutureRead(mop);
@@ -78,13 +88,17 @@ export function reportRegisterAnomalies(
         const expected = operands[before]!;
         const isOwnWrite = expected !== none && writerOf(transactions, expected) === transaction;
         const kind = isOwnWrite ? 'missed-own-write' : 'internal';
-        if (reported.has(kind)) continue;
+        if (reported.has(kind)) {
+          continue;
+        }
         reported.add(kind);
         const verb = isOwnWrite ? 'written' : 'read';
         reportRead(kind, mop, [transaction], () => `although it had ${verb} ${formatOperand(before)} itself`);
       }
     }
-    for (let mop = start; mop < end; mop++) latest[keys[mop]!] = none;
+    for (let mop = start; mop < end; mop++) {
+      latest[keys[mop]!] = none;
+    }
   }
   for (const lost of updates.lost) {
     const { read } = lost[0]!;

@@ -76,13 +76,17 @@ const sessionBounds: Readonly<Record<string, LevelBounds>> = {
 /** Returns the levels that decide a model or anomaly, or null if the known version order decides it without a search. */
 export function levelBoundsFor(name: string): LevelBounds | null {
   const bounds = sessionBounds[name];
-  if (bounds !== undefined) return bounds;
+  if (bounds !== undefined) {
+    return bounds;
+  }
   const [, prefix = '', base = name, suffix = ''] =
     /^(strong-session-|strong-)?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
   const scope =
     prefix === 'strong-session-' || suffix === '-process' ? 'process' : prefix + suffix === '' ? 'data' : 'realtime';
   const rule = rules[base];
-  if (rule === undefined || rule === 'known') return null;
+  if (rule === undefined || rule === 'known') {
+    return null;
+  }
   const [holdsIf, failsIf] = typeof rule === 'string' ? [rule, rule] : rule;
   return { holdsIf: { rule: holdsIf, scope }, failsIf: failsIf === null ? null : { rule: failsIf, scope } };
 }

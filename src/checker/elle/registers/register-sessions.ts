@@ -27,20 +27,30 @@ export function reportRegisterSessions(
   const { count, starts, keys, writes, processes, versions } = transactions;
   const sessions = new Map<number, Session>();
   for (let transaction = 0; transaction < count; transaction++) {
-    if (!isCommitted(transactions, transaction)) continue;
+    if (!isCommitted(transactions, transaction)) {
+      continue;
+    }
     // The transaction's first access to each key. Later accesses to the same key are ignored.
     const first = new Map<number, number>();
     const written = new Map<number, number>();
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       const key = keys[mop]!;
-      if (isAmbiguous(key)) continue;
-      if (!first.has(key)) first.set(key, mop);
-      if (writes[mop] === 1) written.set(key, mop);
+      if (isAmbiguous(key)) {
+        continue;
+      }
+      if (!first.has(key)) {
+        first.set(key, mop);
+      }
+      if (writes[mop] === 1) {
+        written.set(key, mop);
+      }
     }
     for (const [key, mop] of first) {
       const sessionKey = processes[transaction]! * versions.keyCount + key;
       const session = getOrCreate(sessions, sessionKey, () => ({ read: none, written: none, superseded: new Map() }));
-      if (writes[mop] === 0) checkRead(transactions, session, mop, report);
+      if (writes[mop] === 0) {
+        checkRead(transactions, session, mop, report);
+      }
       session.written = written.get(key) ?? session.written;
     }
   }
@@ -50,22 +60,31 @@ function checkRead(transactions: Transactions, session: Session, mop: number, re
   const { operands, keys, writes, versions } = transactions;
   const version = operands[mop]!;
   // Skip a read of a value that was never written or was written only by a failed transaction. It is reported as a different anomaly.
-  if (version !== none && versions.writers.at(version) === none) return;
+  if (version !== none && versions.writers.at(version) === none) {
+    return;
+  }
   const { read: last, written, superseded } = session;
   const key = versions.formatKey(keys[mop]!);
   const describeOp = (op: number): string => {
     const operand = operands[op]!;
-    if (operand === none) return `read the initial value of ${key}`;
+    if (operand === none) {
+      return `read the initial value of ${key}`;
+    }
     const value = versions.format(operand);
     return writes[op] === 1 ? `wrote ${value} to ${key}` : `read ${key} = ${value}`;
   };
   const reportViolation = (kind: string, mops: readonly number[]): void =>
     report(kind, transactions.owners[mop]!, () => describeSession(transactions, mops, describeOp));
-  if (version === none && written !== none) reportViolation('missing-your-writes', [written, mop]);
+  if (version === none && written !== none) {
+    reportViolation('missing-your-writes', [written, mop]);
+  }
   if (last !== none && operands[last] !== version) {
     const earlier = superseded.get(version);
-    if (earlier !== undefined) reportViolation('non-monotonic-reads', [earlier, last, mop]);
-    else if (version === none) reportViolation('non-monotonic-reads', [last, mop]);
+    if (earlier !== undefined) {
+      reportViolation('non-monotonic-reads', [earlier, last, mop]);
+    } else if (version === none) {
+      reportViolation('non-monotonic-reads', [last, mop]);
+    }
     superseded.set(operands[last]!, last);
   }
   session.read = mop;

@@ -32,17 +32,24 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
   for (const second of collectReports(transactions)) {
     const version = operands[second.mop]!;
     const first = byVersion.get(version);
-    if (first === undefined) byVersion.set(version, second);
-    else if (compareRevisions(first.revision, second.revision) !== 0) mismatches.push({ first, second });
+    if (first === undefined) {
+      byVersion.set(version, second);
+    } else if (compareRevisions(first.revision, second.revision) !== 0) {
+      mismatches.push({ first, second });
+    }
   }
   const byKey = new Map<number, RevisionReport[]>();
-  for (const [version, report] of byVersion) addToList(byKey, versions.keys.at(version), report);
+  for (const [version, report] of byVersion) {
+    addToList(byKey, versions.keys.at(version), report);
+  }
   const edges = new Map<number, VersionEdge[]>();
   for (const [key, reports] of byKey) {
     reports.sort((a, b) => compareRevisions(a.revision, b.revision));
     reports.forEach((second, i) => {
       const first = reports[i - 1];
-      if (first === undefined) return;
+      if (first === undefined) {
+        return;
+      }
       if (compareRevisions(first.revision, second.revision) === 0) {
         mismatches.push({ first, second });
         return;
@@ -67,14 +74,22 @@ function collectReports({ revisions, starts, writes, keys, operands }: Transacti
     const written = new Set<number>();
     for (let mop = starts[transaction + 1]! - 1; mop >= starts[transaction]!; mop--) {
       const key = keys[mop]!;
-      if (writes[mop] === 0 || written.has(key)) continue;
+      if (writes[mop] === 0 || written.has(key)) {
+        continue;
+      }
       written.add(key);
-      if (!revisions.byMop.has(mop)) reports.push({ mop, revision: version });
+      if (!revisions.byMop.has(mop)) {
+        reports.push({ mop, revision: version });
+      }
     }
   }
   const perOp = [...revisions.byMop].filter(([mop]) => operands[mop] !== none);
   for (const isWrite of [1, 0]) {
-    for (const [mop, version] of perOp) if (writes[mop] === isWrite) reports.push({ mop, revision: version });
+    for (const [mop, version] of perOp) {
+      if (writes[mop] === isWrite) {
+        reports.push({ mop, revision: version });
+      }
+    }
   }
   return reports;
 }

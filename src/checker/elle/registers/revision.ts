@@ -10,7 +10,9 @@ export interface Revision {
  * JavaScript number would lose precision.
  */
 export function parseRevision(raw: unknown): Revision | null {
-  if (typeof raw === 'object') return null;
+  if (typeof raw === 'object') {
+    return null;
+  }
   const text = String(raw);
   const [, integer, fraction = ''] = /^(\d+)(?:\.(\d+))?$/.exec(text) ?? [];
   return integer === undefined ? null : { text, integer: BigInt(integer), fraction: fraction.replace(/0+$/, '') };
@@ -18,6 +20,8 @@ export function parseRevision(raw: unknown): Revision | null {
 
 /** Compares two versions. The result is negative if `a` is earlier, and 0 if they are equal. */
 export function compareRevisions(a: Revision, b: Revision): number {
-  if (a.integer !== b.integer) return a.integer < b.integer ? -1 : 1;
+  if (a.integer !== b.integer) {
+    return a.integer < b.integer ? -1 : 1;
+  }
   return a.fraction === b.fraction ? 0 : a.fraction < b.fraction ? -1 : 1;
 }

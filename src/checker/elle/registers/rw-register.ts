@@ -31,7 +31,9 @@ type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
 export function analyzeRegisters(history: Iterable<Operation>, initialValue: unknown): Analysis {
   const transactions = readTransactions(history, registerOpParser);
   const initial = initialValues(initialValue, transactions.versions);
-  if (initial.length > 0) markInitialReads(transactions, initial);
+  if (initial.length > 0) {
+    markInitialReads(transactions, initial);
+  }
   return new RegisterAnalysis(transactions, initial);
 }
 
@@ -45,7 +47,9 @@ function registerOpParser(versions: Versions): OperandParser {
 
 /** Returns each key's initial value, or an empty array if no initial values were given. Nil always counts as an initial value too. */
 function initialValues(initial: unknown, { keyValues }: Versions): readonly (Value | undefined)[] {
-  if (initial === undefined || initial === null) return [];
+  if (initial === undefined || initial === null) {
+    return [];
+  }
   return keyValues.map((key) => {
     const value = initialAt(initial, `${key}`);
     return value === undefined || value === null ? undefined : toValue(value);
@@ -59,9 +63,15 @@ function initialValues(initial: unknown, { keyValues }: Versions): readonly (Val
 function markInitialReads({ operands, writes, versions }: Transactions, initial: readonly (Value | undefined)[]): void {
   for (let mop = 0; mop < operands.length; mop++) {
     const version = operands[mop]!;
-    if (writes[mop] === 1 || version === none) continue;
-    if (versions.values[version] !== initial[versions.keys.at(version)]) continue;
-    if (versions.writers.at(version) === none) operands[mop] = none;
+    if (writes[mop] === 1 || version === none) {
+      continue;
+    }
+    if (versions.values[version] !== initial[versions.keys.at(version)]) {
+      continue;
+    }
+    if (versions.writers.at(version) === none) {
+      operands[mop] = none;
+    }
   }
 }
 
@@ -98,11 +108,15 @@ class RegisterAnalysis implements Analysis {
     if (initial.length > 0) {
       for (const [version, value] of versions.values.entries()) {
         const key = versions.keys.at(version);
-        if (value === initial[key] && versions.writers.at(version) !== none) this.#rewritten.set(key, version);
+        if (value === initial[key] && versions.writers.at(version) !== none) {
+          this.#rewritten.set(key, version);
+        }
       }
     }
     this.#ambiguous = new Uint8Array(versions.keyCount);
-    for (const key of [...versions.ambiguous.keys(), ...this.#rewritten.keys()]) this.#ambiguous[key] = 1;
+    for (const key of [...versions.ambiguous.keys(), ...this.#rewritten.keys()]) {
+      this.#ambiguous[key] = 1;
+    }
   }
 
   report(report: ReportAnomaly): void {
@@ -128,7 +142,9 @@ class RegisterAnalysis implements Analysis {
    * it lead from A to B.
    */
   survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
-    if (this.#isAmbiguous(key)) return null;
+    if (this.#isAmbiguous(key)) {
+      return null;
+    }
     const { operands, versions } = this.transactions;
     this.#replacements ??= knownVersionOrder(this.transactions, this.#order);
     const finalVersions = new Set(reads.map((read) => operands[read]!));
@@ -150,24 +166,38 @@ class RegisterAnalysis implements Analysis {
      */
     const slotOf = (version: number, key: number): number => (version === none ? versions.count + key : version);
     for (let mop = 0; mop < owners.length; mop++) {
-      if (writes[mop] === 1) continue;
+      if (writes[mop] === 1) {
+        continue;
+      }
       const reader = owners[mop]!;
       const version = operands[mop]!;
       const key = keys[mop]!;
       const writer = version === none ? none : this.#installerOf(version);
-      if (this.#isAmbiguous(key) || writer === reader) continue;
-      if (writer !== none) graph.add(writer, reader, edgeKinds.wr);
+      if (this.#isAmbiguous(key) || writer === reader) {
+        continue;
+      }
+      if (writer !== none) {
+        graph.add(writer, reader, edgeKinds.wr);
+      }
       // Collect only reads that can be the source of an rw edge: reads of the initial state, and reads of keys with a known version order.
-      if (version !== none && !this.#order.has(key)) continue;
+      if (version !== none && !this.#order.has(key)) {
+        continue;
+      }
       addToSet(readers, slotOf(version, key), reader);
     }
     for (let key = 0; key < versions.keyCount; key++) {
-      if (this.#isAmbiguous(key)) continue;
+      if (this.#isAmbiguous(key)) {
+        continue;
+      }
       const successors = this.#successorsOf(key);
       for (const [version, next] of successors) {
         const writers = [...new Set(next.map((item) => this.#installerOf(item)).filter((item) => item !== none))];
         const writer = version === none ? none : this.#installerOf(version);
-        for (const other of writers) if (writer !== none && other !== writer) graph.add(writer, other, edgeKinds.ww);
+        for (const other of writers) {
+          if (writer !== none && other !== writer) {
+            graph.add(writer, other, edgeKinds.ww);
+          }
+        }
         graph.addAntiDependencies([...(readers.get(slotOf(version, key)) ?? [])], writers);
       }
     }
@@ -204,16 +234,22 @@ class RegisterAnalysis implements Analysis {
   #explainDataEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
     const { starts, writes, keys, operands } = this.transactions;
     for (let first = starts[from]!; first < starts[from + 1]!; first++) {
-      if ((writes[first] === 1) !== (kind !== 'rw') || this.#isAmbiguous(keys[first]!)) continue;
+      if ((writes[first] === 1) !== (kind !== 'rw') || this.#isAmbiguous(keys[first]!)) {
+        continue;
+      }
       for (let second = starts[to]!; second < starts[to + 1]!; second++) {
-        if (keys[second] !== keys[first] || (writes[second] === 1) !== (kind !== 'wr')) continue;
+        if (keys[second] !== keys[first] || (writes[second] === 1) !== (kind !== 'wr')) {
+          continue;
+        }
         const version = operands[first]!;
         const other = operands[second]!;
         const reason =
           kind === 'wr'
             ? this.#explainWr(from, to, version, other)
             : this.#explainOverwrite(from, to, keys[first]!, version, other, kind);
-        if (reason !== null) return reason;
+        if (reason !== null) {
+          return reason;
+        }
       }
     }
     return null;
@@ -229,7 +265,9 @@ class RegisterAnalysis implements Analysis {
 
   get stats(): Readonly<Record<string, unknown>> {
     let edges = 0;
-    for (const item of this.#order.values()) edges += item.length;
+    for (const item of this.#order.values()) {
+      edges += item.length;
+    }
     return { versionOrderEdges: edges };
   }
 
@@ -240,7 +278,9 @@ class RegisterAnalysis implements Analysis {
     const later = new Set<number>();
     for (const { from, to } of edges) {
       addToList(successors, from, to);
-      if (this.#installerOf(from) !== none) later.add(to);
+      if (this.#installerOf(from) !== none) {
+        later.add(to);
+      }
     }
     const first = this.transactions.versions.versionsOf(key).filter((version) => !later.has(version));
     return successors.set(none, first);
@@ -255,7 +295,9 @@ class RegisterAnalysis implements Analysis {
   readonly #isAmbiguous = (key: number): boolean => this.#ambiguous[key] === 1;
 
   #explainWr(from: number, to: number, written: number, read: number): string | null {
-    if (read === none || written !== read || this.#installerOf(written) !== from) return null;
+    if (read === none || written !== read || this.#installerOf(written) !== from) {
+      return null;
+    }
     const { key, value } = this.transactions.versions.labels(read);
     return `${txnName(this.transactions, to)} read ${key} = ${value}, which ${txnName(this.transactions, from)} wrote`;
   }
@@ -270,16 +312,22 @@ class RegisterAnalysis implements Analysis {
   ): string | null {
     const first = txnName(this.transactions, from);
     const second = txnName(this.transactions, to);
-    if (this.#installerOf(next) !== to) return null;
+    if (this.#installerOf(next) !== to) {
+      return null;
+    }
     const { key: name, value } = this.transactions.versions.labels(next);
     if (version === none) {
       return kind === 'ww'
         ? null
         : `${first} read the initial value of ${name} and so did not see ${second}'s write of ${value}`;
     }
-    if (kind === 'ww' ? this.#installerOf(version) !== from : this.#installerOf(version) === from) return null;
+    if (kind === 'ww' ? this.#installerOf(version) !== from : this.#installerOf(version) === from) {
+      return null;
+    }
     const edge = this.#order.get(key)?.find((item) => item.from === version && item.to === next);
-    if (edge === undefined) return null;
+    if (edge === undefined) {
+      return null;
+    }
     const verb = kind === 'ww' ? 'wrote' : 'read';
     const earlier = this.transactions.versions.format(version);
     const evidence = `the database reported version ${edge.revisions?.[0]} for ${earlier} and version ${edge.revisions?.[1]} for ${value}`;

@@ -52,8 +52,9 @@ export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread
     for (const { key, isWrite, position } of operationsOf(order, transaction, unread)) {
       const node = addNode(transaction);
       graph.add(node, local, edgeKinds.onward);
-      if (previous === none) firstOps[local] = node;
-      else {
+      if (previous === none) {
+        firstOps[local] = node;
+      } else {
         graph.add(previous, node, edgeKinds.via);
         graph.add(node, previous, edgeKinds.back);
       }
@@ -62,7 +63,9 @@ export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread
       operations[isWrite ? 'writes' : 'reads'].push({ node, transaction: local, position });
     }
   }
-  for (const operations of keys.values()) addKeyEdges(graph, operations, () => addNode(none));
+  for (const operations of keys.values()) {
+    addKeyEdges(graph, operations, () => addNode(none));
+  }
   addTimeEdges(graph, subgraph, firstOps);
   return { graph: graph.build(), transactions: subgraph.transactions, nodes: Int32Array.from(nodes) };
 }
@@ -77,7 +80,9 @@ function* operationsOf(
   for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
     const key = keys[mop]!;
     const operand = operands[mop]!;
-    if (isAmbiguous(versions, key)) continue;
+    if (isAmbiguous(versions, key)) {
+      continue;
+    }
     if (writes[mop] === 0) {
       if (isCommitted(transactions, transaction) && isCompatible(lists, shared, operand)) {
         yield { key, isWrite: false, position: lists.length(operand) };
@@ -85,8 +90,9 @@ function* operationsOf(
     } else if (writerOf(transactions, operand) === transaction) {
       const position = positions[operand]!;
       // Skip an element that appears only in reads that contradict the key's longest list. Its position in the append order is unknown.
-      if (position !== none) yield { key, isWrite: true, position };
-      else if (!lists.isSeen(operand)) {
+      if (position !== none) {
+        yield { key, isWrite: true, position };
+      } else if (!lists.isSeen(operand)) {
         const rank = unread?.get(key)?.indexOf(transaction) ?? none;
         yield { key, isWrite: true, position: rank === none ? Number.POSITIVE_INFINITY : unreadPosition + rank };
       }
@@ -125,18 +131,26 @@ function addKeyEdges(graph: GraphBuilder, { writes, reads }: KeyOperations, addN
    */
   const lastBefore = (position: number, transaction: number) => {
     let i = countBefore(writes, position) - 1;
-    while (writes[i]?.transaction === transaction) i--;
+    while (writes[i]?.transaction === transaction) {
+      i--;
+    }
     return chain[i];
   };
   for (const { node, transaction, position } of writes) {
     const before = lastBefore(position, transaction);
-    if (before !== undefined) graph.add(before.overwritten, node, edgeKinds.via);
+    if (before !== undefined) {
+      graph.add(before.overwritten, node, edgeKinds.via);
+    }
   }
   for (const { node, transaction, position } of reads) {
     const before = lastBefore(position, transaction);
-    if (before !== undefined) graph.add(before.observed, node, edgeKinds.via);
+    if (before !== undefined) {
+      graph.add(before.observed, node, edgeKinds.via);
+    }
     const after = chain[countBefore(writes, position)];
-    if (after !== undefined) graph.add(node, after.missed, edgeKinds.rw);
+    if (after !== undefined) {
+      graph.add(node, after.missed, edgeKinds.rw);
+    }
   }
 }
 
@@ -151,7 +165,9 @@ function countBefore(writes: readonly KeyOperation[], position: number): number 
  */
 function addTimeEdges(graph: GraphBuilder, { graph: folded, transactions }: Subgraph, firstOps: Int32Array): void {
   forEachEdge(folded, (from, to, kind) => {
-    if (kind !== edgeKinds.process && kind !== edgeKinds.realtime && !isAuxiliaryEdge(kind)) return;
+    if (kind !== edgeKinds.process && kind !== edgeKinds.realtime && !isAuxiliaryEdge(kind)) {
+      return;
+    }
     const first = to < transactions ? firstOps[to]! : none;
     graph.add(from, first === none ? to : first, kind);
   });

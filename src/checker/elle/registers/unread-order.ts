@@ -37,9 +37,13 @@ export function tryOrders<Violation>(
   let first: readonly Violation[] | null = null;
   let tried = 0;
   for (const order of enumerateOrders(unread)) {
-    if (tried++ === maxOrders) return { outcome: 'undecided', first: first ?? [] };
+    if (tried++ === maxOrders) {
+      return { outcome: 'undecided', first: first ?? [] };
+    }
     const violations = findViolations(withOrder(subgraph, unread, order), order);
-    if (violations.length === 0) return { outcome: 'possible', first: [] };
+    if (violations.length === 0) {
+      return { outcome: 'possible', first: [] };
+    }
     first ??= violations;
   }
   return { outcome: 'impossible', first: first ?? [] };
@@ -51,15 +55,20 @@ function* enumerateOrders([next, ...others]: readonly UnreadWriters[]): Generato
     return;
   }
   for (const rest of enumerateOrders(others)) {
-    for (const writers of permutations(next.writers)) yield new Map(rest).set(next.key, writers);
+    for (const writers of permutations(next.writers)) {
+      yield new Map(rest).set(next.key, writers);
+    }
   }
 }
 
 function* permutations(items: readonly number[]): Generator<readonly number[]> {
-  if (items.length < 2) yield items;
-  else {
+  if (items.length < 2) {
+    yield items;
+  } else {
     for (const [i, item] of items.entries()) {
-      for (const rest of permutations(items.toSpliced(i, 1))) yield [item, ...rest];
+      for (const rest of permutations(items.toSpliced(i, 1))) {
+        yield [item, ...rest];
+      }
     }
   }
 }
@@ -73,8 +82,16 @@ function withOrder(subgraph: Subgraph, unread: readonly UnreadWriters[], order: 
   const pairs: (readonly [from: number, to: number])[] = [];
   for (const { key, writers, updater } of unread) {
     const ordered = order.get(key) ?? [];
-    for (let i = 1; i < ordered.length; i++) pairs.push([ordered[i - 1]!, ordered[i]!]);
-    if (writers.includes(updater)) for (const other of writers) if (other !== updater) pairs.push([updater, other]);
+    for (let i = 1; i < ordered.length; i++) {
+      pairs.push([ordered[i - 1]!, ordered[i]!]);
+    }
+    if (writers.includes(updater)) {
+      for (const other of writers) {
+        if (other !== updater) {
+          pairs.push([updater, other]);
+        }
+      }
+    }
   }
   const local = (node: number): number => locals.get(node)!;
   const edges = pairs.map(([from, to]) => ({ from: local(from), to: local(to), kind: edgeKinds.ww }));

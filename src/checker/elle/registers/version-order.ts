@@ -23,7 +23,9 @@ export function knownVersionOrder(
   const edges = new Map(reported);
   for (const [key, replaced] of updateEdges(transactions)) {
     const all = [...(reported.get(key) ?? []), ...replaced];
-    if (findVersionCycles(all, none).length === 0) edges.set(key, all);
+    if (findVersionCycles(all, none).length === 0) {
+      edges.set(key, all);
+    }
   }
   return edges;
 }
@@ -35,18 +37,26 @@ export function knownVersionOrder(
 function updateEdges({ outcomes: results, starts, writes, keys, operands }: Transactions): Map<number, VersionEdge[]> {
   const edges = new Map<number, VersionEdge[]>();
   for (let transaction = 0; transaction < results.length; transaction++) {
-    if (results[transaction] === outcomes.fail) continue;
+    if (results[transaction] === outcomes.fail) {
+      continue;
+    }
     const first = new Map<number, number | null>();
     const lastWritten = new Map<number, number>();
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       const key = keys[mop]!;
       const version = operands[mop]!;
-      if (!first.has(key)) first.set(key, writes[mop] === 1 ? null : version);
-      if (writes[mop] === 1) lastWritten.set(key, version);
+      if (!first.has(key)) {
+        first.set(key, writes[mop] === 1 ? null : version);
+      }
+      if (writes[mop] === 1) {
+        lastWritten.set(key, version);
+      }
     }
     for (const [key, to] of lastWritten) {
       const from = first.get(key) ?? none;
-      if (from !== none) addToList(edges, key, { from, to });
+      if (from !== none) {
+        addToList(edges, key, { from, to });
+      }
     }
   }
   return edges;
@@ -59,12 +69,18 @@ export function followsAll<Version>(
   edges: readonly { readonly from: Version; readonly to: Version }[],
 ): (version: Version) => boolean {
   const next = new Map<Version, Version[]>();
-  for (const { from, to } of edges) addToList(next, from, to);
+  for (const { from, to } of edges) {
+    addToList(next, from, to);
+  }
   const descendants = [...versions]
     .filter((version) => version !== initial)
     .map((version) => {
       const reached = new Set([version]);
-      for (const current of reached) for (const other of next.get(current) ?? []) reached.add(other);
+      for (const current of reached) {
+        for (const other of next.get(current) ?? []) {
+          reached.add(other);
+        }
+      }
       reached.delete(version);
       return reached;
     });
@@ -79,7 +95,9 @@ export function findVersionCycles<Step extends { readonly from: unknown; readonl
   initial: Step['from'],
 ): (readonly Step[])[] {
   const backEdge = edges.find(({ to }) => to === initial);
-  if (backEdge !== undefined) return [[backEdge]];
+  if (backEdge !== undefined) {
+    return [[backEdge]];
+  }
   const numbers = new Map<unknown, number>();
   const numberOf = (version: unknown): number => getOrCreate(numbers, version, () => numbers.size);
   const sources = Int32Array.from(edges, ({ from }) => numberOf(from));
@@ -89,7 +107,9 @@ export function findVersionCycles<Step extends { readonly from: unknown; readonl
   const firstEdges = new Map<number | undefined, Step>();
   for (const edge of edges) {
     const component = components[numberOf(edge.from)];
-    if (component === components[numberOf(edge.to)]) getOrCreate(firstEdges, component, () => edge);
+    if (component === components[numberOf(edge.to)]) {
+      getOrCreate(firstEdges, component, () => edge);
+    }
   }
   return Array.from(firstEdges.values(), (first) => {
     const rest = shortestPath(graph, numberOf(first.to), numberOf(first.from)) ?? [];

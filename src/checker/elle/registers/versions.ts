@@ -79,7 +79,9 @@ export class Versions {
     } else if (!this.duplicateWrites.has(version)) {
       this.duplicateWrites.set(version, microOperation);
       const key = this.keys.at(version);
-      if (!this.ambiguous.has(key)) this.ambiguous.set(key, version);
+      if (!this.ambiguous.has(key)) {
+        this.ambiguous.set(key, version);
+      }
     }
   }
 
@@ -103,7 +105,9 @@ export class Versions {
   originHint(version: number, options: string): string {
     const other = swapNumericType(this.values[version]);
     const exists = other !== undefined && this.#versionIds[this.keys.at(version)]?.has(other);
-    if (!exists) return ` (if it predates the history, pass ${options})`;
+    if (!exists) {
+      return ` (if it predates the history, pass ${options})`;
+    }
     return ` (${other} was written as a ${typeof other === 'number' ? 'number' : 'string'})`;
   }
 
@@ -140,8 +144,12 @@ export function toValue(raw: unknown): Value {
 
 /** Formats a value for use in a sentence: strings without quotes, anything else as JSON. */
 export function formatValue(value: Value): string {
-  if (typeof value !== 'string') return stringify(value);
-  if (value.startsWith(jsonPrefix)) return truncateMiddle(value.slice(jsonPrefix.length));
+  if (typeof value !== 'string') {
+    return stringify(value);
+  }
+  if (value.startsWith(jsonPrefix)) {
+    return truncateMiddle(value.slice(jsonPrefix.length));
+  }
   return /^[\w.-]+$/.test(value) && !/^\d/.test(value) ? value : truncateMiddle(JSON.stringify(value));
 }
 

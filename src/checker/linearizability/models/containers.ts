@@ -39,7 +39,9 @@ export const fifoQueue: SequentialModel<Queue, ContainerAction> = {
     insert: ({ front, back }, value) => ({ front, back: { value, rest: back } }),
     next: ({ front, back }) => {
       const first = front ?? reversed(back);
-      if (first === null) return null;
+      if (first === null) {
+        return null;
+      }
       return { value: first.value, rest: { front: first.rest, back: front === null ? null : back } };
     },
     list: ({ front, back }) => [...toArray(front), ...toArray(reversed(back))],
@@ -107,10 +109,14 @@ function containerAction(pair: Pair, semantics: Semantics, insertName: string): 
   const { invocation, completion } = pair;
   const outcome = completion?.type ?? 'info';
   if (invocation.f === insertName) {
-    if (outcome === 'fail') return null;
+    if (outcome === 'fail') {
+      return null;
+    }
     const value = requireValue(invocation);
     // Some clients return `false` for an insertion if the container is full. Such an insertion has no effect.
-    if (outcome === 'ok' && completion?.value === false && invocation.value !== false) return null;
+    if (outcome === 'ok' && completion?.value === false && invocation.value !== false) {
+      return null;
+    }
     return { f: 'insert', value };
   }
   // A removal that failed because the container was empty counts as an observation of the empty state.
@@ -119,8 +125,12 @@ function containerAction(pair: Pair, semantics: Semantics, insertName: string): 
     return wasEmpty ? { f: 'empty' } : null;
   }
   const value = outcome === 'ok' ? completion?.value : undefined;
-  if (value === undefined) return { f: 'take' };
-  if (value !== null) return { f: 'remove', value: stringify(value) };
+  if (value === undefined) {
+    return { f: 'take' };
+  }
+  if (value !== null) {
+    return { f: 'remove', value: stringify(value) };
+  }
   return semantics.nilRead === 'absent' ? { f: 'empty' } : { f: 'take' };
 }
 
@@ -158,13 +168,17 @@ function describeAction(action: ContainerAction, insertName: string, removeName:
 
 function toArray(chain: LinkedList): string[] {
   const values: string[] = [];
-  for (let rest = chain; rest !== null; rest = rest.rest) values.push(rest.value);
+  for (let rest = chain; rest !== null; rest = rest.rest) {
+    values.push(rest.value);
+  }
   return values;
 }
 
 function reversed(chain: LinkedList): LinkedList {
   let result: LinkedList = null;
-  for (let rest = chain; rest !== null; rest = rest.rest) result = { value: rest.value, rest: result };
+  for (let rest = chain; rest !== null; rest = rest.rest) {
+    result = { value: rest.value, rest: result };
+  }
   return result;
 }
 
@@ -174,7 +188,9 @@ function mergeHeaps(a: Heap, b: Heap): Heap {
   let smaller = a;
   let other = b;
   while (smaller !== null && other !== null) {
-    if (compareValues(smaller.value, other.value) > 0) [smaller, other] = [other, smaller];
+    if (compareValues(smaller.value, other.value) > 0) {
+      [smaller, other] = [other, smaller];
+    }
     spine.push(smaller);
     smaller = smaller.right;
   }
@@ -194,7 +210,9 @@ function heapValues(heap: Heap): string[] {
   const values: string[] = [];
   const pending = [heap];
   for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
-    if (next === null) continue;
+    if (next === null) {
+      continue;
+    }
     values.push(next.value);
     pending.push(next.left, next.right);
   }

@@ -18,14 +18,18 @@ export const counter: SequentialModel<bigint | null, CounterAction> = {
   accepts: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || !Array.isArray(value),
   step: (state, action) => {
     const { amount } = action;
-    if (action.f === 'read') return state === null || state === amount ? [amount] : [];
+    if (action.f === 'read') {
+      return state === null || state === amount ? [amount] : [];
+    }
     const sum = state === null ? action.sum : state + amount;
     return action.sum === null || action.sum === sum ? [sum] : [];
   },
   stateKey: (state) => `${state}`,
   actionKey: (action) => `${action.f} ${action.amount} ${action.f === 'add' ? action.sum : ''}`,
   effect: (action) => {
-    if (action.f === 'read' || action.amount === 0n) return 'observe';
+    if (action.f === 'read' || action.amount === 0n) {
+      return 'observe';
+    }
     return action.sum === null ? 'blind' : 'update';
   },
   withoutResult: (action) => (action.f === 'read' ? null : { ...action, sum: null }),
@@ -33,8 +37,12 @@ export const counter: SequentialModel<bigint | null, CounterAction> = {
   describeState: (state) => (state === null ? 'any number' : `${state}`),
   describe: (action) => {
     const { f, amount } = action;
-    if (f === 'read') return { name: f, outcome: `returned ${amount}`, brief: `read of ${amount}` };
-    if (action.sum === null) return { name: f, outcome: `added ${amount}`, brief: `add of ${amount}` };
+    if (f === 'read') {
+      return { name: f, outcome: `returned ${amount}`, brief: `read of ${amount}` };
+    }
+    if (action.sum === null) {
+      return { name: f, outcome: `added ${amount}`, brief: `add of ${amount}` };
+    }
     return {
       name: f,
       outcome: `added ${amount} and returned ${action.sum}`,
@@ -45,18 +53,24 @@ export const counter: SequentialModel<bigint | null, CounterAction> = {
 
 function counterAction(pair: Pair, semantics: Semantics): CounterAction | null {
   const { invocation, completion } = pair;
-  if (completion?.type === 'fail') return null;
+  if (completion?.type === 'fail') {
+    return null;
+  }
   if (invocation.f !== 'read') {
     const amount = toInteger(invocation.value ?? 1, `the value of ${invocation.f}`);
     const sum = returnsSum(pair) ? toInteger(completion?.value, `the result of ${invocation.f}`) : null;
     return { f: 'add', amount: invocation.f === 'decrement' ? -amount : amount, sum };
   }
   const result = readResult(pair, semantics);
-  if (result === undefined) return null;
+  if (result === undefined) {
+    return null;
+  }
   return { f: 'read', amount: toInteger(result ?? 0, 'the value that read returned') };
 }
 
 function toInteger(value: unknown, label: string): bigint {
-  if (typeof value === 'bigint' || (typeof value === 'number' && Number.isInteger(value))) return BigInt(value);
+  if (typeof value === 'bigint' || (typeof value === 'number' && Number.isInteger(value))) {
+    return BigInt(value);
+  }
   throw new InvalidOpError(`${label} must be an integer, not ${stringify(value)}`);
 }

@@ -50,14 +50,22 @@ function action({ invocation, completion }: Pair, semantics: Semantics): Registe
 }
 
 function emptyToNull(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map((part) => (part === '' ? null : part));
+  if (Array.isArray(value)) {
+    return value.map((part) => (part === '' ? null : part));
+  }
   return value === '' ? null : value;
 }
 
 function describe(action: RegisterAction): ActionText {
   const { name, outcome, brief } = casRegister.describe(action);
-  if (action.f === 'read') return { name: 'get', outcome, brief: `get that ${outcome}` };
-  if (action.f !== 'write') return { name, outcome, brief };
-  if (action.value === 'null') return { name: 'delete', outcome: 'deleted the value', brief: 'delete' };
+  if (action.f === 'read') {
+    return { name: 'get', outcome, brief: `get that ${outcome}` };
+  }
+  if (action.f !== 'write') {
+    return { name, outcome, brief };
+  }
+  if (action.value === 'null') {
+    return { name: 'delete', outcome: 'deleted the value', brief: 'delete' };
+  }
   return { name: 'put', outcome: brief.replace('write of', 'put'), brief: brief.replace('write', 'put') };
 }

@@ -61,12 +61,16 @@ function keyValueAction(pair: Pair, semantics: Semantics): KeyValueAction | null
     const f = classifyCas(pair, semantics);
     return f === null ? null : { f, from, text };
   }
-  if (completion?.type === 'fail') return null;
+  if (completion?.type === 'fail') {
+    return null;
+  }
   if (invocation.f === 'put' || invocation.f === 'append') {
     return { f: invocation.f, text: requireString(invocation.value, `the value of ${invocation.f}`) };
   }
   const result = readResult(pair, semantics);
-  if (result === undefined) return null;
+  if (result === undefined) {
+    return null;
+  }
   return { f: 'get', text: requireString(result ?? '', 'the value that get returned') };
 }
 
@@ -79,11 +83,15 @@ function step(state: KeyValueState, action: KeyValueAction): readonly KeyValueSt
       return [`${state}${text}`];
     case 'get': {
       const observed: KeyValueState = `=${text}`;
-      if (state.startsWith('=')) return state === observed ? [state] : [];
+      if (state.startsWith('=')) {
+        return state === observed ? [state] : [];
+      }
       return text.endsWith(state.slice(1)) ? [observed] : [];
     }
     case 'cas':
-      if (state.startsWith('=')) return state === `=${action.from}` ? [`=${text}`] : [];
+      if (state.startsWith('=')) {
+        return state === `=${action.from}` ? [`=${text}`] : [];
+      }
       return action.from.endsWith(state.slice(1)) ? [`=${text}`] : [];
     case 'differs':
       return state === `=${action.from}` ? [] : [state];
@@ -91,7 +99,9 @@ function step(state: KeyValueState, action: KeyValueAction): readonly KeyValueSt
 }
 
 function requireString(value: unknown, label: string): string {
-  if (typeof value === 'string') return value;
+  if (typeof value === 'string') {
+    return value;
+  }
   throw new InvalidOpError(`${label} must be a string`);
 }
 

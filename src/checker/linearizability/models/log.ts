@@ -48,17 +48,27 @@ export const log: SequentialModel<LogState, LogAction> = {
 };
 
 function logAction(pair: Pair, semantics: Semantics): LogAction | null {
-  if (pair.completion?.type === 'fail') return null;
-  if (pair.invocation.f === 'append') return { f: 'append', value: requireValue(pair.invocation) };
+  if (pair.completion?.type === 'fail') {
+    return null;
+  }
+  if (pair.invocation.f === 'append') {
+    return { f: 'append', value: requireValue(pair.invocation) };
+  }
   const result = readResult(pair, semantics);
-  if (result === undefined) return null;
+  if (result === undefined) {
+    return null;
+  }
   const values = requireArray(result ?? [], 'the value that read returned').map(stringify);
   return createLogRead(values, values.length);
 }
 
 function step(state: LogState, action: LogAction): readonly LogState[] {
-  if (action.f === 'append') return [`${state},${action.value}`];
+  if (action.f === 'append') {
+    return [`${state},${action.value}`];
+  }
   const observed: LogState = `=${action.text}`;
-  if (state.startsWith('=')) return state === observed ? [state] : [];
+  if (state.startsWith('=')) {
+    return state === observed ? [state] : [];
+  }
   return action.text.endsWith(state.slice(1)) ? [observed] : [];
 }

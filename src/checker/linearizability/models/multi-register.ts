@@ -25,7 +25,9 @@ export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAct
   summary: 'several registers: txn reads and writes them atomically; each initially 0',
   functions: ['txn'],
   initial: ({ initial = 0 }: Semantics) => {
-    if (!isRecord(initial)) return { defaultValue: stringify(initial), known: new Map() };
+    if (!isRecord(initial)) {
+      return { defaultValue: stringify(initial), known: new Map() };
+    }
     // JavaScript object keys are always strings, but register names in a history are usually numbers. A key that consists only of digits is therefore
     // treated as a number.
     const stored = Object.entries(initial).map(
@@ -38,7 +40,9 @@ export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAct
   stateKey: ({ defaultValue, known }) => `${defaultValue} ${[...known].sort().flat().join(' ')}`,
   actionKey: (action) => action.map(({ f, register, value }) => `${f} ${register} ${value}`).join(' '),
   effect: (action) => {
-    if (action.every(({ f }) => f === 'read')) return 'observe';
+    if (action.every(({ f }) => f === 'read')) {
+      return 'observe';
+    }
     return action.every(({ f }) => f === 'write') ? 'blind' : 'update';
   },
   withoutResult: (action) => {
@@ -59,12 +63,16 @@ export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAct
 
 function multiRegisterAction({ invocation, completion }: Pair, semantics: Semantics): MultiRegisterAction | null {
   const outcome = completion?.type ?? 'info';
-  if (outcome === 'fail') return null;
+  if (outcome === 'fail') {
+    return null;
+  }
   const action = parseMops(outcome === 'ok' ? completion?.value : invocation.value).flatMap(
     ([name, register, value]) => {
       const f = parseFunction(name);
       const isNil = value === undefined || value === null;
-      if (f === 'read' && (outcome !== 'ok' || (isNil && semantics.nilRead === 'unknown'))) return [];
+      if (f === 'read' && (outcome !== 'ok' || (isNil && semantics.nilRead === 'unknown'))) {
+        return [];
+      }
       return [{ f, register: stringify(register), value: stringify(value) }];
     },
   );
@@ -73,13 +81,19 @@ function multiRegisterAction({ invocation, completion }: Pair, semantics: Semant
 
 function parseMops(value: unknown): readonly (readonly unknown[])[] {
   const isTriple = (part: unknown): boolean => Array.isArray(part) && part.length === 3;
-  if (Array.isArray(value) && value.every(isTriple)) return value;
+  if (Array.isArray(value) && value.every(isTriple)) {
+    return value;
+  }
   throw new InvalidOpError('the value of a txn must be a list such as [["read","x",1],["write","y",2]]');
 }
 
 function parseFunction(name: unknown): 'read' | 'write' {
-  if (name === 'read' || name === 'r') return 'read';
-  if (name === 'write' || name === 'w') return 'write';
+  if (name === 'read' || name === 'r') {
+    return 'read';
+  }
+  if (name === 'write' || name === 'w') {
+    return 'write';
+  }
   throw new InvalidOpError(`a micro-operation must be a read or a write, not ${stringify(name)}`);
 }
 
@@ -88,11 +102,18 @@ function step(state: MultiRegisterState, action: MultiRegisterAction): readonly 
   let known: Map<string, string> | null = null;
   for (const { f, register, value } of action) {
     const stored = (known ?? state.known).get(register) ?? defaultValue;
-    if (stored === value) continue;
-    if (f === 'read' && stored !== null) return [];
+    if (stored === value) {
+      continue;
+    }
+    if (f === 'read' && stored !== null) {
+      return [];
+    }
     known ??= new Map(state.known);
-    if (value === defaultValue) known.delete(register);
-    else known.set(register, value);
+    if (value === defaultValue) {
+      known.delete(register);
+    } else {
+      known.set(register, value);
+    }
   }
   return [known === null ? state : { defaultValue, known }];
 }

@@ -29,7 +29,9 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
   anyState: 'free or held',
   describeState: (state) => state,
   describe: (action) => {
-    if (action === 'refused') return { name: 'acquire', outcome: 'found it held', brief: 'refused acquire' };
+    if (action === 'refused') {
+      return { name: 'acquire', outcome: 'found it held', brief: 'refused acquire' };
+    }
     return { name: action, outcome: 'succeeded', brief: action };
   },
 };
@@ -45,7 +47,11 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
 function classifyRefusals(pairs: readonly Pair[]): readonly Pair[] {
   const nilMeansRefused = pairs.some(returnsStatus);
   const acquires = new Map<Operation['key'], Pair[]>();
-  for (const pair of pairs) if (pair.invocation.f === 'acquire') addToList(acquires, pair.invocation.key, pair);
+  for (const pair of pairs) {
+    if (pair.invocation.f === 'acquire') {
+      addToList(acquires, pair.invocation.key, pair);
+    }
+  }
   const contended = new Set<Pair>();
   for (const keyAcquires of acquires.values()) {
     let lastEnd = -1;
@@ -53,15 +59,21 @@ function classifyRefusals(pairs: readonly Pair[]): readonly Pair[] {
       const { invocation, completion } = pair;
       const end = completion === null || completion.type === 'info' ? Number.POSITIVE_INFINITY : completion.index;
       const next = keyAcquires[index + 1]?.invocation.index ?? Number.POSITIVE_INFINITY;
-      if (lastEnd > invocation.index || next < end) contended.add(pair);
+      if (lastEnd > invocation.index || next < end) {
+        contended.add(pair);
+      }
       lastEnd = Math.max(lastEnd, end);
     }
   }
   return pairs.map((pair) => {
     const { invocation, completion } = pair;
-    if (invocation.f !== 'acquire' || completion === null) return pair;
+    if (invocation.f !== 'acquire' || completion === null) {
+      return pair;
+    }
     const isRefused = foundLockHeld(pair) || (nilMeansRefused && completion.type === 'ok' && completion.value === null);
-    if (!isRefused) return pair;
+    if (!isRefused) {
+      return pair;
+    }
     const code = contended.has(pair) ? 'contended' : 'held';
     return { invocation, completion: { ...completion, type: 'fail', error: { code, message: code } } };
   });
@@ -81,12 +93,18 @@ function foundLockHeld(pair: Pair): boolean {
 }
 
 function mutexAction(pair: Pair, { failedCas }: Semantics): MutexAction | null {
-  if (pair.invocation.f === 'acquire' && foundLockHeld(pair)) return failedCas === 'value-differed' ? 'refused' : null;
-  if (pair.completion?.type === 'fail' || wasRejected(pair)) return null;
+  if (pair.invocation.f === 'acquire' && foundLockHeld(pair)) {
+    return failedCas === 'value-differed' ? 'refused' : null;
+  }
+  if (pair.completion?.type === 'fail' || wasRejected(pair)) {
+    return null;
+  }
   return pair.invocation.f === 'acquire' ? 'acquire' : 'release';
 }
 
 function transition(action: MutexAction): { readonly from: MutexState; readonly to: MutexState | null } {
-  if (action === 'refused') return { from: 'held', to: null };
+  if (action === 'refused') {
+    return { from: 'held', to: null };
+  }
   return action === 'acquire' ? { from: 'free', to: 'held' } : { from: 'held', to: 'free' };
 }

@@ -57,8 +57,12 @@ function registerAction(pair: Pair, semantics: Semantics): RegisterAction | null
       return value === undefined ? null : { f: 'read', value: stringify(value) };
     }
     case 'write':
-      if (completion?.type === 'fail') return null;
-      if (invocation.value === undefined) throw new InvalidOpError('a write needs a value');
+      if (completion?.type === 'fail') {
+        return null;
+      }
+      if (invocation.value === undefined) {
+        throw new InvalidOpError('a write needs a value');
+      }
       return { f: 'write', value: stringify(invocation.value) };
     default: {
       const [from, to] = parseCas(invocation);
@@ -94,7 +98,9 @@ function actionKey(action: RegisterAction): string {
 }
 
 function effect(action: RegisterAction): 'observe' | 'overwrite' | 'update' {
-  if (action.f === 'write') return 'overwrite';
+  if (action.f === 'write') {
+    return 'overwrite';
+  }
   return action.f === 'cas' && action.from !== action.to ? 'update' : 'observe';
 }
 
@@ -121,8 +127,12 @@ function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduct
   let hasFailedCas = false;
   let hasOptional = false;
   for (const { action, required } of calls) {
-    if (action.f === 'differs') hasFailedCas = true;
-    if (!required) hasOptional = true;
+    if (action.f === 'differs') {
+      hasFailedCas = true;
+    }
+    if (!required) {
+      hasOptional = true;
+    }
     actions.push(!required && effect(action) === 'observe' ? null : action);
   }
   let observed = observedValues(actions);
@@ -130,26 +140,40 @@ function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduct
     settled = true;
     for (let index = 0; index < actions.length; index++) {
       const action = actions[index];
-      if (action === null || action === undefined || calls[index]?.required !== false) continue;
-      if (storedValue(action) === anyState || observed.has(storedValue(action))) continue;
+      if (action === null || action === undefined || calls[index]?.required !== false) {
+        continue;
+      }
+      if (storedValue(action) === anyState || observed.has(storedValue(action))) {
+        continue;
+      }
       actions[index] = null;
       settled = false;
     }
-    if (!settled) observed = observedValues(actions);
+    if (!settled) {
+      observed = observedValues(actions);
+    }
   }
   const canonicalize = (value: string): string => (value === anyState || observed.has(value) ? value : unobserved);
   let changed = canonicalize(initial) !== initial;
   for (let index = 0; index < actions.length; index++) {
     const action = actions[index];
-    if (action) actions[index] = mergeValues(action, canonicalize);
-    if (actions[index] !== calls[index]?.action) changed = true;
+    if (action) {
+      actions[index] = mergeValues(action, canonicalize);
+    }
+    if (actions[index] !== calls[index]?.action) {
+      changed = true;
+    }
   }
   return changed ? { initial: canonicalize(initial), actions } : null;
 }
 
 function observedValues(actions: readonly (RegisterAction | null)[]): ReadonlySet<string> {
   const observed = new Set<string>();
-  for (const action of actions) if (action !== null && action.f !== 'write') observed.add(expectedValue(action));
+  for (const action of actions) {
+    if (action !== null && action.f !== 'write') {
+      observed.add(expectedValue(action));
+    }
+  }
   return observed;
 }
 
@@ -162,8 +186,12 @@ function storedValue(action: RegisterAction): string {
 }
 
 function mergeValues(action: RegisterAction, canonicalize: (value: string) => string): RegisterAction {
-  if (action.f === 'write' && canonicalize(action.value) !== action.value) return { f: 'write', value: unobserved };
-  if (action.f === 'cas' && canonicalize(action.to) !== action.to) return { ...action, to: unobserved };
+  if (action.f === 'write' && canonicalize(action.value) !== action.value) {
+    return { f: 'write', value: unobserved };
+  }
+  if (action.f === 'cas' && canonicalize(action.to) !== action.to) {
+    return { ...action, to: unobserved };
+  }
   return action;
 }
 

@@ -34,7 +34,9 @@ export const set: SequentialModel<SetState, SetAction> = {
   stateKey: ({ others, known }) => `${others} ${[...known].sort().flat().join(' ')}`,
   actionKey,
   effect: (action) => {
-    if (action.f === 'read' || action.f === 'contains') return 'observe';
+    if (action.f === 'read' || action.f === 'contains') {
+      return 'observe';
+    }
     return action.changed === null ? 'blind' : 'update';
   },
   withoutResult: (action) => (action.f === 'add' || action.f === 'remove' ? { ...action, changed: null } : null),
@@ -49,7 +51,9 @@ export const set: SequentialModel<SetState, SetAction> = {
 
 function setAction(pair: Pair, semantics: Semantics): SetAction | null {
   const { invocation, completion } = pair;
-  if (completion?.type === 'fail') return null;
+  if (completion?.type === 'fail') {
+    return null;
+  }
   const { f } = invocation;
   if (f === 'add' || f === 'remove') {
     const result = completion?.type === 'ok' ? completion.value : null;
@@ -57,9 +61,13 @@ function setAction(pair: Pair, semantics: Semantics): SetAction | null {
     return { f, element: requireValue(invocation), changed };
   }
   const result = readResult(pair, semantics);
-  if (result === undefined) return null;
+  if (result === undefined) {
+    return null;
+  }
   if (f === 'contains') {
-    if (typeof result !== 'boolean') throw new InvalidOpError('contains must return true or false');
+    if (typeof result !== 'boolean') {
+      throw new InvalidOpError('contains must return true or false');
+    }
     return { f, element: stringify(invocation.value), found: result };
   }
   const elements = parseElements(result ?? [], 'the value that read returned');
@@ -71,7 +79,9 @@ function setAction(pair: Pair, semantics: Semantics): SetAction | null {
  * whole set.
  */
 function partition(pairs: readonly Pair[]): ((pair: Pair) => string) | null {
-  if (pairs.some(({ invocation }) => invocation.f === 'read')) return null;
+  if (pairs.some(({ invocation }) => invocation.f === 'read')) {
+    return null;
+  }
   return ({ invocation }) => stringify(invocation.value);
 }
 
@@ -81,14 +91,18 @@ function step(state: SetState, action: SetAction): readonly SetState[] {
       return matchesRead(state, action.elements) ? [setOf(action.elements)] : [];
     case 'contains': {
       const isMember = membership(state, action.element);
-      if (isMember === action.found) return [state];
+      if (isMember === action.found) {
+        return [state];
+      }
       return isMember === null ? [withElement(state, action.element, action.found)] : [];
     }
     case 'add':
     case 'remove': {
       const isMember = membership(state, action.element);
       const after = action.f === 'add';
-      if (action.changed !== null && isMember !== null && (isMember !== after) !== action.changed) return [];
+      if (action.changed !== null && isMember !== null && (isMember !== after) !== action.changed) {
+        return [];
+      }
       return [isMember === after ? state : withElement(state, action.element, after)];
     }
   }
@@ -103,19 +117,32 @@ function matchesRead({ others, known }: SetState, elements: readonly string[]): 
   let matched = 0;
   for (const [index, element] of elements.entries()) {
     const isMember = known.get(element);
-    if (element === elements[index - 1]) return false;
-    if (isMember === false || (isMember === undefined && others === 'absent')) return false;
-    if (isMember === true) matched++;
+    if (element === elements[index - 1]) {
+      return false;
+    }
+    if (isMember === false || (isMember === undefined && others === 'absent')) {
+      return false;
+    }
+    if (isMember === true) {
+      matched++;
+    }
   }
   let memberCount = 0;
-  for (const isMember of known.values()) if (isMember) memberCount++;
+  for (const isMember of known.values()) {
+    if (isMember) {
+      memberCount++;
+    }
+  }
   return matched === memberCount;
 }
 
 function withElement({ others, known }: SetState, element: string, isMember: boolean): SetState {
   const changed = new Map(known);
-  if (isMember || others === 'unknown') changed.set(element, isMember);
-  else changed.delete(element);
+  if (isMember || others === 'unknown') {
+    changed.set(element, isMember);
+  } else {
+    changed.delete(element);
+  }
   return { others, known: changed };
 }
 

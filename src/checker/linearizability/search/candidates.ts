@@ -57,22 +57,32 @@ export class Candidates {
     this.#round++;
     this.#collectOpen();
     const hasLookahead = this.#lookahead.isEnabled;
-    if (hasLookahead) this.#lookahead.update(this.#open, this.#openCount);
+    if (hasLookahead) {
+      this.#lookahead.update(this.#open, this.#openCount);
+    }
     const first = config.timeline.returns[config.position]!;
     const isFirstRequired = config.isRequired(first) && config.isBlind[first] === 1;
-    if (config.canSkip) this.#add(skipCall, config.state);
+    if (config.canSkip) {
+      this.#add(skipCall, config.state);
+    }
     for (let index = 0; index < this.#openCount; index++) {
       const call = this.#open[index]!;
       const isRequired = config.isRequired(call);
-      if (!this.#isNew(config.action[call]!, isRequired)) continue;
+      if (!this.#isNew(config.action[call]!, isRequired)) {
+        continue;
+      }
       const overwrites = config.overwrites[call] === 1;
-      if (overwrites && config.invoked(call) < unseenSince) continue;
+      if (overwrites && config.invoked(call) < unseenSince) {
+        continue;
+      }
       const canWait = (overwrites || !isRequired) && call !== first && !(overwrites && isFirstRequired);
       const next = config.transitions.step(config.state, config.action[call]!);
-      if (next >= 0) this.#consider(call, next, isRequired || overwrites, canWait);
-      else if (next < none) {
-        for (const nextState of config.transitions.statesFor(next))
+      if (next >= 0) {
+        this.#consider(call, next, isRequired || overwrites, canWait);
+      } else if (next < none) {
+        for (const nextState of config.transitions.statesFor(next)) {
           this.#consider(call, nextState, isRequired || overwrites, canWait);
+        }
       }
     }
     // Reverse the new candidates, because the stack is last in, first out.
@@ -81,10 +91,18 @@ export class Candidates {
 
   #consider(call: number, next: number, isSignificant: boolean, canWait: boolean): void {
     const config = this.#config;
-    if (next === config.state && !isSignificant) return;
-    if (config.isDeadEnd(call, next)) return;
-    if (this.#lookahead.isEnabled && this.#lookahead.isDeadEnd(call, next)) return;
-    if (canWait && !this.#isObservable(next, call)) return;
+    if (next === config.state && !isSignificant) {
+      return;
+    }
+    if (config.isDeadEnd(call, next)) {
+      return;
+    }
+    if (this.#lookahead.isEnabled && this.#lookahead.isDeadEnd(call, next)) {
+      return;
+    }
+    if (canWait && !this.#isObservable(next, call)) {
+      return;
+    }
     this.#add(call, next);
   }
 
@@ -95,7 +113,9 @@ export class Candidates {
 
   #isNew(action: number, isRequired: boolean): boolean {
     const seenAs = this.#seenInRound[action] === this.#round ? this.#seenAs[action]! : 0;
-    if (seenAs === 2 || (seenAs === 1 && !isRequired)) return false;
+    if (seenAs === 2 || (seenAs === 1 && !isRequired)) {
+      return false;
+    }
     this.#seenInRound[action] = this.#round;
     this.#seenAs[action] = isRequired ? 2 : 1;
     return true;
@@ -106,7 +126,9 @@ export class Candidates {
     this.#openCount = 0;
     for (let word = 0; word < required.length; word++) {
       let bits = required[word]! | optional[word]!;
-      for (; bits !== 0; bits &= bits - 1) this.#insertOpen(this.#config.callInSlot(word * 32 + lowestSetBit(bits)));
+      for (; bits !== 0; bits &= bits - 1) {
+        this.#insertOpen(this.#config.callInSlot(word * 32 + lowestSetBit(bits)));
+      }
     }
   }
 
@@ -117,7 +139,9 @@ export class Candidates {
     for (; index > 0; index--) {
       const previous = this.#open[index - 1]!;
       const previousDue = deadline[previous]!;
-      if (previousDue < due || (previousDue === due && previous < call)) break;
+      if (previousDue < due || (previousDue === due && previous < call)) {
+        break;
+      }
       this.#open[index] = previous;
     }
     this.#open[index] = call;
@@ -131,8 +155,12 @@ export class Candidates {
     const { overwrites, transitions, action } = this.#config;
     for (let index = 0; index < this.#openCount; index++) {
       const call = this.#open[index]!;
-      if (call === except || overwrites[call] === 1) continue;
-      if (transitions.step(state, action[call]!) !== none) return true;
+      if (call === except || overwrites[call] === 1) {
+        continue;
+      }
+      if (transitions.step(state, action[call]!) !== none) {
+        return true;
+      }
     }
     return false;
   }

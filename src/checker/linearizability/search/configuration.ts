@@ -60,9 +60,14 @@ export class SearchConfiguration {
     const effects = this.transitions.actions.map((action) => model.effect(action));
     for (let call = 0; call < calls.length; call++) {
       const effect = effects[this.action[call]!];
-      if (effect === 'observe') this.observes[call] = 1;
-      else if (effect !== 'update') this.isBlind[call] = 1;
-      if (effect === 'overwrite') this.overwrites[call] = 1;
+      if (effect === 'observe') {
+        this.observes[call] = 1;
+      } else if (effect !== 'update') {
+        this.isBlind[call] = 1;
+      }
+      if (effect === 'overwrite') {
+        this.overwrites[call] = 1;
+      }
     }
     this.#stateDemand = countStateDemand(problem, this.transitions);
   }
@@ -72,7 +77,9 @@ export class SearchConfiguration {
    * may exceed the budget.
    */
   start(): void {
-    if (!this.atEnd) this.#open(0);
+    if (!this.atEnd) {
+      this.#open(0);
+    }
   }
 
   get atEnd(): boolean {
@@ -111,7 +118,9 @@ export class SearchConfiguration {
   get awaitsOverwrite(): boolean {
     for (let word = 0; word < this.required.length; word++) {
       for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
-        if (this.isBlind[this.callInSlot(word * 32 + lowestSetBit(bits))] === 1) return true;
+        if (this.isBlind[this.callInSlot(word * 32 + lowestSetBit(bits))] === 1) {
+          return true;
+        }
       }
     }
     return false;
@@ -119,13 +128,17 @@ export class SearchConfiguration {
 
   /** Whether a call would replace a state that other calls still need and that no later call can restore. */
   isDeadEnd(call: number, next: number): boolean {
-    if (this.#stateDemand === null || next === this.state) return false;
+    if (this.#stateDemand === null || next === this.state) {
+      return false;
+    }
     return this.#stateDemand.isDeadEnd(call, this.isRequired(call), this.state);
   }
 
   apply(call: number, next: number): void {
     this.#markApplied(call);
-    if (this.overwrites[call] === 1) this.#relaxBlindWrites();
+    if (this.overwrites[call] === 1) {
+      this.#relaxBlindWrites();
+    }
     this.state = next;
   }
 
@@ -138,8 +151,12 @@ export class SearchConfiguration {
     const { returns, slot } = this.timeline;
     while (!this.atEnd) {
       const slotIndex = slot[returns[this.position]!]!;
-      if (hasSlot(this.required, slotIndex) || hasSlot(this.optional, slotIndex)) break;
-      if (this.#advance()) observed = true;
+      if (hasSlot(this.required, slotIndex) || hasSlot(this.optional, slotIndex)) {
+        break;
+      }
+      if (this.#advance()) {
+        observed = true;
+      }
     }
     return observed;
   }
@@ -150,7 +167,9 @@ export class SearchConfiguration {
    */
   get canSkip(): boolean {
     const call = this.timeline.returns[this.position]!;
-    if (this.isRequired(call)) return false;
+    if (this.isRequired(call)) {
+      return false;
+    }
     return this.#stateDemand?.canSkip(call, this.state) ?? true;
   }
 
@@ -168,8 +187,11 @@ export class SearchConfiguration {
   undoTo(trailLength: number): void {
     while (this.#trail.length > trailLength) {
       const entry = this.#trail.pop();
-      if (entry === advanced) this.#undoAdvance();
-      else this.#restore(callOf(entry), entryKindOf(entry));
+      if (entry === advanced) {
+        this.#undoAdvance();
+      } else {
+        this.#restore(callOf(entry), entryKindOf(entry));
+      }
     }
   }
 
@@ -193,7 +215,9 @@ export class SearchConfiguration {
       for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
         const slot = word * 32 + lowestSetBit(bits);
         const call = this.callInSlot(slot);
-        if (this.isBlind[call] !== 1) continue;
+        if (this.isBlind[call] !== 1) {
+          continue;
+        }
         removeSlot(this.required, slot);
         addSlot(this.optional, slot);
         this.#trail.record(call, madeOptional);
@@ -206,7 +230,9 @@ export class SearchConfiguration {
     for (let word = 0; word < this.required.length; word++) {
       for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
         const call = this.callInSlot(word * 32 + lowestSetBit(bits));
-        if (!this.#observesNow(call)) continue;
+        if (!this.#observesNow(call)) {
+          continue;
+        }
         this.#markApplied(call);
         observed = true;
       }
@@ -215,7 +241,9 @@ export class SearchConfiguration {
   }
 
   #observesNow(call: number): boolean {
-    if (this.observes[call] !== 1) return false;
+    if (this.observes[call] !== 1) {
+      return false;
+    }
     return this.transitions.step(this.state, this.action[call]!) === this.state;
   }
 
@@ -233,7 +261,9 @@ export class SearchConfiguration {
     }
     let observed = false;
     for (let call = first; call < end; call++) {
-      if (!this.isRequired(call) || !this.#observesNow(call)) continue;
+      if (!this.isRequired(call) || !this.#observesNow(call)) {
+        continue;
+      }
       this.#markApplied(call);
       observed = true;
     }

@@ -48,7 +48,9 @@ export class Lookahead {
     this.#upcomingReads.length = 0;
     for (let index = 0; index < count; index++) {
       const call = open[index]!;
-      if (!mayShrink(config, call)) continue;
+      if (!mayShrink(config, call)) {
+        continue;
+      }
       if (this.#soleShrinkingCall !== -1) {
         this.#soleShrinkingCall = -1;
         return;
@@ -60,7 +62,9 @@ export class Lookahead {
 
   /** Whether applying a call that results in the state `next` would make some required read impossible. */
   isDeadEnd(call: number, next: number): boolean {
-    if (this.#soleShrinkingCall !== -1 && this.#soleShrinkingCall !== call) return false;
+    if (this.#soleShrinkingCall !== -1 && this.#soleShrinkingCall !== call) {
+      return false;
+    }
     const state = this.#config.transitions.state(next);
     return this.#upcomingReads.some((read) => this.#canReach?.(state, read.action) === false);
   }
@@ -75,14 +79,18 @@ export class Lookahead {
     const overwrittenFrom = config.calls[overwriting]?.invoked ?? Number.POSITIVE_INFINITY;
     for (let index = 0; index < count; index++) {
       const call = open[index]!;
-      if (config.observes[call] === 1 && config.isRequired(call)) this.#addRead(call, overwrittenFrom);
+      if (config.observes[call] === 1 && config.isRequired(call)) {
+        this.#addRead(call, overwrittenFrom);
+      }
     }
     this.#addRead(this.#nextObserving[opened]!, overwrittenFrom);
   }
 
   #addRead(id: number, overwrittenFrom: number): void {
     const call = this.#config.calls[id];
-    if (call !== undefined && call.completed < overwrittenFrom) this.#upcomingReads.push(call);
+    if (call !== undefined && call.completed < overwrittenFrom) {
+      this.#upcomingReads.push(call);
+    }
   }
 }
 

@@ -43,11 +43,15 @@ export class Memo {
       if (head === 0) {
         this.#table[bucket] = this.#append(position, state, required, optional, 0) + 1;
         this.#heads++;
-        if (this.#heads * 2 > this.#table.length) this.#grow();
+        if (this.#heads * 2 > this.#table.length) {
+          this.#grow();
+        }
         return true;
       }
       if (this.#sameKey(head - 1, position, state, required)) {
-        if (this.#chainCovers(head, optional)) return false;
+        if (this.#chainCovers(head, optional)) {
+          return false;
+        }
         this.#table[bucket] = this.#append(position, state, required, optional, head) + 1;
         return true;
       }
@@ -58,9 +62,13 @@ export class Memo {
   #sameKey(entry: number, position: number, state: number, required: Int32Array): boolean {
     const chunk = this.#chunks[Math.floor(entry / chunkEntries)]!;
     const start = (entry % chunkEntries) * this.#entryWords;
-    if (chunk[start] !== position || chunk[start + 1] !== state) return false;
+    if (chunk[start] !== position || chunk[start + 1] !== state) {
+      return false;
+    }
     for (let word = 0; word < this.#setWords; word++) {
-      if (chunk[start + headWords + word] !== required[word]) return false;
+      if (chunk[start + headWords + word] !== required[word]) {
+        return false;
+      }
     }
     return true;
   }
@@ -72,8 +80,12 @@ export class Memo {
       const start = (entry % chunkEntries) * this.#entryWords;
       const setOffset = start + headWords + this.#setWords;
       let word = 0;
-      while (word < this.#setWords && (optional[word]! & ~chunk[setOffset + word]!) === 0) word++;
-      if (word === this.#setWords) return true;
+      while (word < this.#setWords && (optional[word]! & ~chunk[setOffset + word]!) === 0) {
+        word++;
+      }
+      if (word === this.#setWords) {
+        return true;
+      }
       next = chunk[start + 2]!;
     }
     return false;
@@ -82,7 +94,9 @@ export class Memo {
   #append(position: number, state: number, required: Int32Array, optional: Int32Array, next: number): number {
     const entry = this.#entries++;
     const offset = entry % chunkEntries;
-    if (offset === 0) this.#chunks.push(new Int32Array(chunkEntries * this.#entryWords));
+    if (offset === 0) {
+      this.#chunks.push(new Int32Array(chunkEntries * this.#entryWords));
+    }
     const chunk = this.#chunks[this.#chunks.length - 1]!;
     const start = offset * this.#entryWords;
     chunk[start] = position;
@@ -98,12 +112,16 @@ export class Memo {
     const mask = oldTable.length * 2 - 1;
     this.#table = new Int32Array(oldTable.length * 2);
     for (const head of oldTable) {
-      if (head === 0) continue;
+      if (head === 0) {
+        continue;
+      }
       const chunk = this.#chunks[Math.floor((head - 1) / chunkEntries)]!;
       const start = ((head - 1) % chunkEntries) * this.#entryWords;
       const required = chunk.subarray(start + headWords, start + headWords + this.#setWords);
       let bucket = hashOf(chunk[start]!, chunk[start + 1]!, required) & mask;
-      while (this.#table[bucket] !== 0) bucket = (bucket + 1) & mask;
+      while (this.#table[bucket] !== 0) {
+        bucket = (bucket + 1) & mask;
+      }
       this.#table[bucket] = head;
     }
   }
@@ -112,7 +130,9 @@ export class Memo {
 /** Hashes a configuration with the 32-bit MurmurHash3 mixing function. */
 function hashOf(position: number, state: number, required: Int32Array): number {
   let hash = mix(mix(0x9747b28c, position), state);
-  for (let word = 0; word < required.length; word++) hash = mix(hash, required[word]!);
+  for (let word = 0; word < required.length; word++) {
+    hash = mix(hash, required[word]!);
+  }
   return mixBits(hash) >>> 0;
 }
 

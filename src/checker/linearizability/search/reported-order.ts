@@ -26,7 +26,9 @@ export interface ReportedOrder {
 /** Returns the longest order that the model allows, formatted for the report, or null if no order is known. */
 export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplaced }: Witness): ReportedOrder | null {
   const order = orders?.find(({ blocked }) => blocked.includes(unplaced)) ?? orders?.[0];
-  if (orders === null || order === undefined) return null;
+  if (orders === null || order === undefined) {
+    return null;
+  }
   const { model, initial } = problem;
   const { pairs, problem: full } = part;
   const steps = order.steps.map(({ index, state }) => ({ call: ids[index]!, state }));
@@ -64,7 +66,9 @@ export const none = -1;
 export function findWriters({ problem: { model, calls } }: ObjectCalls, reader: number): readonly number[] {
   const read = calls[reader];
   const observed = read && observedStateKey(model, read.action);
-  if (read === undefined || observed === null) return [];
+  if (read === undefined || observed === null) {
+    return [];
+  }
   return [...calls.keys()].filter((call) => {
     const { action, invoked } = calls[call]!;
     const to = invoked < read.completed ? (model.transition?.(action).to ?? null) : null;

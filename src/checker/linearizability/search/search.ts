@@ -26,13 +26,18 @@ const budgetCheckInterval = 512;
  * 1993) that memoizes visited configurations (Lowe 2017). See `SearchConfiguration`, `Memo` and `Candidates` for the orders that it can skip.
  */
 export function search(problem: Problem, budget: Budget): LinearizationResult {
-  if (budget.deadlineReached()) return { kind: 'gave-up', reason: 'time', explained: 0 };
+  if (budget.deadlineReached()) {
+    return { kind: 'gave-up', reason: 'time', explained: 0 };
+  }
   const { reduced, ids } = reduce(problem);
   const searcher = new Search(reduced, budget);
   const result = searcher.run();
-  if (result.kind !== 'linearizable')
+  if (result.kind !== 'linearizable') {
     return { ...result, explained: completedBefore(problem, reduced, result.explained) };
-  if (ids === null) return result;
+  }
+  if (ids === null) {
+    return result;
+  }
   return { kind: 'linearizable', order: Int32Array.from(result.order, (id) => ids[id]!) };
 }
 
@@ -43,13 +48,17 @@ export function search(problem: Problem, budget: Budget): LinearizationResult {
 function reduce(problem: Problem) {
   const { model, calls } = problem;
   const simplified = model.reduce?.(calls, problem.initial) ?? null;
-  if (simplified === null) return { reduced: problem, ids: null };
+  if (simplified === null) {
+    return { reduced: problem, ids: null };
+  }
   const ids: number[] = [];
   const remainingCalls: Call[] = [];
   for (let id = 0; id < calls.length; id++) {
     const call = calls[id]!;
     const action = simplified.actions[id];
-    if (action === null || action === undefined) continue;
+    if (action === null || action === undefined) {
+      continue;
+    }
     ids.push(id);
     const { invoked, completed, required } = call;
     remainingCalls.push(action === call.action ? call : { action, invoked, completed, required });
@@ -96,11 +105,15 @@ class Search {
     const { stack } = this.#candidates;
     config.start();
     config.applyReads();
-    if (config.atEnd) return { kind: 'linearizable', order: config.order() };
+    if (config.atEnd) {
+      return { kind: 'linearizable', order: config.order() };
+    }
     this.#enter(0);
     for (;;) {
       const frame = frames.at(-1);
-      if (frame === undefined) return { kind: 'not-linearizable', explained: this.#explained };
+      if (frame === undefined) {
+        return { kind: 'not-linearizable', explained: this.#explained };
+      }
       config.undoTo(frame.trailLength);
       config.state = frame.state;
       if (stack.length === frame.candidatesFrom) {
@@ -109,7 +122,9 @@ class Search {
       }
       const call = stack.pop();
       this.#tryCall(call, stack.pop(), frame.unseenSince);
-      if (config.atEnd) return { kind: 'linearizable', order: config.order() };
+      if (config.atEnd) {
+        return { kind: 'linearizable', order: config.order() };
+      }
       this.#checkBudget();
     }
   }
@@ -118,13 +133,17 @@ class Search {
     const config = this.#config;
     if (call === skipCall) {
       const observed = config.skip();
-      if (!config.atEnd) this.#enter(observed ? 0 : unseenSince);
+      if (!config.atEnd) {
+        this.#enter(observed ? 0 : unseenSince);
+      }
       return;
     }
     const completing = config.timeline.returns[config.position]!;
     config.apply(call, next);
     const observed = config.applyReads();
-    if (config.atEnd) return;
+    if (config.atEnd) {
+      return;
+    }
     const unseen = config.overwrites[call] === 1 && !observed;
     this.#enter(unseen ? config.completed(completing) : 0);
   }
@@ -139,7 +158,9 @@ class Search {
     const config = this.#config;
     const unseenSince = overwrittenBefore === 0 || config.awaitsOverwrite ? 0 : overwrittenBefore;
     this.#explained = Math.max(this.#explained, config.position);
-    if (!this.#memo.add(config.position, config.state, config.required, config.optional)) return;
+    if (!this.#memo.add(config.position, config.state, config.required, config.optional)) {
+      return;
+    }
     const { trailLength, state } = config;
     this.#frames.push({ trailLength, state, unseenSince, candidatesFrom: this.#candidates.stack.length });
     this.#candidates.push(unseenSince);
@@ -147,11 +168,17 @@ class Search {
 
   /** Checks that the search is within its memory and work budgets. The time budget is checked by `Transitions` before each new model step. */
   #checkBudget(): void {
-    if (--this.#stepsUntilCheck > 0) return;
+    if (--this.#stepsUntilCheck > 0) {
+      return;
+    }
     this.#stepsUntilCheck = budgetCheckInterval;
-    if (isBudgetExhausted(this.#budget)) throw new BudgetExceeded('time');
+    if (isBudgetExhausted(this.#budget)) {
+      throw new BudgetExceeded('time');
+    }
     const usedBytes = this.#config.bytes + frameBytes * this.#frames.length + this.#candidates.stack.bytes;
-    if (this.#memo.bytes + usedBytes > this.#budget.memoryBytes) throw new BudgetExceeded('memory');
+    if (this.#memo.bytes + usedBytes > this.#budget.memoryBytes) {
+      throw new BudgetExceeded('memory');
+    }
   }
 }
 

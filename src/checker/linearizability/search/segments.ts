@@ -40,15 +40,23 @@ export function decideBySegments(problem: Problem, budget: Budget): Linearizatio
     while (from < calls.length) {
       if (from >= nextBudgetCheck) {
         nextBudgetCheck = from + budgetCheckInterval;
-        if (isBudgetExhausted(budget)) return { kind: 'gave-up', reason: 'time', explained: from };
+        if (isBudgetExhausted(budget)) {
+          return { kind: 'gave-up', reason: 'time', explained: from };
+        }
       }
       const end = findSegmentEnd(calls, from);
-      if (end < 0) return null;
+      if (end < 0) {
+        return null;
+      }
       for (let remaining = end - from; remaining > 0; remaining--) {
         prefixes = extendAll({ calls, model, step }, prefixes, from, end);
-        if (prefixes.length > maxPrefixes) return null;
+        if (prefixes.length > maxPrefixes) {
+          return null;
+        }
       }
-      if (prefixes.length === 0) return { kind: 'not-linearizable', explained: from };
+      if (prefixes.length === 0) {
+        return { kind: 'not-linearizable', explained: from };
+      }
       from = end;
     }
     return { kind: 'linearizable', order: pathToOrder(prefixes[0]?.path ?? null, calls.length) };
@@ -70,9 +78,15 @@ function findSegmentEnd(calls: readonly Call[], from: number): number {
   let latest = Number.NEGATIVE_INFINITY;
   for (let id = from; id < calls.length; id++) {
     const { invoked, completed, required } = calls[id]!;
-    if (invoked > latest && id > from) return id;
-    if (!required || id === from + maxSegmentCalls) return -1;
-    if (completed > latest) latest = completed;
+    if (invoked > latest && id > from) {
+      return id;
+    }
+    if (!required || id === from + maxSegmentCalls) {
+      return -1;
+    }
+    if (completed > latest) {
+      latest = completed;
+    }
   }
   return calls.length;
 }
@@ -85,8 +99,9 @@ function extendAll(context: Context, prefixes: readonly Prefix[], from: number, 
     const prefix = prefixes[index]!;
     for (let id = from; id < end; id++) {
       const applied = prefix.applied | (1 << (id - from));
-      if (applied === prefix.applied || (fullMask > 1 && !mayComeNext(context.calls, id, prefix.applied, from, end)))
+      if (applied === prefix.applied || (fullMask > 1 && !mayComeNext(context.calls, id, prefix.applied, from, end))) {
         continue;
+      }
       extendWith(context, prefix, id, applied === fullMask ? 0 : applied, next);
     }
   }
@@ -119,7 +134,9 @@ function isNew(model: SequentialModel, next: readonly Prefix[], state: unknown, 
 function mayComeNext(calls: readonly Call[], id: number, applied: number, from: number, end: number): boolean {
   const { invoked } = calls[id]!;
   for (let other = from; other < end; other++) {
-    if ((applied & (1 << (other - from))) === 0 && calls[other]!.completed < invoked) return false;
+    if ((applied & (1 << (other - from))) === 0 && calls[other]!.completed < invoked) {
+      return false;
+    }
   }
   return true;
 }
@@ -127,6 +144,8 @@ function mayComeNext(calls: readonly Call[], id: number, applied: number, from: 
 function pathToOrder(last: Path | null, count: number): Int32Array {
   const order = new Int32Array(count);
   let index = count;
-  for (let path = last; path !== null; path = path.previous) order[--index] = path.call;
+  for (let path = last; path !== null; path = path.previous) {
+    order[--index] = path.call;
+  }
   return order;
 }

@@ -20,15 +20,21 @@ export class StateDemand {
     this.#to = to;
     this.#consumers = new Int32Array(stateCount);
     this.#producers = new Int32Array(stateCount);
-    for (let call = 0; call < from.length; call++) this.count(call, 1);
+    for (let call = 0; call < from.length; call++) {
+      this.count(call, 1);
+    }
   }
 
   /** Updates the counts of calls that need or produce each state: adds `call` if `delta` is 1, or removes it if `delta` is -1. */
   count(call: number, delta: number): void {
     const from = this.#from[call]!;
     const to = this.#to[call]!;
-    if (from !== none) this.#consumers[from] = this.#consumers[from]! + delta;
-    if (to !== none) this.#producers[to] = this.#producers[to]! + delta;
+    if (from !== none) {
+      this.#consumers[from] = this.#consumers[from]! + delta;
+    }
+    if (to !== none) {
+      this.#producers[to] = this.#producers[to]! + delta;
+    }
   }
 
   /**
@@ -36,7 +42,9 @@ export class StateDemand {
    * call can produce that state again.
    */
   isDeadEnd(call: number, isRequired: boolean, state: number): boolean {
-    if (this.#producers[state] !== 0) return false;
+    if (this.#producers[state] !== 0) {
+      return false;
+    }
     const selfCount = isRequired && this.#from[call] === state ? 1 : 0;
     return this.#consumers[state]! > selfCount;
   }
@@ -57,15 +65,23 @@ export class StateDemand {
 export function countStateDemand({ model, initial, calls }: Problem, transitions: Transitions): StateDemand | null {
   const { anyState } = model;
   // The counts are useless if the initial state is unknown (`anyState`), because every action is legal in that state.
-  if (model.transition === undefined) return null;
-  if (anyState !== undefined && model.stateKey(initial) === model.stateKey(anyState)) return null;
+  if (model.transition === undefined) {
+    return null;
+  }
+  if (anyState !== undefined && model.stateKey(initial) === model.stateKey(anyState)) {
+    return null;
+  }
   const from = new Int32Array(calls.length).fill(none);
   const to = new Int32Array(calls.length).fill(none);
   let stateCount = 0;
   for (const [call, { action, required }] of calls.entries()) {
     const transition = model.transition(action);
-    if (transition.from !== null && required) from[call] = transitions.stateNumber(transition.from);
-    if (transition.to !== null) to[call] = transitions.stateNumber(transition.to);
+    if (transition.from !== null && required) {
+      from[call] = transitions.stateNumber(transition.from);
+    }
+    if (transition.to !== null) {
+      to[call] = transitions.stateNumber(transition.to);
+    }
     stateCount = Math.max(stateCount, from[call]! + 1, to[call]! + 1);
   }
   return new StateDemand(from, to, stateCount);

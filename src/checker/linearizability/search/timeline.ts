@@ -35,7 +35,9 @@ export function buildCallTimeline(calls: readonly Call[]): CallTimeline {
   let returning = 0;
   for (let id = 0; id < calls.length; id++) {
     const { completed } = calls[id]!;
-    if (completed !== Number.POSITIVE_INFINITY) ends[returning++] = completed * maxCalls + id;
+    if (completed !== Number.POSITIVE_INFINITY) {
+      ends[returning++] = completed * maxCalls + id;
+    }
   }
   const sorted = ends.subarray(0, returning).sort();
   const returns = new Int32Array(returning);

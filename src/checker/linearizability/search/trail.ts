@@ -48,19 +48,27 @@ export class Trail {
     const isApplied = new Uint8Array(calls);
     for (let index = 0; index < this.#entries.length; index++) {
       const entry = this.#entries.at(index);
-      if (isApplyEntry(entry)) isApplied[callOf(entry)] = 1;
+      if (isApplyEntry(entry)) {
+        isApplied[callOf(entry)] = 1;
+      }
     }
     const order = new Int32Array(calls);
     let length = 0;
     for (let index = 0; index < this.#entries.length; index++) {
       const entry = this.#entries.at(index);
-      if (!isApplyEntry(entry)) continue;
+      if (!isApplyEntry(entry)) {
+        continue;
+      }
       // The entries directly after an overwrite list the open writes that it may have hidden. Any of them that the search never applied goes just
       // before the overwrite, where its effect is invisible.
       for (let next = index + 1; next < this.#entries.length; next++) {
         const other = this.#entries.at(next);
-        if (other === advanced || entryKindOf(other) !== madeOptional) break;
-        if (isApplied[callOf(other)] === 0) order[length++] = callOf(other);
+        if (other === advanced || entryKindOf(other) !== madeOptional) {
+          break;
+        }
+        if (isApplied[callOf(other)] === 0) {
+          order[length++] = callOf(other);
+        }
       }
       order[length++] = callOf(entry);
     }

@@ -61,7 +61,9 @@ export class Transitions {
    */
   step(state: number, action: number): number {
     const cached = this.#steps.get(state, action);
-    if (cached === 0) return this.#compute(state, action);
+    if (cached === 0) {
+      return this.#compute(state, action);
+    }
     return cached > 0 ? cached - 1 : cached;
   }
 
@@ -72,12 +74,17 @@ export class Transitions {
 
   #compute(state: number, action: number): number {
     const { memoryBytes, heapBytes = memoryBytes } = this.#budget;
-    if (this.#budget.deadlineReached()) throw new BudgetExceeded('time');
-    if (this.bytes > heapBytes) throw new BudgetExceeded('memory');
+    if (this.#budget.deadlineReached()) {
+      throw new BudgetExceeded('time');
+    }
+    if (this.bytes > heapBytes) {
+      throw new BudgetExceeded('memory');
+    }
     const nextStates = this.#model.step(this.state(state), this.#actions[action]);
     let to = nextStates.length === 0 ? none : this.stateNumber(nextStates[0]);
-    if (nextStates.length > 1)
+    if (nextStates.length > 1) {
       to = firstHandle - (this.#multiStates.push(nextStates.map((next) => this.stateNumber(next))) - 1);
+    }
     this.#steps.add(state, action, to < 0 ? to : to + 1);
     return to;
   }

@@ -41,13 +41,19 @@ export interface ElementIntervals {
  */
 export function computeIntervals(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
   const { calls, initial, model } = problem;
-  if (!areCompletedCallsRequired(calls) || model.step(initial, { f: 'empty' }).length === 0) return null;
+  if (!areCompletedCallsRequired(calls) || model.step(initial, { f: 'empty' }).length === 0) {
+    return null;
+  }
   const byValue = new Map<string, number>();
   const inserted: number[] = [];
   for (let call = 0; call < calls.length; call++) {
     const { action } = calls[call]!;
-    if (action.f !== 'insert') continue;
-    if (byValue.has(action.value)) return intervalsWithDuplicates(problem);
+    if (action.f !== 'insert') {
+      continue;
+    }
+    if (byValue.has(action.value)) {
+      return intervalsWithDuplicates(problem);
+    }
     byValue.set(action.value, inserted.length);
     inserted.push(call);
   }
@@ -56,17 +62,26 @@ export function computeIntervals(problem: ContainerProblem): ElementIntervals | 
   const pendingRemovals: number[] = [];
   for (let call = 0; call < calls.length; call++) {
     const { action, invoked, completed } = calls[call]!;
-    if (action.f === 'empty') emptyRemovals.push(call);
-    else if (action.f === 'take') {
-      if (completed !== Number.POSITIVE_INFINITY) return null;
+    if (action.f === 'empty') {
+      emptyRemovals.push(call);
+    } else if (action.f === 'take') {
+      if (completed !== Number.POSITIVE_INFINITY) {
+        return null;
+      }
       pendingRemovals.push(call);
     } else if (action.f === 'remove') {
       const value = byValue.get(action.value);
-      if (value === undefined) return contradiction(problem, [call]);
+      if (value === undefined) {
+        return contradiction(problem, [call]);
+      }
       const insertion = inserted[value]!;
       const earlierRemoval = removed[value]!;
-      if (earlierRemoval >= 0) return contradiction(problem, [call, insertion, earlierRemoval]);
-      if (completed < (calls[insertion]?.invoked ?? invoked)) return contradiction(problem, [call, insertion]);
+      if (earlierRemoval >= 0) {
+        return contradiction(problem, [call, insertion, earlierRemoval]);
+      }
+      if (completed < (calls[insertion]?.invoked ?? invoked)) {
+        return contradiction(problem, [call, insertion]);
+      }
       removed[value] = call;
     }
   }
@@ -82,9 +97,12 @@ function intervalsWithDuplicates(problem: ContainerProblem): ElementIntervals | 
   const removals = new Map<string, number[]>();
   for (let call = 0; call < calls.length; call++) {
     const { action, completed } = calls[call]!;
-    if (action.f === 'empty') emptyRemovals.push(call);
-    else if (action.f === 'take') {
-      if (completed !== Number.POSITIVE_INFINITY) return null;
+    if (action.f === 'empty') {
+      emptyRemovals.push(call);
+    } else if (action.f === 'take') {
+      if (completed !== Number.POSITIVE_INFINITY) {
+        return null;
+      }
       pendingRemovals.push(call);
     } else {
       const byValue = action.f === 'insert' ? inserts : removals;
@@ -115,7 +133,9 @@ function buildIntervals(
   // An optional insertion whose element was never removed is treated as if it had not happened.
   const effective: number[] = [];
   for (let value = 0; value < inserted.length; value++) {
-    if (calls[inserted[value]!]?.required || removed[value]! >= 0) effective.push(value);
+    if (calls[inserted[value]!]?.required || removed[value]! >= 0) {
+      effective.push(value);
+    }
   }
   const insertion = new Int32Array(effective.length);
   const removal = new Int32Array(effective.length);
@@ -206,10 +226,16 @@ export function findCover(
   for (let moment = first; moment <= last; ) {
     let best = -1;
     for (let span = 0; span < starts.length; span++) {
-      if (starts[span]! > moment || ends[span]! < moment) continue;
-      if (best < 0 || ends[span]! > ends[best]!) best = span;
+      if (starts[span]! > moment || ends[span]! < moment) {
+        continue;
+      }
+      if (best < 0 || ends[span]! > ends[best]!) {
+        best = span;
+      }
     }
-    if (best < 0 || cover.length > maxSpans) return null;
+    if (best < 0 || cover.length > maxSpans) {
+      return null;
+    }
     cover.push(best);
     moment = ends[best]! + 1;
   }

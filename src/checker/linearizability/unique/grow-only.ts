@@ -38,7 +38,9 @@ export function orderByReads(
     for (; next < values.length && firstSeen[values[next]!]! <= read; next++) {
       const value = values[next]!;
       const call = inserts[value]!;
-      if (call < 0 || (read === reads.length && calls[call]?.required !== true)) continue;
+      if (call < 0 || (read === reads.length && calls[call]?.required !== true)) {
+        continue;
+      }
       order.push(call);
       valueAt.push(value);
     }
@@ -52,8 +54,12 @@ export function orderByReads(
   const latest = { invoked: -1, index: -1 };
   for (const [index, call] of order.entries()) {
     const { invoked, completed } = calls[call]!;
-    if (completed < latest.invoked) return toConflict(order, valueAt, latest.index, index);
-    if (invoked > latest.invoked) Object.assign(latest, { invoked, index });
+    if (completed < latest.invoked) {
+      return toConflict(order, valueAt, latest.index, index);
+    }
+    if (invoked > latest.invoked) {
+      Object.assign(latest, { invoked, index });
+    }
   }
   return { kind: 'order', order };
 }
@@ -77,7 +83,9 @@ function toConflict(
     }
   } else if (valueAt[later] !== -1) {
     const gapIndex = valueAt.findIndex((value, index) => index > earlier && value === -1);
-    if (gapIndex >= 0) indices.push(gapIndex);
+    if (gapIndex >= 0) {
+      indices.push(gapIndex);
+    }
   }
   return { kind: 'conflict', calls: indices.map((index) => order[index]!), values };
 }

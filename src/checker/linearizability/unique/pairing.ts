@@ -40,7 +40,9 @@ export function matchByTime({ calls, inserts, removals: removalsByValue }: Conta
         ready[index] = insertion;
       }
       const insertion = ready[matchedCount++];
-      if (insertion === undefined) return { kind: 'too-many-removals', value };
+      if (insertion === undefined) {
+        return { kind: 'too-many-removals', value };
+      }
       removed[insertion] = removal;
     }
   }
@@ -90,8 +92,12 @@ class UnmatchedCalls {
     const result: number[] = [];
     for (let index = this.#head; index < this.#open.length && result.length < maxOpenCalls; index++) {
       const call = this.#open[index]!;
-      if (completedBefore !== null && this.#completed(call) >= completedBefore) break;
-      if (this.#isMatched[call] === 0) result.push(call);
+      if (completedBefore !== null && this.#completed(call) >= completedBefore) {
+        break;
+      }
+      if (this.#isMatched[call] === 0) {
+        result.push(call);
+      }
     }
     return result;
   }
@@ -100,10 +106,14 @@ class UnmatchedCalls {
     for (; this.#invoked(this.#ids[this.#next] ?? -1) < now; this.#next++) {
       const call = this.#ids[this.#next]!;
       let index = this.#open.length;
-      while (index > this.#head && this.#completed(this.#open[index - 1]!) > this.#completed(call)) index--;
+      while (index > this.#head && this.#completed(this.#open[index - 1]!) > this.#completed(call)) {
+        index--;
+      }
       this.#open.splice(index, 0, call);
     }
-    while (this.#isMatched[this.#open[this.#head] ?? -1] === 1) this.#head++;
+    while (this.#isMatched[this.#open[this.#head] ?? -1] === 1) {
+      this.#head++;
+    }
   }
 
   #invoked(call: number): number {
@@ -132,8 +142,12 @@ class QueueMatcher {
     this.#isMatched = new Uint8Array(calls.length);
     const unmatched = (ids: readonly number[]): UnmatchedCalls => new UnmatchedCalls(calls, this.#isMatched, ids);
     this.#queued = unmatched([...inserts.values()].flat().sort((a, b) => a - b));
-    for (const [value, ids] of inserts) this.#queuedByValue.set(value, unmatched(ids));
-    for (const [value, ids] of removals) this.#openByValue.set(value, unmatched(ids));
+    for (const [value, ids] of inserts) {
+      this.#queuedByValue.set(value, unmatched(ids));
+    }
+    for (const [value, ids] of removals) {
+      this.#openByValue.set(value, unmatched(ids));
+    }
     this.#pendingRemovals = unmatched(pendingRemovals);
   }
 
@@ -147,12 +161,21 @@ class QueueMatcher {
     events.sort((a, b) => a.time - b.time);
     const unsatisfied = new Set<number>();
     for (const { call, time, isEnd } of events) {
-      if (isEmpty.has(call) && !isEnd) unsatisfied.add(call);
+      if (isEmpty.has(call) && !isEnd) {
+        unsatisfied.add(call);
+      }
       const isLast = isEnd && unsatisfied.has(call);
-      if (unsatisfied.size > 0 && this.#drainFront(time + 1, time + 1, isLast)) unsatisfied.clear();
-      if (!isEnd) continue;
-      if (isEmpty.has(call)) unsatisfied.delete(call);
-      else if (this.#isMatched[call] === 0 && !this.#match(call, time)) return null;
+      if (unsatisfied.size > 0 && this.#drainFront(time + 1, time + 1, isLast)) {
+        unsatisfied.clear();
+      }
+      if (!isEnd) {
+        continue;
+      }
+      if (isEmpty.has(call)) {
+        unsatisfied.delete(call);
+      } else if (this.#isMatched[call] === 0 && !this.#match(call, time)) {
+        return null;
+      }
     }
     return this.#removed;
   }
@@ -167,7 +190,9 @@ class QueueMatcher {
       const insertion = copies.find((call) =>
         this.#drainFront(now, this.#input.calls[call]?.invoked ?? 0, usePending, removal),
       );
-      if (insertion === undefined) continue;
+      if (insertion === undefined) {
+        continue;
+      }
       this.#pair(insertion, removal);
       return true;
     }
@@ -183,14 +208,20 @@ class QueueMatcher {
     const chosen: (readonly [number, number])[] = [];
     const used = new Set([except]);
     const before = this.#queued.open(now, time);
-    if (before.length === maxOpenCalls) return false;
+    if (before.length === maxOpenCalls) {
+      return false;
+    }
     for (const insertion of before) {
       const removal = this.#findRemoval(insertion, now, usePending, used);
-      if (removal < 0) return false;
+      if (removal < 0) {
+        return false;
+      }
       chosen.push([insertion, removal]);
       used.add(removal);
     }
-    for (const [insertion, removal] of chosen) this.#pair(insertion, removal);
+    for (const [insertion, removal] of chosen) {
+      this.#pair(insertion, removal);
+    }
     return true;
   }
 
@@ -203,7 +234,9 @@ class QueueMatcher {
 
   #pair(insertion: number, removal: number): void {
     // Do not record the match if the removal's result is unknown, because the checker assigns such removals later.
-    if (this.#input.calls[removal]?.action.f === 'remove') this.#removed[insertion] = removal;
+    if (this.#input.calls[removal]?.action.f === 'remove') {
+      this.#removed[insertion] = removal;
+    }
     this.#isMatched[insertion] = 1;
     this.#isMatched[removal] = 1;
   }

@@ -11,7 +11,9 @@ import { callsOnElements, computeIntervals, type ElementIntervals, findCover } f
  */
 export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck): Decision<ContainerAction> | null {
   const intervals = computeIntervals(problem);
-  if (intervals?.kind !== 'intervals') return intervals;
+  if (intervals?.kind !== 'intervals') {
+    return intervals;
+  }
   checkBudget();
   const assigned = assignPendingRemovals(problem, intervals);
   checkBudget();
@@ -29,7 +31,9 @@ export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck)
  * first.
  */
 function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIntervals): ElementIntervals {
-  if (intervals.pendingRemovals.length === 0) return intervals;
+  if (intervals.pendingRemovals.length === 0) {
+    return intervals;
+  }
   const { removal, maxInsert, minInsert, maxRemove, infinity, pendingRemovals, emptyRemovals } = intervals;
   const first = Int32Array.from(intervals.minRemove);
   const assigned = Int32Array.from(removal);
@@ -40,7 +44,9 @@ function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIn
     by: calls[call]?.completed ?? infinity,
   }));
   removal.forEach((call, value) => {
-    if (call >= 0) deadlines.push({ after: minInsert[value]!, by: maxRemove[value]! });
+    if (call >= 0) {
+      deadlines.push({ after: minInsert[value]!, by: maxRemove[value]! });
+    }
   });
   deadlines.sort((a, b) => b.after - a.after);
   const unremoved = [...removal.keys()].filter((value) => removal[value]! < 0);
@@ -52,7 +58,9 @@ function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIn
     for (; (deadlines[next]?.after ?? -1) > maxInsert[value]!; next++) {
       earliest = Math.min(earliest, deadlines[next]?.by ?? infinity);
     }
-    if (earliest < infinity) due.push({ value, by: earliest });
+    if (earliest < infinity) {
+      due.push({ value, by: earliest });
+    }
   }
   due.sort((a, b) => a.by - b.by || maxInsert[a.value]! - maxInsert[b.value]!);
   due.slice(0, pendingRemovals.length).forEach(({ value }, index) => {
@@ -78,8 +86,12 @@ function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, valu
   let nextInsert = 0;
   let nextRemove = 0;
   for (let index = 0; index < sequence.length; index++) {
-    while (done[byInsertTime[nextInsert]!] === 1) nextInsert++;
-    while (nextRemove < removals.length && done[removals[nextRemove]!] === 1) nextRemove++;
+    while (done[byInsertTime[nextInsert]!] === 1) {
+      nextInsert++;
+    }
+    while (nextRemove < removals.length && done[removals[nextRemove]!] === 1) {
+      nextRemove++;
+    }
     const incoming = byInsertTime[nextInsert]!;
     const outgoing = nextRemove < removals.length ? removals[nextRemove]! : incoming;
     // Among the remaining values, `incoming` has the earliest deadline for entering the queue, and `outgoing` has the earliest deadline for leaving
@@ -149,7 +161,9 @@ function proveNonEmpty(
   empty: number | undefined,
 ): Decision<ContainerAction> | null {
   const call = problem.calls[empty ?? -1];
-  if (empty === undefined || call === undefined) return null;
+  if (empty === undefined || call === undefined) {
+    return null;
+  }
   const starts = intervals.maxInsert.map((moment) => moment + 1);
   const ends = intervals.minRemove.map((moment) => moment - 1);
   const cover = findCover(call.invoked + 1, call.completed, starts, ends);
@@ -167,9 +181,13 @@ function suffixMinima(length: number, momentAt: (index: number) => number, last:
 function sortedBy(count: number, keys: Int32Array): Int32Array {
   const span = 0x2_000_000;
   const sorted = new Float64Array(count);
-  for (let value = 0; value < count; value++) sorted[value] = keys[value]! * span + value;
+  for (let value = 0; value < count; value++) {
+    sorted[value] = keys[value]! * span + value;
+  }
   sorted.sort();
   const values = new Int32Array(count);
-  for (let index = 0; index < count; index++) values[index] = sorted[index]! % span;
+  for (let index = 0; index < count; index++) {
+    values[index] = sorted[index]! % span;
+  }
   return values;
 }

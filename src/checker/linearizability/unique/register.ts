@@ -19,15 +19,23 @@ export function decideRegister(
   problem: Problem<string, RegisterAction>,
   checkBudget: BudgetCheck,
 ): Decision<RegisterAction> | null {
-  if (!areCompletedCallsRequired(problem.calls)) return null;
+  if (!areCompletedCallsRequired(problem.calls)) {
+    return null;
+  }
   const blocks = Blocks.of(problem);
-  if (blocks === null) return null;
+  if (blocks === null) {
+    return null;
+  }
   checkBudget();
   const impossibleRead = blocks.findImpossibleRead();
-  if (impossibleRead !== null) return { kind: 'contradiction', items: selectCalls(problem, impossibleRead) };
+  if (impossibleRead !== null) {
+    return { kind: 'contradiction', items: selectCalls(problem, impossibleRead) };
+  }
   const conflict = blocks.orderZones();
   checkBudget();
-  if (conflict !== null) return { kind: 'contradiction', items: selectCalls(problem, conflict) };
+  if (conflict !== null) {
+    return { kind: 'contradiction', items: selectCalls(problem, conflict) };
+  }
   return { kind: 'linearizable', order: blocks.order() };
 }
 
@@ -62,7 +70,9 @@ class Blocks {
     this.#end = new Float64Array(write.length).fill(Number.POSITIVE_INFINITY);
     this.#begin = new Float64Array(write.length).fill(-2);
     this.#end[0] = -1;
-    for (let call = 0; call < calls.length; call++) this.#extend(block[call]!, call);
+    for (let call = 0; call < calls.length; call++) {
+      this.#extend(block[call]!, call);
+    }
   }
 
   /** Groups the calls into blocks. Returns null if there is a cas, or if any value that was read was written twice. */
@@ -70,23 +80,33 @@ class Blocks {
     const byValue = new Map<string, number>([[initial, 0]]);
     let initialRead = false;
     for (const { action } of calls) {
-      if (action.f === 'cas' || action.f === 'differs') return null;
-      if (action.f !== 'read') continue;
-      if (action.value === initial) initialRead = true;
-      else if (!byValue.has(action.value)) byValue.set(action.value, byValue.size);
+      if (action.f === 'cas' || action.f === 'differs') {
+        return null;
+      }
+      if (action.f !== 'read') {
+        continue;
+      }
+      if (action.value === initial) {
+        initialRead = true;
+      } else if (!byValue.has(action.value)) {
+        byValue.set(action.value, byValue.size);
+      }
     }
     const observed = byValue.size;
     const block = new Int32Array(calls.length);
     const writes: number[] = new Array(observed).fill(-1);
     for (const [call, { action, required }] of calls.entries()) {
-      if (action.f === 'cas' || action.f === 'differs') return null;
+      if (action.f === 'cas' || action.f === 'differs') {
+        return null;
+      }
       const id = byValue.get(action.value);
       if (action.f === 'read') {
         block[call] = id!;
       } else if (id === undefined || (id === 0 && !initialRead)) {
         block[call] = required ? writes.push(call) - 1 : -1;
-      } else if (id === 0 || writes[id] !== -1) return null;
-      else {
+      } else if (id === 0 || writes[id] !== -1) {
+        return null;
+      } else {
         block[call] = id;
         writes[id] = call;
       }
@@ -105,7 +125,9 @@ class Blocks {
       const write = this.#write[block]!;
       const first = this.#firstToEnd[block]!;
       const end = this.#end[block]!;
-      if (end > earliest || (write >= 0 && end > (this.#calls[write]?.invoked ?? 0))) continue;
+      if (end > earliest || (write >= 0 && end > (this.#calls[write]?.invoked ?? 0))) {
+        continue;
+      }
       result = write < 0 ? [first] : [first, write];
       earliest = end;
     }
@@ -115,12 +137,18 @@ class Blocks {
   /** Orders the writes in time, each followed by the reads of its value. Returns null on success, or the conflicting calls if that is impossible. */
   orderZones(): number[] | null {
     const forward: number[] = [];
-    for (let block = 0; block < this.#count; block++) if (this.#isForward(block)) forward.push(block);
+    for (let block = 0; block < this.#count; block++) {
+      if (this.#isForward(block)) {
+        forward.push(block);
+      }
+    }
     const starts = sortedBy(forward, (block) => this.#end[block]!);
     for (let index = 1; index < starts.length; index++) {
       const previous = blockOf(starts[index - 1]);
       const next = blockOf(starts[index]);
-      if (this.#begin[previous]! > this.#end[next]!) return this.#boundaryCalls(previous, next);
+      if (this.#begin[previous]! > this.#end[next]!) {
+        return this.#boundaryCalls(previous, next);
+      }
     }
     const zones = Int32Array.from(starts, blockOf);
     const sortKeys = new Float64Array(this.#count);
@@ -131,7 +159,9 @@ class Blocks {
       if (!this.#isForward(block)) {
         const enclosing = this.#lastZoneBefore(zones, begin);
         const zoneEnd = enclosing < 0 ? -1 : this.#begin[enclosing]!;
-        if (zoneEnd > end) return this.#boundaryCalls(enclosing, block);
+        if (zoneEnd > end) {
+          return this.#boundaryCalls(enclosing, block);
+        }
         // This block can take effect at any point from `begin` to `end`. If the register must still hold another block's value at `begin`, place this
         // block as soon as that is no longer so.
         time = zoneEnd > begin ? 2 * zoneEnd + 1 : 2 * begin;
@@ -145,9 +175,15 @@ class Blocks {
   /** Returns all calls in order, block by block. Within a block, the write comes first, followed by the reads in invocation order. */
   order(): Int32Array {
     const calls = new IntList(this.#block.length);
-    for (const write of this.#write) if (write >= 0) calls.push(write);
+    for (const write of this.#write) {
+      if (write >= 0) {
+        calls.push(write);
+      }
+    }
     this.#block.forEach((block, call) => {
-      if (block >= 0 && this.#write[block] !== call) calls.push(call);
+      if (block >= 0 && this.#write[block] !== call) {
+        calls.push(call);
+      }
     });
     const blocks = calls.view().map((call) => this.#block[call]!);
     const { starts, edges: members } = buildGraph(this.#count, blocks, calls.view());
@@ -155,13 +191,17 @@ class Blocks {
     let length = 0;
     for (const key of this.#sorted) {
       const block = blockOf(key);
-      for (let i = starts[block]!; i < starts[block + 1]!; i++) order[length++] = members[i]!;
+      for (let i = starts[block]!; i < starts[block + 1]!; i++) {
+        order[length++] = members[i]!;
+      }
     }
     return order;
   }
 
   #extend(block: number, call: number): void {
-    if (block < 0) return;
+    if (block < 0) {
+      return;
+    }
     const { invoked, completed } = this.#calls[call]!;
     if (completed < this.#end[block]!) {
       this.#end[block] = completed;

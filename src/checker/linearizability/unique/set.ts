@@ -8,16 +8,19 @@ import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
  */
 export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: BudgetCheck): Decision<SetAction> | null {
   const { calls, initial, model } = problem;
-  if (!areCompletedCallsRequired(calls) || model.step(initial, { f: 'read', elements: [], total: 0 }).length === 0)
+  if (!areCompletedCallsRequired(calls) || model.step(initial, { f: 'read', elements: [], total: 0 }).length === 0) {
     return null;
+  }
   const byElement = new Map<string, number>();
   const inserts: number[] = [];
   const elements: string[] = [];
   const reads: number[] = [];
   for (const [call, { action }] of calls.entries()) {
-    if (action.f === 'read') reads.push(call);
-    else if (action.f !== 'add' || action.changed !== null || byElement.has(action.element)) return null;
-    else {
+    if (action.f === 'read') {
+      reads.push(call);
+    } else if (action.f !== 'add' || action.changed !== null || byElement.has(action.element)) {
+      return null;
+    } else {
       byElement.set(action.element, inserts.push(call) - 1);
       elements.push(action.element);
     }
@@ -47,7 +50,9 @@ export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: Bud
         };
       }
       if (firstSeen[value] !== reads.length) {
-        if (element === previous) return contradiction([call], [value]);
+        if (element === previous) {
+          return contradiction([call], [value]);
+        }
         seenCount++;
       } else {
         firstSeen[value] = index;
@@ -56,7 +61,9 @@ export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: Bud
       previous = element;
     }
     const before = valueOrder.length - (elementsRead(call).length - seenCount);
-    if (seenCount === before) continue;
+    if (seenCount === before) {
+      continue;
+    }
     // This read is missing an element that a read of equal or smaller size returned. Elements are never removed, so of any two reads, one must be a
     // subset of the other. These two reads therefore contradict each other.
     const present = new Set(elementsRead(call));
@@ -69,17 +76,25 @@ export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: Bud
   }
   // Sort the elements by the first read that returned them, and then by when their adds were invoked.
   valueOrder.sort((a, b) => firstSeen[a]! - firstSeen[b]! || a - b);
-  for (let value = 0; value < inserts.length; value++) if (firstSeen[value] === reads.length) valueOrder.push(value);
+  for (let value = 0; value < inserts.length; value++) {
+    if (firstSeen[value] === reads.length) {
+      valueOrder.push(value);
+    }
+  }
   const growOnly: GrowOnlyHistory = { inserts: Int32Array.from(inserts), firstSeen, reads };
   const arrangement = orderByReads(calls, growOnly, valueOrder);
-  if (arrangement.kind === 'order') return { kind: 'linearizable', order: arrangement.order };
+  if (arrangement.kind === 'order') {
+    return { kind: 'linearizable', order: arrangement.order };
+  }
   return contradiction(arrangement.calls, arrangement.values);
 }
 
 /** Restricts a read's result to the elements in `texts`. Other calls are returned unchanged. */
 function restrictRead({ id, call }: CallRef<SetAction>, texts: readonly string[]): CallRef<SetAction> {
   const { action } = call;
-  if (action.f !== 'read') return { id, call };
+  if (action.f !== 'read') {
+    return { id, call };
+  }
   const elements = action.elements.filter((element) => texts.includes(element));
   return { id, call: { ...call, action: { f: 'read', elements, total: action.total } } };
 }

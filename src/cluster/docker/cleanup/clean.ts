@@ -18,8 +18,11 @@ export async function cleanDocker(options: { readonly all?: boolean } = {}): Pro
   for (const cluster of await findClusters(engine)) {
     const reason = options.all ? null : reasonToKeep(cluster);
     const keep = (message: string): void => void kept.push({ run: cluster.run, reason: message });
-    if (reason === null) removed.push(...(await removeCluster(engine, cluster.id, keep)));
-    else keep(reason);
+    if (reason === null) {
+      removed.push(...(await removeCluster(engine, cluster.id, keep)));
+    } else {
+      keep(reason);
+    }
   }
   return { removed, kept };
 }
@@ -47,7 +50,9 @@ function reasonToKeep(cluster: FoundCluster): string | null {
       return null;
     case 'unknown':
       // Agents exit with their controller, so a running agent proves that the remote controller is alive.
-      if (cluster.hasRunningAgent) return `the cluster's agents are running, so its controller (${owner}) is alive`;
+      if (cluster.hasRunningAgent) {
+        return `the cluster's agents are running, so its controller (${owner}) is alive`;
+      }
       return Date.now() - cluster.createdMs < startupGraceMs ? `its controller (${owner}) may be starting it` : null;
   }
 }
@@ -71,8 +76,12 @@ async function findClusters({ docker }: Engine): Promise<FoundCluster[]> {
   };
   for (const { Labels, State } of containers) {
     const cluster = getCluster(Labels);
-    if (Labels[labelNames.role] === 'agent' && State === 'running') cluster.hasRunningAgent = true;
+    if (Labels[labelNames.role] === 'agent' && State === 'running') {
+      cluster.hasRunningAgent = true;
+    }
   }
-  for (const { Labels } of networks) getCluster(Labels ?? {});
+  for (const { Labels } of networks) {
+    getCluster(Labels ?? {});
+  }
   return [...clustersById.values()];
 }

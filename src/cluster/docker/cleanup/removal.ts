@@ -41,7 +41,9 @@ async function removeResources(
   for (;;) {
     const containers = await docker.listContainers({ all: true, filters });
     const networks = containers.length > 0 ? [] : await docker.listNetworks({ filters });
-    if (containers.length === 0 && networks.length === 0) return [...removed.values()];
+    if (containers.length === 0 && networks.length === 0) {
+      return [...removed.values()];
+    }
     emptyDeadline = containers.length > 0 ? null : (emptyDeadline ?? loadScaledDeadline(emptyNetworkTimeoutMs));
     if (emptyDeadline?.isExpired() && engineMessage(lastError).includes('has active endpoints')) {
       for (const { Id, Name } of networks) {
@@ -67,9 +69,14 @@ async function removeResources(
         ? docker.getNetwork(Id).remove()
         : docker.getContainer(Id).remove({ force: true, v: true });
     });
-    for (const result of await Promise.allSettled(removals))
-      if (result.status === 'rejected' && engineStatus(result.reason) !== 404) lastError = result.reason;
-    if (containers.length > 0 || lastError !== undefined) await sleep(retryDelayMs);
+    for (const result of await Promise.allSettled(removals)) {
+      if (result.status === 'rejected' && engineStatus(result.reason) !== 404) {
+        lastError = result.reason;
+      }
+    }
+    if (containers.length > 0 || lastError !== undefined) {
+      await sleep(retryDelayMs);
+    }
   }
 }
 
@@ -82,7 +89,9 @@ export async function removeCluster(
   try {
     return await withEngineTimeout(engineTimeoutMs, removeResources(docker, clusterId, log));
   } catch (cause) {
-    if (cause instanceof ChaosError) throw cause;
+    if (cause instanceof ChaosError) {
+      throw cause;
+    }
     throw new ChaosError('not-removed', `the Docker engine at ${address}: ${engineMessage(cause)}`, { remedy, cause });
   }
 }

@@ -156,13 +156,17 @@ export class ComposeAgent implements AgentLink {
    */
   attach(): Promise<void> {
     return this.#enqueue(async () => {
-      if (this.#isClosed) return;
+      if (this.#isClosed) {
+        return;
+      }
       this.addresses = await addressesOf(this.#docker, this.#service, this.#network);
       this.#lastAddress = this.address;
       if (!(await this.#hasAgent())) {
         // The old agent may still be running, just too busy to respond. Stop it first to free its port.
         await this.#agent.then((agent) => agent.close()).catch(() => undefined);
-        if (this.#isClosed) return;
+        if (this.#isClosed) {
+          return;
+        }
         this.#agent = this.#startAgent();
       } else if (hasSidecar(this.#service) && this.#lifecycle.startCount > this.#startCountAtAttach) {
         this.#agent = this.#replaceAgent(await this.#agent);
@@ -171,7 +175,9 @@ export class ComposeAgent implements AgentLink {
       // updated while the new one starts.
       this.#request.onRestart(this.#service.name).catch(() => undefined);
       const agent = await this.#agent;
-      if (this.#isClosed) await agent.close();
+      if (this.#isClosed) {
+        await agent.close();
+      }
     });
   }
 
@@ -193,8 +199,9 @@ export class ComposeAgent implements AgentLink {
       return next;
     } catch (thrown) {
       await next?.close();
-      if (!(await this.#isRunning()) || !this.#lifecycle.alive || this.#lifecycle.startCount > startCount)
+      if (!(await this.#isRunning()) || !this.#lifecycle.alive || this.#lifecycle.startCount > startCount) {
         return previous;
+      }
       await previous.close();
       throw thrown;
     }
@@ -221,8 +228,9 @@ export class ComposeAgent implements AgentLink {
     try {
       const isStaleAgent =
         hasSidecar(this.#service) && (!this.#lifecycle.alive || this.#lifecycle.startCount > this.#startCountAtAttach);
-      if (isStaleAgent && !diskOperations.includes(op))
+      if (isStaleAgent && !diskOperations.includes(op)) {
         throw new ChaosError('agent-lost', `the agent of ${this.#service.name} is stale: its container has exited`);
+      }
       return await (await this.#agent).request(op, params);
     } catch (thrown) {
       return this.#retryWithNewAgent(thrown, fallbackResults[op] as AgentCalls[Op]['result'] | undefined, (agent) =>
@@ -243,9 +251,13 @@ export class ComposeAgent implements AgentLink {
   ): Promise<T> {
     let lastError = firstError;
     for (let attempt = 1; attempt <= maxAttempts; attempt++) {
-      if (this.#isClosed) break;
+      if (this.#isClosed) {
+        break;
+      }
       if (!(await this.#isRunning())) {
-        if (fallback === undefined) break;
+        if (fallback === undefined) {
+          break;
+        }
         return fallback;
       }
       try {
@@ -267,11 +279,15 @@ export class ComposeAgent implements AgentLink {
       await this.#docker.getContainer(this.#service.id).kill({ signal });
       return 1;
     } catch (thrown) {
-      if (engineStatus(thrown) === notRunningStatus) return 0;
+      if (engineStatus(thrown) === notRunningStatus) {
+        return 0;
+      }
       // A busy engine may report an error even though it killed the container. So the kill counts as successful if the container has stopped or
       // restarted since the request.
       const hasExited = !this.#lifecycle.alive || this.#lifecycle.startCount > startCount || !(await this.#isRunning());
-      if (!hasExited) throw thrown;
+      if (!hasExited) {
+        throw thrown;
+      }
       return 1;
     }
   }
@@ -290,7 +306,9 @@ export class ComposeAgent implements AgentLink {
       try {
         return await this.request('observe', target);
       } catch (thrown) {
-        if (await this.#isRunning()) throw thrown;
+        if (await this.#isRunning()) {
+          throw thrown;
+        }
       }
     }
     return { process: null, connection: await tryConnection(target.address, target.port, target.waitMs) };

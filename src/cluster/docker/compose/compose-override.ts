@@ -40,7 +40,9 @@ export async function requireLauncher(
   const { launcher } = present(launches[0], 'at least one container must not be a replica');
   const version = createHash('sha256').update(agentImage.id).update(launcher).digest('hex').slice(0, 16);
   const outdated = nonReplicas.filter(({ labels }) => labels[labelNames.launcher] !== version);
-  if (outdated.length === 0) return;
+  if (outdated.length === 0) {
+    return;
+  }
 
   const { directory, command } = composeProject(present(outdated[0], 'at least one container must need a restart'));
   const overridePath = join(directory, overrideName);

@@ -55,7 +55,9 @@ export async function findServices(
   return services.map((service) => {
     const containers = running.filter(({ Labels }) => matchesNode(service, Labels));
     const [container] = containers;
-    if (container === undefined) throw missingServiceError(service, project, running, allContainers);
+    if (container === undefined) {
+      throw missingServiceError(service, project, running, allContainers);
+    }
     if (containers.length > 1) {
       const names = containers.map(({ Labels }) => `'${service}-${Labels[numberLabel]}'`).sort();
       throw serviceError(service, `has ${containers.length} containers`, `List each replica: ${names.join(', ')}.`);
@@ -105,8 +107,9 @@ export async function clientNetworks(
   return new Map(
     attachments.map(({ name, networks }) => {
       const [largestNetwork] = networks.toSorted((a, b) => memberCount(b) - memberCount(a));
-      if (largestNetwork !== undefined && (memberCount(largestNetwork) > 1 || attachments.length === 1))
+      if (largestNetwork !== undefined && (memberCount(largestNetwork) > 1 || attachments.length === 1)) {
         return [name, largestNetwork];
+      }
       throw serviceError(name, 'shares no network with other nodes', 'Add it to a common network.');
     }),
   );
@@ -118,8 +121,9 @@ function rejectSharedNamespaces(container: ServiceContainer, { NetworkMode = '',
     const remedy = 'Partitions would also affect other processes: remove network_mode.';
     throw serviceError(service, `uses the network mode ${NetworkMode}`, remedy);
   }
-  if (PidMode && !hasSidecar(container))
+  if (PidMode && !hasSidecar(container)) {
     throw serviceError(service, `uses the PID mode ${PidMode}`, 'Faults would affect other processes: remove pid.');
+  }
 }
 
 /** Returns a container's current address on each of its networks. Rejects if it has no address on the client network. */
@@ -163,8 +167,12 @@ async function ensureRunning(container: Docker.Container): Promise<void> {
   const { Paused, Running } = (await container.inspect()).State;
   // Only unpause and start the container. Do not send it a signal such as SIGCONT: the engine would treat that as a stop request and disable the
   // container's restart policy.
-  if (Paused) await changeState(container, 'unpause');
-  if (!Running) await changeState(container, 'start');
+  if (Paused) {
+    await changeState(container, 'unpause');
+  }
+  if (!Running) {
+    await changeState(container, 'start');
+  }
 }
 
 function missingServiceError(

@@ -45,7 +45,9 @@ export class AgentClockFaults implements ClockFaults {
   /** Reapplies a node's clock shifts after its agent has been replaced. */
   async reapply(node: string): Promise<void> {
     const shifts = this.#shifts.get(node);
-    if (shifts === undefined && !this.#postponed.has(node)) return;
+    if (shifts === undefined && !this.#postponed.has(node)) {
+      return;
+    }
     // The restarted process has already read the real monotonic clock. Restore only that clock's rate, because restoring its offset would make it jump.
     if (shifts !== undefined && this.#startCounts.get(node) !== this.#podOf(node).lifecycle.startCount) {
       this.#shifts.set(node, { ...shifts, monotonic: unshiftedClocks.monotonic });
@@ -59,9 +61,13 @@ export class AgentClockFaults implements ClockFaults {
       [...new Set([...this.#shifts.keys(), ...this.#postponed.keys()])].map(async (node) => {
         this.#postponed.delete(node);
         const { wall } = this.#shifts.get(node) ?? unshiftedClocks;
-        if (wall.drift !== 0) await this.#change(node, { rate: 1 });
+        if (wall.drift !== 0) {
+          await this.#change(node, { rate: 1 });
+        }
         const aheadNs = this.#shifts.get(node)?.wall.offsetNs ?? 0;
-        if (aheadNs !== 0) await this.#change(node, { jumpMs: -aheadNs / 1e6 });
+        if (aheadNs !== 0) {
+          await this.#change(node, { jumpMs: -aheadNs / 1e6 });
+        }
         await this.#rejectAbsoluteWaits(node, 0);
       }),
     );
@@ -81,8 +87,12 @@ export class AgentClockFaults implements ClockFaults {
         });
       } catch (error) {
         const code = error instanceof ChaosError ? error.code : null;
-        if (code === 'agent-lost' && !lifecycle.alive) return void this.#postponed.set(node, change);
-        if (code !== 'clock-in-use' || attempt === maxAttempts) throw error;
+        if (code === 'agent-lost' && !lifecycle.alive) {
+          return void this.#postponed.set(node, change);
+        }
+        if (code !== 'clock-in-use' || attempt === maxAttempts) {
+          throw error;
+        }
         // The node must run for a moment, so that its thread leaves the clock function.
         await sleep(10 * attempt);
       }
@@ -91,7 +101,9 @@ export class AgentClockFaults implements ClockFaults {
 
   async #rejectAbsoluteWaits(node: string, durationMs: number): Promise<void> {
     const wait = await this.#podOf(node).link.request('uncorrectedWait', { watchMs: durationMs });
-    if (wait === null) return;
+    if (wait === null) {
+      return;
+    }
     throw new ChaosError(
       'uncorrected-wait',
       `cannot inject clock faults into ${node}: it waits with an absolute timeout (${wait}), which injected clock skew could make hang`,

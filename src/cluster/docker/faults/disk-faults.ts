@@ -34,7 +34,9 @@ export class AgentDiskFaults implements DiskFaults {
 
   async flipBit(fault: string, node: string, relativeOffset: number, bit: number): Promise<FlippedBit | null> {
     const flipped = await this.#linkOf(node).request('flipBit', { relativeOffset, bit });
-    if (flipped === null) return null;
+    if (flipped === null) {
+      return null;
+    }
     this.#activeFaults.set(fault, { node, change: { kind: 'flipped', ...flipped } });
     this.#nodesWithBitFlip.add(node);
     return flipped;
@@ -45,16 +47,23 @@ export class AgentDiskFaults implements DiskFaults {
     const isFlipped = [...this.#activeFaults.values()].some(
       (entry) => entry.node === node && entry.change.kind === 'flipped',
     );
-    if (isFlipped) this.#nodesWithBitFlip.add(node);
+    if (isFlipped) {
+      this.#nodesWithBitFlip.add(node);
+    }
   }
 
   async heal(fault: string): Promise<void> {
     const entry = this.#activeFaults.get(fault);
-    if (entry === undefined) return;
+    if (entry === undefined) {
+      return;
+    }
     this.#activeFaults.delete(fault);
     const { node, change } = entry;
-    if (change.kind === 'flipped') await this.#linkOf(node).request('flipBack', change);
-    else await this.#apply(node);
+    if (change.kind === 'flipped') {
+      await this.#linkOf(node).request('flipBack', change);
+    } else {
+      await this.#apply(node);
+    }
   }
 
   async counters(node: string): Promise<DiskCounters> {
@@ -76,7 +85,9 @@ export class AgentDiskFaults implements DiskFaults {
   }
 
   async healAll(): Promise<void> {
-    for (const fault of [...this.#activeFaults.keys()]) await this.heal(fault);
+    for (const fault of [...this.#activeFaults.keys()]) {
+      await this.heal(fault);
+    }
   }
 
   /**
@@ -87,7 +98,9 @@ export class AgentDiskFaults implements DiskFaults {
    */
   async faultStateAtExit(node: string): Promise<'active' | 'healed' | null> {
     const hadBitFlip = this.#nodesWithBitFlip.delete(node);
-    if ([...this.#activeFaults.values()].some((entry) => entry.node === node)) return 'active';
+    if ([...this.#activeFaults.values()].some((entry) => entry.node === node)) {
+      return 'active';
+    }
     const { errorsSinceStart } = await this.#linkOf(node).request('diskReport', {});
     return errorsSinceStart > 0 || hadBitFlip ? 'healed' : null;
   }

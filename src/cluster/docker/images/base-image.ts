@@ -41,9 +41,13 @@ export async function baseImage(
   }
   const localReference = localBaseReference();
   const cached = (await findImage(docker, defaultBase)) ?? (await findImage(docker, localReference));
-  if (cached !== null) return cached;
+  if (cached !== null) {
+    return cached;
+  }
   const pullFailure = await pull(docker, defaultBase);
-  if (pullFailure === null) return requireImage(docker, defaultBase);
+  if (pullFailure === null) {
+    return requireImage(docker, defaultBase);
+  }
   log(`cannot pull ${defaultBase} (${pullFailure}): building a base image with mmdebstrap`);
   await buildBaseImage(docker, localReference).catch((thrown: unknown) => {
     throw noBaseImageError(asChaosError(thrown, 'mmdebstrap').message, pullFailure);
@@ -54,12 +58,18 @@ export async function baseImage(
 /** Finds an image in the engine, or pulls it from a registry. Rejects with `no-image` if both fail. */
 export async function ensureImage(docker: Docker, reference: string, log: (line: string) => void): Promise<BaseImage> {
   const cached = await findImage(docker, reference);
-  if (cached !== null) return cached;
+  if (cached !== null) {
+    return cached;
+  }
   log(`pulling the image ${reference}`);
   const pullFailure = await pull(docker, reference);
-  if (pullFailure === null) return requireImage(docker, reference);
+  if (pullFailure === null) {
+    return requireImage(docker, reference);
+  }
   const withLogin = await pullWithLogin(docker, reference);
-  if (withLogin !== null) return withLogin;
+  if (withLogin !== null) {
+    return withLogin;
+  }
   throw new ChaosError('no-image', `image ${reference} not found locally, and pull failed: ${pullFailure}`, {
     remedy: 'Check the image name and access to the registry, or load the image with `docker load`.',
   });
@@ -91,8 +101,9 @@ function localBaseReference(): string {
 
 async function requireImage(docker: Docker, reference: string): Promise<BaseImage> {
   const image = await findImage(docker, reference);
-  if (image === null)
+  if (image === null) {
     throw new ChaosError('no-base-image', `the image ${reference} has disappeared from the Docker engine`);
+  }
   return image;
 }
 
@@ -179,8 +190,11 @@ function run(command: string, args: readonly string[]): Promise<void> {
     child.on('error', reject);
     child.on('close', (status) => {
       const lastLines = stderrTail.trim().split('\n').slice(-3).join('; ');
-      if (status === 0) resolve();
-      else reject(new Error(`${command} exited with code ${status}: ${lastLines}`));
+      if (status === 0) {
+        resolve();
+      } else {
+        reject(new Error(`${command} exited with code ${status}: ${lastLines}`));
+      }
     });
   });
 }

@@ -67,8 +67,12 @@ async function* readEntries(context: BuildContext): AsyncGenerator<Entry> {
 }
 
 async function readEntry(name: string, file: ContextFile): Promise<Entry> {
-  if ('text' in file) return { name, type: 'file', mode: 0o644, bytes: Buffer.from(file.text) };
-  if ('link' in file) return { name, type: 'symlink', mode: 0o777, linkname: file.link, bytes: Buffer.alloc(0) };
+  if ('text' in file) {
+    return { name, type: 'file', mode: 0o644, bytes: Buffer.from(file.text) };
+  }
+  if ('link' in file) {
+    return { name, type: 'symlink', mode: 0o777, linkname: file.link, bytes: Buffer.alloc(0) };
+  }
   const [{ mode }, bytes] = await Promise.all([stat(file.source), readFile(file.source)]);
   // Keep only the execute bit, because the other permission bits depend on how the file was copied to this machine.
   return { name, type: 'file', mode: (mode & 0o100) === 0 ? 0o644 : 0o755, bytes };
@@ -82,7 +86,9 @@ export async function listFiles(source: string, contextPath: string): Promise<re
   const stats = await stat(source).catch((cause: unknown) => {
     throw notBuiltError(source, cause);
   });
-  if (!stats.isDirectory()) return [[contextPath, { source }]];
+  if (!stats.isDirectory()) {
+    return [[contextPath, { source }]];
+  }
   const entries = await readdir(source, { recursive: true, withFileTypes: true });
   const copied = entries.filter((entry) => entry.isFile() || entry.isSymbolicLink());
   return Promise.all(

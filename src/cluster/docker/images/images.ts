@@ -52,7 +52,9 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const upgradeTo = administration?.upgradeTo;
   const imageFor = async (system: SystemDefinition): Promise<BaseImage | null> => {
     const source = imageOf(system, options.systemOptions ?? {});
-    if (source !== undefined) return builder.nodeImage(system.name, source);
+    if (source !== undefined) {
+      return builder.nodeImage(system.name, source);
+    }
     const program = present(system.program, 'a system must have an image or a program');
     return builder.image(imageName(system.name), await programContext(program));
   };
@@ -108,16 +110,24 @@ class ImageBuilder {
   }
 
   async nodeImage(system: string, image: ImageSource): Promise<BaseImage | null> {
-    if (typeof image === 'string') return ensureImage(this.#docker, image, this.#log);
+    if (typeof image === 'string') {
+      return ensureImage(this.#docker, image, this.#log);
+    }
     const name = imageName(system);
-    if ('conda' in image) return this.#condaImage(name, image);
-    if ('container' in image || 'compose' in image || 'kubernetes' in image) return null;
+    if ('conda' in image) {
+      return this.#condaImage(name, image);
+    }
+    if ('container' in image || 'compose' in image || 'kubernetes' in image) {
+      return null;
+    }
     if (!('dockerfile' in image)) {
       const lines = 'packages' in image ? debianLines(image.packages) : ['RUN mkdir -p /data'];
       return this.image(name, await databaseContext(lines, image));
     }
     const { dockerfile, context = dirname(dockerfile), buildArgs = {} } = image;
-    if (typeof context !== 'string') return this.image(name, await loadContext(dockerfile, context), buildArgs);
+    if (typeof context !== 'string') {
+      return this.image(name, await loadContext(dockerfile, context), buildArgs);
+    }
     // Always ask the engine to build this image, and rely on its build cache. Hashing the build context to detect changes would not work here,
     // because only the engine knows which files .dockerignore excludes.
     const reference = `${name}:latest`;
@@ -138,7 +148,9 @@ class ImageBuilder {
   ): Promise<BaseImage> {
     const reference = `${name}:${await contextDigest(context, JSON.stringify([this.#base.id, buildArgs]))}`;
     const existing = await findImage(this.#docker, reference);
-    if (existing !== null) return existing;
+    if (existing !== null) {
+      return existing;
+    }
     const files = new Map([...((await createFiles?.()) ?? []), ...context]);
     this.#log(`building the image ${reference} on ${this.#base.reference}`);
     await this.#build(reference, contextArchive(files), { dockerfile: 'Dockerfile', buildArgs });

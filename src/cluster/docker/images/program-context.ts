@@ -29,7 +29,9 @@ export async function programContext(program: string): Promise<BuildContext> {
       remedy: 'Add `!` exceptions to .dockerignore for the program and the files that it imports.',
     });
   }
-  if (isTypeScript(file)) compileFiles(compiler, filesByPath, dirname(file));
+  if (isTypeScript(file)) {
+    compileFiles(compiler, filesByPath, dirname(file));
+  }
   const root = commonAncestor(filesByPath.keys(), folder);
   const files = [...filesByPath].map(([path, copied]): [string, ContextFile] => {
     const contextPath = posixPath(root, path);
@@ -48,15 +50,21 @@ function compileFiles(compiler: TypeScriptCompiler, files: Map<string, ContextFi
   // This set grows during the loop.
   const paths = new Set([...compiler.importedFiles, ...[...files.keys()].filter(isSource)]);
   for (const path of paths) {
-    if (!isTypeScript(path) || !('source' in (files.get(path) ?? {}))) continue;
+    if (!isTypeScript(path) || !('source' in (files.get(path) ?? {}))) {
+      continue;
+    }
     try {
       const text = compiler.compile(path);
-      if (text !== null) files.set(path, { text });
+      if (text !== null) {
+        files.set(path, { text });
+      }
     } catch (error) {
       // Only a program that loads the file fails.
       files.set(path, { text: `throw new SyntaxError(${JSON.stringify((error as Error).message)});` });
     }
-    for (const imported of compiler.importedFiles) paths.add(imported);
+    for (const imported of compiler.importedFiles) {
+      paths.add(imported);
+    }
   }
 }
 
@@ -93,7 +101,11 @@ function programDockerfile(folder: string, program: string): string {
 /** Returns the deepest common ancestor of these paths, which becomes `/app` in the image. */
 function commonAncestor(paths: Iterable<string>, folder: string): string {
   let root = folder;
-  for (const path of paths) while (relative(root, path).startsWith(`..${sep}`)) root = dirname(root);
+  for (const path of paths) {
+    while (relative(root, path).startsWith(`..${sep}`)) {
+      root = dirname(root);
+    }
+  }
   // If the common ancestor is a `node_modules` folder, use its parent. Renaming the folder to `/app` would break imports between its packages,
   // because Node.js looks for them in a folder called `node_modules`.
   return basename(root) === 'node_modules' ? dirname(root) : root;
@@ -110,25 +122,39 @@ async function collectFiles(folder: string, otherPackages: readonly string[]): P
   const addDependencies = async (manifest: string): Promise<void> => {
     for (const name of await readDependencyNames(manifest)) {
       const installed = resolvePackage(dirname(manifest), name);
-      if (installed === null) continue;
+      if (installed === null) {
+        continue;
+      }
       const realPath = await realpath(installed);
-      if (realPath !== installed) filesByPath.set(installed, relativeSymlink(installed, realPath));
+      if (realPath !== installed) {
+        filesByPath.set(installed, relativeSymlink(installed, realPath));
+      }
       packages.add(realPath);
     }
   };
-  for (const parent of ancestorFolders(dirname(folder))) await addDependencies(join(parent, 'package.json'));
+  for (const parent of ancestorFolders(dirname(folder))) {
+    await addDependencies(join(parent, 'package.json'));
+  }
   const isIgnored = await readDockerignore(folder);
   for (const packageFolder of packages) {
-    if (filesByPath.has(join(packageFolder, 'package.json'))) continue;
+    if (filesByPath.has(join(packageFolder, 'package.json'))) {
+      continue;
+    }
     for await (const entry of walkFolder(packageFolder)) {
       const path = join(entry.parentPath, entry.name);
-      if (packageFolder === folder && isIgnored(posixPath(folder, path))) continue;
+      if (packageFolder === folder && isIgnored(posixPath(folder, path))) {
+        continue;
+      }
       filesByPath.set(
         path,
         entry.isFile() ? { source: path } : relativeSymlink(path, resolve(entry.parentPath, await readlink(path))),
       );
-      if (filesByPath.size > maxFiles) throw tooManyFilesError(folder);
-      if (entry.name === 'package.json') await addDependencies(path);
+      if (filesByPath.size > maxFiles) {
+        throw tooManyFilesError(folder);
+      }
+      if (entry.name === 'package.json') {
+        await addDependencies(path);
+      }
     }
   }
   return filesByPath;
@@ -144,9 +170,13 @@ const excludedFolders: ReadonlySet<string> = new Set(['.git', '.cache', '.vite']
 
 async function* walkFolder(folder: string): AsyncGenerator<Dirent> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
-    if (entry.isDirectory() && !excludedFolders.has(entry.name)) yield* walkFolder(join(folder, entry.name));
+    if (entry.isDirectory() && !excludedFolders.has(entry.name)) {
+      yield* walkFolder(join(folder, entry.name));
+    }
     // Skip `node_modules` if it is a symlink. Each package that the program needs from it gets its own symlink when the dependencies are resolved.
-    else if (entry.isFile() || (entry.isSymbolicLink() && entry.name !== 'node_modules')) yield entry;
+    else if (entry.isFile() || (entry.isSymbolicLink() && entry.name !== 'node_modules')) {
+      yield entry;
+    }
   }
 }
 
@@ -166,7 +196,9 @@ async function readDependencyNames(manifest: string): Promise<readonly string[]>
   const content: unknown = await readFile(manifest, 'utf8')
     .then(JSON.parse)
     .catch(() => null);
-  if (!isRecord(content)) return [];
+  if (!isRecord(content)) {
+    return [];
+  }
   const { dependencies, optionalDependencies, peerDependencies } = content;
   return [dependencies, optionalDependencies, peerDependencies].flatMap((section) =>
     isRecord(section) ? Object.keys(section) : [],

@@ -42,7 +42,9 @@ export class PostgresConnection {
     this.#clock = clock;
     this.#events = events;
     const closed = (): void => {
-      if (this.#isClosed) return;
+      if (this.#isClosed) {
+        return;
+      }
       this.#isClosed = true;
       socket.close();
       events.onClose();
@@ -62,22 +64,31 @@ export class PostgresConnection {
    */
   send(bytes: Uint8Array, isDeferred: boolean): void {
     const write = (): void => {
-      if (!this.#isClosed) this.#socket.write(bytes);
+      if (!this.#isClosed) {
+        this.#socket.write(bytes);
+      }
     };
-    if (isDeferred) this.#clock.setTimer(0, write);
-    else write();
+    if (isDeferred) {
+      this.#clock.setTimer(0, write);
+    } else {
+      write();
+    }
   }
 
   /** Terminates the session with an error. */
   endWithError(code: string, text: string): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed) {
+      return;
+    }
     this.#socket.write(encodeError('FATAL', code, text));
     this.end();
   }
 
   /** Terminates the session. */
   end(): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed) {
+      return;
+    }
     this.#socket.end();
     this.#isClosed = true;
     this.#events.onClose();
@@ -85,27 +96,38 @@ export class PostgresConnection {
 
   #onData(bytes: Uint8Array): void {
     this.#buffer = Buffer.concat([this.#buffer, bytes]);
-    while (!this.#hasStarted) if (!this.#readStartupMessage()) return;
+    while (!this.#hasStarted) {
+      if (!this.#readStartupMessage()) {
+        return;
+      }
+    }
     const { messages, rest } = splitMessages(this.#buffer);
     this.#buffer = rest;
-    for (const message of messages) this.#handleMessage(message);
+    for (const message of messages) {
+      this.#handleMessage(message);
+    }
   }
 
   /** Consumes a startup message, which has no type byte. Returns false if the message has not fully arrived yet. */
   #readStartupMessage(): boolean {
     const bytes = this.#buffer;
-    if (this.#isClosed || bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) return false;
+    if (this.#isClosed || bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) {
+      return false;
+    }
     const length = bytes.readInt32BE(0);
     const version = bytes.readInt32BE(4);
     this.#buffer = bytes.subarray(length);
-    if (version === requestCodes.tls || version === requestCodes.gss) this.#socket.write(Buffer.from('N'));
-    else if (version === requestCodes.cancel) this.#events.onCancel(bytes.readInt32BE(8));
-    else {
+    if (version === requestCodes.tls || version === requestCodes.gss) {
+      this.#socket.write(Buffer.from('N'));
+    } else if (version === requestCodes.cancel) {
+      this.#events.onCancel(bytes.readInt32BE(8));
+    } else {
       this.#hasStarted = true;
       const fields = bytes.toString('utf8', 8, length).split('\0');
       const parameters = new Map<string, string>();
-      for (let index = 0; index + 1 < fields.length && fields[index] !== ''; index += 2)
+      for (let index = 0; index + 1 < fields.length && fields[index] !== ''; index += 2) {
         parameters.set(fields[index] ?? '', fields[index + 1] ?? '');
+      }
       this.#events.onStartup(parameters);
     }
     return true;
@@ -120,7 +142,9 @@ export class PostgresConnection {
       return;
     }
     this.#request.push(request);
-    if (!requestEndTypes.includes(type)) return;
+    if (!requestEndTypes.includes(type)) {
+      return;
+    }
     if (type === 'Q' && isCopyFromStdin(readStrings(request, 1)[0] ?? '')) {
       // For `COPY ... FROM STDIN`, the client sends its data only after receiving `CopyInResponse`. Send that response from here, and hold back the
       // query until the data has arrived. The server then receives both together.

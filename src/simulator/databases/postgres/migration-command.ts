@@ -57,9 +57,13 @@ export async function dumpMigrated(
     host: request.name,
     content,
   };
-  if (!existsSync(job.cwd)) throw migrationError(command, `there is no folder ${job.cwd}`, 'Fix `cwd`.');
+  if (!existsSync(job.cwd)) {
+    throw migrationError(command, `there is no folder ${job.cwd}`, 'Fix `cwd`.');
+  }
   const cache = codeCacheFolder();
-  if (cache === null) throw migrationError(command, 'there is no private folder for its result', 'Set TMPDIR to one.');
+  if (cache === null) {
+    throw migrationError(command, 'there is no private folder for its result', 'Set TMPDIR to one.');
+  }
   const jobHash = createHash('sha256')
     .update(JSON.stringify([job, image]))
     .digest('hex');
@@ -69,9 +73,12 @@ export async function dumpMigrated(
   const lock = await awaitLock(folder);
   try {
     const cached = dumpFile();
-    if (existsSync(cached)) return { source: cached, sql: readFileSync(cached, 'utf8') };
-    if (image !== null && problemWith('container') !== null)
+    if (existsSync(cached)) {
+      return { source: cached, sql: readFileSync(cached, 'utf8') };
+    }
+    if (image !== null && problemWith('container') !== null) {
       throw migrationError(command, 'it needs a real server', 'Install PostgreSQL, or start Docker on this machine.');
+    }
     const dump = await PostgresInstance.dump(content, image, (address) => runCommand(job, address));
     // The project is hashed again, because the command may have built it.
     const migration = { source: dumpFile(), sql: dump.replace(unportableLine, '') };
@@ -85,8 +92,12 @@ export async function dumpMigrated(
 async function awaitLock(folder: string): Promise<DirectoryLock> {
   for (; ; await sleep(100)) {
     const outcome = await new Promise<Outcome<DirectoryLock>>((done) => lockDirectory(folder, done));
-    if (outcome.ok) return outcome.value;
-    if (outcome.error.code !== 'directory-in-use') throw outcome.error;
+    if (outcome.ok) {
+      return outcome.value;
+    }
+    if (outcome.error.code !== 'directory-in-use') {
+      throw outcome.error;
+    }
   }
 }
 
@@ -104,18 +115,28 @@ function hashProject(cwd: string): string {
 /** Follows symbolic links. `visited` has the real paths of the folders so far, because links may form a cycle. */
 function hashFolder(folder: string, hash: Hash, visited = new Set<string>()): Hash {
   const realPath = realpathSync(folder);
-  if (visited.has(realPath)) return hash.update(realPath);
+  if (visited.has(realPath)) {
+    return hash.update(realPath);
+  }
   visited.add(realPath);
   const names = readdirSync(folder).filter((name) => !ignoredName.test(name));
   // A folder with this name holds the harness's results, unless it is part of the source.
-  if (basename(folder) === 'runs' && !names.some((name) => /\.([cm]?[jt]s|sql|prisma)$/.test(name))) return hash;
+  if (basename(folder) === 'runs' && !names.some((name) => /\.([cm]?[jt]s|sql|prisma)$/.test(name))) {
+    return hash;
+  }
   for (const name of names) {
     const path = join(folder, name);
-    if (!isReadable(path)) continue;
+    if (!isReadable(path)) {
+      continue;
+    }
     const stats = statSync(path);
     // The link `latest` points to a run's folder.
-    if (stats.isDirectory() && !runFolderName.test(basename(realpathSync(path)))) hashFolder(path, hash, visited);
-    if (!stats.isFile()) continue;
+    if (stats.isDirectory() && !runFolderName.test(basename(realpathSync(path)))) {
+      hashFolder(path, hash, visited);
+    }
+    if (!stats.isFile()) {
+      continue;
+    }
     const { size, mtimeMs } = stats;
     hash.update(`${path} ${size}`).update(size > maxHashedBytes ? String(mtimeMs) : readFileSync(path));
   }
@@ -149,7 +170,9 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
     output = (output + text).slice(-maxOutputChars);
   });
   const [status] = await once(child, 'close').finally(() => proxy.close());
-  if (status === 0 && isConnected) return;
+  if (status === 0 && isConnected) {
+    return;
+  }
   const ending = child.killed ? `it did not end within ${timeoutMs / 1000} s` : `it exited with status ${status}`;
   throw migrationError(
     job.command,
@@ -166,9 +189,12 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
   const url = `postgres://${encodeURIComponent(user)}@127.0.0.1:${port}/${encodeURIComponent(database)}`;
   const urlNames = Object.keys(process.env).filter((name) => urlStart.test(process.env[name] ?? ''));
   const env: NodeJS.ProcessEnv = { ...process.env, PGUSER: user, PGDATABASE: database };
-  for (const name of ['DATABASE_URL', ...urlNames, ...urlNamesInEnvFiles(cwd)]) env[name] = url;
-  for (const [name, value] of Object.entries(environment))
+  for (const name of ['DATABASE_URL', ...urlNames, ...urlNamesInEnvFiles(cwd)]) {
+    env[name] = url;
+  }
+  for (const [name, value] of Object.entries(environment)) {
     env[name] = value.replace(urlStart, `$<start>127.0.0.1:${port}`);
+  }
   // Drivers also take the host and port from separate variables, or from a configuration file. Any other address may be a real database,
   // queue or payment service from `.env`, so it is refused. Tools such as tsx need their own Unix sockets.
   const redirect = `import { Socket } from 'node:net';

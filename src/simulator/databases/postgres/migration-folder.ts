@@ -11,14 +11,17 @@ const useCommand = "Use the project's own tool, as in `migrations: { command: 'n
 
 /** Returns the up migrations in a folder, in order. Throws a UsageError if it has none, or if only the project's own tool can apply them. */
 export function readMigrations(folder: string): readonly Migration[] {
-  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true)
+  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw migrationError(
       folder,
       'there is no such folder',
       "The path is relative to the system's module. A command is written as { command }.",
     );
+  }
   const files = journalOf(folder) ?? listByVersion(folder);
-  if (files.length === 0) throw migrationError(folder, 'it has no SQL files', useCommand);
+  if (files.length === 0) {
+    throw migrationError(folder, 'it has no SQL files', useCommand);
+  }
   return files.map((file) => {
     const source = join(folder, file);
     const parts = readFileSync(source, 'utf8')
@@ -31,7 +34,9 @@ export function readMigrations(folder: string): readonly Migration[] {
 /** Drizzle applies only the files that its journal lists. */
 function journalOf(folder: string): readonly string[] | null {
   const journal = join(folder, 'meta', '_journal.json');
-  if (!existsSync(journal)) return null;
+  if (!existsSync(journal)) {
+    return null;
+  }
   const { entries } = JSON.parse(readFileSync(journal, 'utf8')) as { entries: readonly { tag: string }[] };
   return entries.map(({ tag }) => `${tag}.sql`);
 }
@@ -39,7 +44,9 @@ function journalOf(folder: string): readonly string[] | null {
 function listByVersion(folder: string): readonly string[] {
   const all = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort();
   const code = all.find((file) => /^V?\d.*\.(?:[cm]?[jt]s|java|go|py|rb)$/.test(basename(file)));
-  if (code !== undefined) throw migrationError(join(folder, code), 'it is not SQL', useCommand);
+  if (code !== undefined) {
+    throw migrationError(join(folder, code), 'it is not SQL', useCommand);
+  }
   // A name may end in "down" by chance, so that suffix counts only beside the same name with "up".
   const isPairedDown = (file: string) =>
     /[-_]down\.sql$/.test(file) && all.includes(file.replace(/down\.sql$/, 'up.sql'));
@@ -52,8 +59,12 @@ function listByVersion(folder: string): readonly string[] {
 
 /** Returns a version such as `1.10`. Flyway's repeatable migrations get a letter, which sorts after all digits. */
 function versionOf(folder: string, file: string): string {
-  if (basename(file).startsWith('R__')) return 'R';
+  if (basename(file).startsWith('R__')) {
+    return 'R';
+  }
   const versions = file.match(/(?<=(?:^|[/\\])V?)\d+(?:[._-]\d+)*/gi);
-  if (versions === null) throw migrationError(join(folder, file), 'its name does not begin with a version', useCommand);
+  if (versions === null) {
+    throw migrationError(join(folder, file), 'its name does not begin with a version', useCommand);
+  }
   return versions.join('.').replaceAll(/[_-]/g, '.');
 }

@@ -10,7 +10,9 @@ export type PostgresServerKind = (typeof postgresServers)[number];
 /** The server trusts every client, so its port is published only on the loopback address. The client `docker` is asked because a spec is resolved synchronously. */
 function requireLocalEngine(): void {
   const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(process.env['DOCKER_HOST'] ?? '');
-  if (!isRemote && spawnSync('docker', ['version'], { stdio: 'ignore', timeout: 30_000 }).status === 0) return;
+  if (!isRemote && spawnSync('docker', ['version'], { stdio: 'ignore', timeout: 30_000 }).status === 0) {
+    return;
+  }
   const problem = isRemote ? 'DOCKER_HOST names another machine' : '`docker version` fails';
   throw new UsageError('no-postgres', `the server 'container' of postgres() needs Docker here, but ${problem}`, {
     remedy: "Start Docker on this machine, or install PostgreSQL and use postgres({ server: 'installed' }).",
@@ -31,7 +33,9 @@ export function problemWith(kind: PostgresServerKind): UsageError | null {
       requireServer[kind]();
       availability.set(kind, null);
     } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
+      if (!(error instanceof UsageError)) {
+        throw error;
+      }
       availability.set(kind, error);
     }
   }
@@ -66,6 +70,8 @@ export function choosePostgresServer(
   }
   const kind = wanted ?? postgresServers.find((candidate) => problemWith(candidate) === null) ?? 'installed';
   const problem = problemWith(kind);
-  if (problem !== null) throw problem;
+  if (problem !== null) {
+    throw problem;
+  }
   return kind;
 }

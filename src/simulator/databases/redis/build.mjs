@@ -51,7 +51,9 @@ const folder = mkdtempSync(join(tmpdir(), 'redis-'));
 try {
   const startMs = performance.now();
   const tarball = process.argv[2] === undefined ? await download() : readFileSync(process.argv[2]);
-  if (createHash('sha256').update(tarball).digest('hex') !== sha256) throw new Error(`wrong checksum: ${archive}`);
+  if (createHash('sha256').update(tarball).digest('hex') !== sha256) {
+    throw new Error(`wrong checksum: ${archive}`);
+  }
   writeFileSync(join(folder, 'redis.tar.gz'), tarball);
   await run('tar', ['-xzf', 'redis.tar.gz', '--strip-components=1'], { cwd: folder });
   prepare();
@@ -69,12 +71,16 @@ try {
 
 async function download() {
   const response = await fetch(archive);
-  if (!response.ok) throw new Error(`${archive}: status ${response.status}`);
+  if (!response.ok) {
+    throw new Error(`${archive}: status ${response.status}`);
+  }
   return Buffer.from(await response.arrayBuffer());
 }
 
 function prepare() {
-  for (const name of ['machine.c', 'ae_select.c']) cpSync(join(sourceFolder, name), join(folder, 'src', name));
+  for (const name of ['machine.c', 'ae_select.c']) {
+    cpSync(join(sourceFolder, name), join(folder, 'src', name));
+  }
   cpSync(join(sourceFolder, 'posix.h'), join(folder, 'posix.h'));
   for (const name of ['dlfcn', 'netdb', 'pthread', 'setjmp', 'syslog', 'termios', 'sys/wait']) {
     mkdirSync(join(folder, name, '..'), { recursive: true });
@@ -85,7 +91,9 @@ function prepare() {
   for (const [name, from, to] of [...sourcePatches, ...widthPatches]) {
     const file = join(folder, name);
     const text = readFileSync(file, 'utf8');
-    if (!text.includes(from)) throw new Error(`cannot patch ${name}: ${from} not found`);
+    if (!text.includes(from)) {
+      throw new Error(`cannot patch ${name}: ${from} not found`);
+    }
     writeFileSync(file, text.replaceAll(from, to));
   }
   for (const directory of ['src', 'deps/lua/src']) {
@@ -108,8 +116,9 @@ async function compile() {
   const compiled = files.map((_, number) => `${number}.o`);
   const queue = [...files.entries()];
   const worker = async () => {
-    for (let next = queue.shift(); next !== undefined; next = queue.shift())
+    for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
       await run(clang, [...flags, '-c', next[1], '-o', `${next[0]}.o`], { cwd: folder });
+    }
   };
   await Promise.all(Array.from({ length: availableParallelism() }, worker));
   const libraries = ['signal', 'process-clocks', 'mman', 'getpid'].map((name) => `-lwasi-emulated-${name}`);

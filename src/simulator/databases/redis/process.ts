@@ -47,7 +47,9 @@ let compiled: WasmModule | null = null;
 
 /** The compiled program, shared by all simulations on this thread. Throws `not-built` if the package was built without it. */
 function loadRedisModule(): WasmModule {
-  if (compiled !== null) return compiled;
+  if (compiled !== null) {
+    return compiled;
+  }
   const file = new URL('../../../../dist/simulator/redis.wasm', import.meta.url);
   try {
     compiled = new webAssembly.Module(readFileSync(file));
@@ -104,7 +106,9 @@ export class RedisProcess {
 
   /** Runs Redis until it blocks. */
   #run(action: () => void): void {
-    if (this.#hasExited) return;
+    if (this.#hasExited) {
+      return;
+    }
     try {
       action();
       const sleepUs = this.#redis.turn();
@@ -112,8 +116,11 @@ export class RedisProcess {
       this.#timer = this.#machine.clock.setTimer(sleepUs / 1000, () => this.#run(() => undefined));
     } catch (error) {
       this.#hasExited = true;
-      if (this.#onShutdown !== null && error instanceof ProgramExit && error.status === 0) this.#onShutdown();
-      else this.#machine.exit(error as Error);
+      if (this.#onShutdown !== null && error instanceof ProgramExit && error.status === 0) {
+        this.#onShutdown();
+      } else {
+        this.#machine.exit(error as Error);
+      }
     }
   }
 
@@ -126,8 +133,9 @@ export class RedisProcess {
       return pointer;
     });
     const argv = this.#redis.malloc(pointers.length * 4 + 4);
-    for (const [index, pointer] of [...pointers, 0].entries())
+    for (const [index, pointer] of [...pointers, 0].entries()) {
       this.#wasi.view.setUint32(argv + index * 4, pointer, true);
+    }
     return argv;
   }
 
@@ -158,7 +166,9 @@ export class RedisProcess {
         try {
           table.get(index)(first, second);
         } catch (error) {
-          if (error !== longjmpError) throw error;
+          if (error !== longjmpError) {
+            throw error;
+          }
           stack.value = top;
         }
       },
@@ -173,14 +183,18 @@ export class RedisProcess {
       },
       ready: (fd: number, mask: number) => {
         const backlog = this.#backlogs.get(fd);
-        if (backlog !== undefined) return backlog.length > 0 ? readable : 0;
+        if (backlog !== undefined) {
+          return backlog.length > 0 ? readable : 0;
+        }
         const connection = wasi.openFiles.get(fd) as OpenConnection;
         return mask & ((connection.canRead ? readable : 0) | (connection.canWrite ? writable : 0));
       },
       address_of: (fd: number, isLocal: number, text: number, length: number) => {
         const connection = wasi.openFiles.get(fd) as Partial<OpenConnection> | undefined;
         const address: Address | undefined = isLocal === 0 ? connection?.remote : connection?.local;
-        if (address === undefined) return -1;
+        if (address === undefined) {
+          return -1;
+        }
         const { written } = new TextEncoder().encodeInto(address.host, wasi.bytes(text, length - 1));
         wasi.view.setUint8(text + written, 0);
         return address.port;
@@ -188,24 +202,32 @@ export class RedisProcess {
       /** Creates a dummy pipe that never delivers data. Redis's threads and child processes would use it for statistics. */
       anetPipe: (fdsPointer: number) => {
         const pipe: OpenStream = { write: ({ length }) => length, close: () => undefined };
-        for (const end of [fdsPointer, fdsPointer + 4]) wasi.view.setInt32(end, wasi.add(pipe), true);
+        for (const end of [fdsPointer, fdsPointer + 4]) {
+          wasi.view.setInt32(end, wasi.add(pipe), true);
+        }
         return 0;
       },
       getrlimit: (_kind: number, limits: number) => {
-        for (const pointer of [limits, limits + 8]) wasi.view.setBigUint64(pointer, BigInt(maxOpenFiles), true);
+        for (const pointer of [limits, limits + 8]) {
+          wasi.view.setBigUint64(pointer, BigInt(maxOpenFiles), true);
+        }
         return 0;
       },
 
       sync_later: (job: number, fd: number) => {
         const file = present(wasi.openFiles.get(fd)?.fd, 'Redis synced a descriptor that is not a file');
         this.#files.callAsync('sync', [file], (outcome) => {
-          if (!outcome.ok) wasi.diskError = outcome.error;
+          if (!outcome.ok) {
+            wasi.diskError = outcome.error;
+          }
           this.#run(() => redis().end_job(job, outcome.ok ? 0 : toErrno(outcome.error)));
         });
       },
       start_child: (purpose: number) => this.#startChild(purpose),
       waitpid: (_process: number, status: number) => {
-        if (this.#childStatus === null) return 0;
+        if (this.#childStatus === null) {
+          return 0;
+        }
         wasi.view.setInt32(status, this.#childStatus, true);
         this.#childStatus = null;
         return fakePid;
@@ -223,7 +245,9 @@ export class RedisProcess {
       backlog.push(wrapSocket(socket, () => this.#run(() => undefined)));
       this.#run(() => undefined);
     });
-    if (!listening.ok) return -1;
+    if (!listening.ok) {
+      return -1;
+    }
     const fd = this.#wasi.add({ close: () => listening.value.close() });
     this.#backlogs.set(fd, backlog);
     return fd;
@@ -238,7 +262,9 @@ export class RedisProcess {
     const calls: RecordedCall[] = [];
     const { clock, random, log } = this.#machine;
     const wasi = new Wasi({ clock, random, print: log, files: { callSync: recordCalls(calls) } });
-    for (const [fd, stream] of this.#wasi.openFiles) wasi.openFiles.set(fd, stream);
+    for (const [fd, stream] of this.#wasi.openFiles) {
+      wasi.openFiles.set(fd, stream);
+    }
     const child = this.#instantiate(wasi);
     const { buffer } = this.#redis.memory;
     child.memory.grow((buffer.byteLength - child.memory.buffer.byteLength) / pageBytes);
@@ -247,7 +273,9 @@ export class RedisProcess {
     try {
       child.run_child(purpose);
     } catch (error) {
-      if (!(error instanceof ProgramExit)) throw error;
+      if (!(error instanceof ProgramExit)) {
+        throw error;
+      }
       status = error.status;
     }
     const end = (exitStatus: number): void => {
@@ -271,10 +299,17 @@ export class RedisProcess {
       const [first, ...rest] = args;
       const realArgs = [typeof first === 'number' ? descriptors.get(first) : first, ...rest];
       this.#files.callAsync(name, realArgs as Parameters<FileSyscalls[typeof name]>, (outcome) => {
-        if (isStopped) return;
-        if (outcome.ok && name === 'open') descriptors.set(result, outcome.value as number);
-        if (outcome.ok) replayNextCall();
-        else end(1);
+        if (isStopped) {
+          return;
+        }
+        if (outcome.ok && name === 'open') {
+          descriptors.set(result, outcome.value as number);
+        }
+        if (outcome.ok) {
+          replayNextCall();
+        } else {
+          end(1);
+        }
       });
     };
     replayNextCall();
@@ -294,7 +329,9 @@ interface RecordedCall {
 /** Records calls in `calls` instead of performing them. Each call returns the result it would have on success. */
 function recordCalls(calls: RecordedCall[]): SimulatedMachine['files']['callSync'] {
   return (name, ...args) => {
-    if (name === 'read' || name === 'status') throw new ChaosError('ENOSYS', 'a Redis child process cannot read');
+    if (name === 'read' || name === 'status') {
+      throw new ChaosError('ENOSYS', 'a Redis child process cannot read');
+    }
     const [, , bytes] = args as readonly unknown[];
     const result = name === 'open' ? calls.length : name === 'write' ? (bytes as Uint8Array).length : undefined;
     calls.push({ name, args: name === 'write' ? [args[0], args[1], (bytes as Uint8Array).slice()] : args, result });

@@ -29,8 +29,11 @@ export function wrapSocket(socket: Socket, onReady: () => void): OpenConnection 
       onReady();
     },
     drained: () => {
-      if (isClosed) socket.close();
-      else onReady();
+      if (isClosed) {
+        socket.close();
+      } else {
+        onReady();
+      }
     },
     failed: (error) => {
       failure = error;
@@ -49,25 +52,40 @@ export function wrapSocket(socket: Socket, onReady: () => void): OpenConnection 
     read: (length) => {
       const next = received.shift();
       if (next === undefined) {
-        if (failure !== null) throw failure;
-        if (hasEnded) return new Uint8Array(0);
+        if (failure !== null) {
+          throw failure;
+        }
+        if (hasEnded) {
+          return new Uint8Array(0);
+        }
         throw new ChaosError('EAGAIN', 'no data available');
       }
-      if (next.length > length) received.unshift(next.subarray(length));
+      if (next.length > length) {
+        received.unshift(next.subarray(length));
+      }
       return next.subarray(0, length);
     },
     write: (bytes) => {
-      if (failure !== null) throw failure;
-      if (socket.bufferedBytes > 0) throw new ChaosError('EAGAIN', 'the send buffer is full');
+      if (failure !== null) {
+        throw failure;
+      }
+      if (socket.bufferedBytes > 0) {
+        throw new ChaosError('EAGAIN', 'the send buffer is full');
+      }
       socket.write(bytes);
       return bytes.length;
     },
     close: () => {
       isClosed = true;
       // Like a real kernel, still send any data written before the socket was closed.
-      if (failure !== null) return;
-      if (socket.bufferedBytes > 0) socket.end();
-      else socket.close();
+      if (failure !== null) {
+        return;
+      }
+      if (socket.bufferedBytes > 0) {
+        socket.end();
+      } else {
+        socket.close();
+      }
     },
   };
 }

@@ -62,13 +62,17 @@ export class Wasi {
   constructor(machine: WasiMachine) {
     this.#machine = machine;
     const output: OpenStream = { write: (bytes) => this.#print(bytes), close: () => undefined };
-    for (const fd of [0, 1, 2]) this.openFiles.set(fd, output);
+    for (const fd of [0, 1, 2]) {
+      this.openFiles.set(fd, output);
+    }
   }
 
   /** A view of the program's current memory. Do not keep it across calls into the program, because the memory may grow. */
   get view(): DataView {
     const { buffer } = present(this.memory, 'the WebAssembly memory is not set');
-    if (this.#view.buffer !== buffer) this.#view = new DataView(buffer);
+    if (this.#view.buffer !== buffer) {
+      this.#view = new DataView(buffer);
+    }
     return this.#view;
   }
 
@@ -79,7 +83,9 @@ export class Wasi {
   /** Adds an open file at the lowest free descriptor and returns that descriptor. */
   add(stream: OpenStream): number {
     let fd = rootFd + 1;
-    while (this.openFiles.has(fd)) fd += 1;
+    while (this.openFiles.has(fd)) {
+      fd += 1;
+    }
     this.openFiles.set(fd, stream);
     return fd;
   }
@@ -91,7 +97,9 @@ export class Wasi {
       return 0;
     } catch (error) {
       const number = toErrno(error);
-      if (number === errno.EIO || number === errno.ENOSPC) this.diskError = error as Error;
+      if (number === errno.EIO || number === errno.ENOSPC) {
+        this.diskError = error as Error;
+      }
       return number;
     }
   }
@@ -109,7 +117,9 @@ export class Wasi {
     },
 
     fd_prestat_get: (fd: number, result: number) => {
-      if (fd !== rootFd) return errno.EBADF;
+      if (fd !== rootFd) {
+        return errno.EBADF;
+      }
       return this.#writeU32(result, 0) || this.#writeU32(result + 4, 1);
     },
     fd_prestat_dir_name: (_fd: number, path: number) => {
@@ -148,7 +158,9 @@ export class Wasi {
           const bytes = length === 0 ? new Uint8Array(0) : requireMethod(this.#getStream(fd).read)(length);
           this.bytes(pointer, bytes.length).set(bytes);
           totalBytes += bytes.length;
-          if (bytes.length < length) break;
+          if (bytes.length < length) {
+            break;
+          }
         }
         this.#writeU32(result, totalBytes);
       }),
@@ -203,13 +215,17 @@ export class Wasi {
 
   #getStream(fd: number): OpenStream {
     const stream = this.openFiles.get(fd);
-    if (stream === undefined) throw new ChaosError('EBADF', 'bad file descriptor');
+    if (stream === undefined) {
+      throw new ChaosError('EBADF', 'bad file descriptor');
+    }
     return stream;
   }
 
   #diskFd(fd: number): number {
     const { fd: diskFd } = this.#getStream(fd);
-    if (diskFd === undefined) throw new ChaosError('EINVAL', 'not a file');
+    if (diskFd === undefined) {
+      throw new ChaosError('EINVAL', 'not a file');
+    }
     return diskFd;
   }
 
@@ -260,19 +276,24 @@ export class Wasi {
     const { view } = this;
     const fields = [1, inode, isDirectory ? fileTypes.directory : fileTypes.file, 1, bytes];
     const times = [atimeMs, mtimeMs, ctimeMs].map((ms) => ms * 1e6);
-    for (const [index, field] of [...fields, ...times].entries())
+    for (const [index, field] of [...fields, ...times].entries()) {
       view.setBigUint64(result + index * 8, BigInt(field), true);
+    }
   }
 
   #print(bytes: Uint8Array): number {
     const lines = (this.#partialLine + new TextDecoder().decode(bytes)).split('\n');
     this.#partialLine = lines.pop() ?? '';
-    for (const line of lines) this.#machine.print(line);
+    for (const line of lines) {
+      this.#machine.print(line);
+    }
     return bytes.length;
   }
 }
 
 function requireMethod<Method>(method: Method | undefined): Method {
-  if (method === undefined) throw new ChaosError('EINVAL', 'operation not supported on this file');
+  if (method === undefined) {
+    throw new ChaosError('EINVAL', 'operation not supported on this file');
+  }
   return method;
 }

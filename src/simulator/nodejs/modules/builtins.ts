@@ -100,14 +100,18 @@ export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name
   };
   const serverResponse = (): unknown => (get('http') as ModuleExports)['ServerResponse'];
   const get = (name: string): unknown => {
-    if (!cache.has(name)) cache.set(name, factories[name]?.() ?? loadOtherBuiltin(name));
+    if (!cache.has(name)) {
+      cache.set(name, factories[name]?.() ?? loadOtherBuiltin(name));
+    }
     return cache.get(name);
   };
   return get;
 }
 
 function loadOtherBuiltin(name: string): unknown {
-  if (!isBuiltin(name)) throw new NotSimulatedError(`node:${name}`);
+  if (!isBuiltin(name)) {
+    throw new NotSimulatedError(`node:${name}`);
+  }
   const module = nodeRequire(`node:${name}`) as object;
   return pureModules.has(name) ? module : stubModule(name, module, allowedFunctions[name]);
 }

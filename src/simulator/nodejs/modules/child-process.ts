@@ -51,7 +51,9 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
         ? `Use --backend docker. If the service works without it, add \`optionalCommands: ['${program}']\` to the system.`
         : 'If the service cannot do without it, use --backend docker.';
       const error = new NotSimulatedError(`the child process \`${program}\``, remedy);
-      if (refusals.bypasses(error)) return createPlaceholder();
+      if (refusals.bypasses(error)) {
+        return createPlaceholder();
+      }
       if (isWork) {
         simProcess.terminate(error);
         throw error;
@@ -74,7 +76,9 @@ function parseCommand([first, ...rest]: readonly unknown[], usesShell: boolean):
   const callback = rest.find((value) => typeof value === 'function') as NodeCallback | undefined;
   const line = [first, ...args].join(' ');
   const { shell } = options;
-  if (!usesShell && !shell) return { line, file: String(first), args, shellError: null, options, callback };
+  if (!usesShell && !shell) {
+    return { line, file: String(first), args, shellError: null, options, callback };
+  }
   const file = typeof shell === 'string' ? shell : '/bin/sh';
   // Only a shell could evaluate more than a simple command. So the shell is missing then, as in a distroless image.
   const [, program] = /^(?!command |type |ulimit )([\w./-]+)( [^|&;<>()`$\n]*)?$/.exec(line) ?? [];
@@ -109,7 +113,9 @@ function spawn(simProcess: SimProcess, command: Command): EventEmitter {
   });
   const later = (action: () => void): void => simProcess.scheduleInPhase('sockets', AsyncResource.bind(action));
   process.nextTick(() => {
-    if (shellError !== null) return void child.emit('spawn');
+    if (shellError !== null) {
+      return void child.emit('spawn');
+    }
     const error = missingFileError('spawn', command);
     child.exitCode = error.errno;
     child.emit('error', error);
@@ -119,8 +125,12 @@ function spawn(simProcess: SimProcess, command: Command): EventEmitter {
     stdout?.end().resume();
     stderr?.end(shellError).resume();
     later(() => child.emit('close', child.exitCode, null));
-    if (shellError === null) return;
-    if (stdioMode(command, 2) === 'inherit') simProcess.print(shellError);
+    if (shellError === null) {
+      return;
+    }
+    if (stdioMode(command, 2) === 'inherit') {
+      simProcess.print(shellError);
+    }
     child.exitCode = notFoundStatus;
     child.emit('exit', notFoundStatus, null);
   });
@@ -133,7 +143,9 @@ function exec(simProcess: SimProcess, command: Command): EventEmitter {
   const fail = (error: Error): void =>
     callback?.(Object.assign(error, { cmd: line }), encode('', encoding), encode(shellError ?? '', encoding));
   const child = spawn(simProcess, { ...command, options: {} });
-  if (shellError === null) return child.on('error', fail);
+  if (shellError === null) {
+    return child.on('error', fail);
+  }
   const error = new Error(`Command failed: ${line}\n${shellError}`);
   return child.on('close', (code) => fail(Object.assign(error, { code, killed: false, signal: null })));
 }
@@ -154,7 +166,9 @@ function spawnSync(simProcess: SimProcess, command: Command): ModuleExports {
     const none = Number.parseInt(process.versions.node, 10) < 22 ? null : undefined;
     return { error, status: null, signal: null, output: null, pid: 0, stdout: none, stderr: none };
   }
-  if (stdioMode(command, 2) === 'inherit') simProcess.print(shellError);
+  if (stdioMode(command, 2) === 'inherit') {
+    simProcess.print(shellError);
+  }
   const read = (fd: number, text: string) =>
     stdioMode(command, fd) === 'pipe' ? encode(text, options['encoding']) : null;
   const stdout = read(1, '');
@@ -165,6 +179,8 @@ function spawnSync(simProcess: SimProcess, command: Command): ModuleExports {
 function execSync(simProcess: SimProcess, command: Command): never {
   const result = spawnSync(simProcess, command);
   const { error, stderr } = result;
-  if (stderr && command.options['stdio'] === undefined) simProcess.print(String(stderr));
+  if (stderr && command.options['stdio'] === undefined) {
+    simProcess.print(String(stderr));
+  }
   throw Object.assign(error ?? new Error(`Command failed: ${command.line}${stderr ? `\n${stderr}` : ''}`), result);
 }

@@ -14,7 +14,9 @@ export interface SimCrypto {
 export function createCryptoModule(simProcess: SimProcess): SimCrypto {
   const fill = <View extends NodeJS.ArrayBufferView>(view: View, offset = 0, size = view.byteLength - offset): View => {
     const bytes = new Uint8Array(view.buffer, view.byteOffset + offset, size);
-    for (let index = 0; index < size; index++) bytes[index] = simProcess.random.integer(0, 255);
+    for (let index = 0; index < size; index++) {
+      bytes[index] = simProcess.random.integer(0, 255);
+    }
     return view;
   };
   const randomBytes = (size: number): Buffer => fill(Buffer.alloc(size));
@@ -29,7 +31,9 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
     <Args extends readonly never[]>(compute: (...args: Args) => unknown) =>
     (...args: readonly unknown[]): unknown => {
       const done = args.at(-1);
-      if (typeof done !== 'function') return compute(...(args as unknown as Args));
+      if (typeof done !== 'function') {
+        return compute(...(args as unknown as Args));
+      }
       simProcess.runWithCallback(() => compute(...(args.slice(0, -1) as unknown as Args)), done as NodeCallback);
       return undefined;
     };
@@ -40,7 +44,9 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
   };
   for (const [name, compute] of Object.entries(crypto)) {
     const [, asyncName] = /^(.*)Sync$/.exec(name) ?? [];
-    if (asyncName !== undefined) threadPoolFunctions[asyncName] = syncOrCallback(compute as Compute);
+    if (asyncName !== undefined) {
+      threadPoolFunctions[asyncName] = syncOrCallback(compute as Compute);
+    }
   }
   const generateKeyPair = (...args: readonly unknown[]): void => {
     const compute = (): unknown => Reflect.apply(crypto.generateKeyPairSync, crypto, args.slice(0, -1));

@@ -40,15 +40,21 @@ const unsupportedQueries = {
 /** A version of `node:dns` that resolves only the simulation's host names. */
 export function createDnsModule(simProcess: SimProcess): ModuleExports {
   const find = (name: string): string | undefined => {
-    if (name === 'localhost' || name === '') return '127.0.0.1';
+    if (name === 'localhost' || name === '') {
+      return '127.0.0.1';
+    }
     const address = isIP(name) === 0 ? simProcess.addresses.addressOf(name) : name;
-    if (address === undefined) simProcess.machine.warn?.(unknownHostWarning(name));
+    if (address === undefined) {
+      simProcess.machine.warn?.(unknownHostWarning(name));
+    }
     return address;
   };
 
   function lookup(name: string, ...rest: readonly unknown[]): object {
     // If the callback is missing, call Node's `lookup` so that it throws the usual error.
-    if (typeof rest.at(-1) !== 'function') dns.lookup(name, undefined as never);
+    if (typeof rest.at(-1) !== 'function') {
+      dns.lookup(name, undefined as never);
+    }
     const done = AsyncResource.bind(rest.at(-1) as Done);
     const { all = false } = (typeof rest[0] === 'object' && rest[0] !== null ? rest[0] : {}) as LookupOptions;
     simProcess.schedule(isIP(name) === 0 ? queryLatencyMs : 0, () => {
@@ -56,16 +62,22 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
       if (address === undefined) {
         simProcess.print(`Not simulated: unknown host ${name}\n`);
         done(systemError('ENOTFOUND', 'getaddrinfo', { hostname: name }));
-      } else if (all) done(null, [{ address, family: isIP(address) }]);
-      else done(null, address, isIP(address));
+      } else if (all) {
+        done(null, [{ address, family: isIP(address) }]);
+      } else {
+        done(null, address, isIP(address));
+      }
     });
     return {};
   }
   const lookupPromise = (name: string, options: LookupOptions = {}): Promise<unknown> =>
     new Promise((resolve, reject) => {
       lookup(name, options, (error: Error | null, address: unknown, family: unknown) => {
-        if (error === null) resolve(options.all === true ? address : { address, family });
-        else reject(error);
+        if (error === null) {
+          resolve(options.all === true ? address : { address, family });
+        } else {
+          reject(error);
+        }
       });
     });
   Object.defineProperty(lookup, promisify.custom, { value: lookupPromise });
@@ -75,8 +87,11 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
     const withTtl = (rest[0] as { readonly ttl?: boolean }).ttl === true;
     simProcess.schedule(queryLatencyMs, () => {
       const address = find(name);
-      if (address === undefined) done(systemError('ENOTFOUND', 'queryA', { hostname: name }));
-      else done(null, [withTtl ? { address, ttl: 60 } : address]);
+      if (address === undefined) {
+        done(systemError('ENOTFOUND', 'queryA', { hostname: name }));
+      } else {
+        done(null, [withTtl ? { address, ttl: 60 } : address]);
+      }
     });
   };
   const noDataQuery =

@@ -31,12 +31,20 @@ export function toStats(status: FileStatus, isBigInt: boolean): unknown {
     ctime: status.ctimeMs,
     birthtime: status.birthtimeMs,
   };
-  for (const [name, ms] of Object.entries(times)) fields[`${name}Ms`] = ms;
-  if (isBigInt) {
-    for (const [name, value] of Object.entries(fields)) fields[name] = BigInt(Math.floor(value as number));
-    for (const [name, ms] of Object.entries(times)) fields[`${name}Ns`] = BigInt(Math.floor(ms * 1e6));
+  for (const [name, ms] of Object.entries(times)) {
+    fields[`${name}Ms`] = ms;
   }
-  for (const [name, ms] of Object.entries(times)) fields[name] = new Date(ms);
+  if (isBigInt) {
+    for (const [name, value] of Object.entries(fields)) {
+      fields[name] = BigInt(Math.floor(value as number));
+    }
+    for (const [name, ms] of Object.entries(times)) {
+      fields[`${name}Ns`] = BigInt(Math.floor(ms * 1e6));
+    }
+  }
+  for (const [name, ms] of Object.entries(times)) {
+    fields[name] = new Date(ms);
+  }
   return Object.create(isBigInt ? bigIntStatsPrototype : statsPrototype, Object.getOwnPropertyDescriptors(fields));
 }
 
@@ -67,7 +75,9 @@ export class SimDir {
   }
 
   readSync(): fs.Dirent | null {
-    if (this.#isClosed) throw Object.assign(new Error('Directory handle was closed'), { code: 'ERR_DIR_CLOSED' });
+    if (this.#isClosed) {
+      throw Object.assign(new Error('Directory handle was closed'), { code: 'ERR_DIR_CLOSED' });
+    }
     return this.#entries.shift() ?? null;
   }
 
@@ -86,7 +96,9 @@ export class SimDir {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<fs.Dirent> {
     try {
-      for (let entry = this.readSync(); entry !== null; entry = this.readSync()) yield entry;
+      for (let entry = this.readSync(); entry !== null; entry = this.readSync()) {
+        yield entry;
+      }
     } finally {
       this.closeSync();
     }
@@ -97,7 +109,9 @@ function promiseOrCallback<Value>(
   compute: () => Promise<Value>,
   done: ((error: unknown, value?: Value) => void) | undefined,
 ): Promise<Value> | undefined {
-  if (done === undefined) return compute();
+  if (done === undefined) {
+    return compute();
+  }
   compute().then(
     (value) => nextTick(done, null, value),
     (error: unknown) => nextTick(done, error),
@@ -141,7 +155,9 @@ export class SimFileHandle extends EventEmitter {
 
   #bindOperation(name: string): Call {
     return async (...args) => {
-      if (this.#fd < 0) throw Object.assign(new Error('file closed'), { code: 'EBADF', syscall: name });
+      if (this.#fd < 0) {
+        throw Object.assign(new Error('file closed'), { code: 'EBADF', syscall: name });
+      }
       return this.#deps.perform(name, this.#fd, ...args);
     };
   }
@@ -184,7 +200,9 @@ export class SimFileHandle extends EventEmitter {
   }
 
   async close(): Promise<void> {
-    if (this.#fd < 0) return;
+    if (this.#fd < 0) {
+      return;
+    }
     const closing = this.#bindOperation('close')();
     this.#fd = -1;
     await closing;

@@ -32,12 +32,15 @@ function* syscall<Name extends keyof FileSyscalls>(
   try {
     return (yield { name, args }) as ReturnType<FileSyscalls[Name]>;
   } catch (error) {
-    if (!(error instanceof ChaosError)) throw error;
+    if (!(error instanceof ChaosError)) {
+      throw error;
+    }
     // The simulated disk uses the code `bad-path` for a path that cannot exist, such as an empty one. Node reports `ENOENT` in that case.
     const nodeError = fileError(error.code === 'bad-path' ? 'ENOENT' : error.code, call, path, dest);
     // Attach the simulated disk's error as `cause`. If the program crashes on this error, the harness can then attribute the crash to a disk fault.
-    if (error.code === 'EIO' || error.code === 'ENOSPC')
+    if (error.code === 'EIO' || error.code === 'ENOSPC') {
       Object.defineProperty(nodeError, 'cause', { value: error, configurable: true });
+    }
     throw nodeError;
   }
 }
@@ -71,8 +74,11 @@ export function createFileOperations(cwd: () => string, random: Random) {
           ? String(Buffer.from(pathArg))
           : pathArg;
     // If the path is invalid, call Node's `accessSync` so that it throws the usual error.
-    if (typeof path !== 'string' || path.includes('\0')) fs.accessSync(path as string);
-    else return [path, path === '' ? '..' : resolve(cwd(), path)];
+    if (typeof path !== 'string' || path.includes('\0')) {
+      fs.accessSync(path as string);
+    } else {
+      return [path, path === '' ? '..' : resolve(cwd(), path)];
+    }
     throw new NotSimulatedError(`the path ${String(path)}`);
   };
 
@@ -102,7 +108,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
     mode: Mode | undefined,
     use: (fd: number) => FileSteps<Value>,
   ): FileSteps<Value> {
-    if (typeof file === 'number') return yield* use(file);
+    if (typeof file === 'number') {
+      return yield* use(file);
+    }
     const fd = yield* open(file, flags, mode);
     try {
       return yield* use(fd);
@@ -119,7 +127,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
     filePos?: Position,
   ): FileSteps<number> {
     const { offset, length, position } = parseRange(target, from, size, filePos);
-    if (length === 0) return 0;
+    if (length === 0) {
+      return 0;
+    }
     const bytes = yield* syscall({ call: 'read' }, 'read', validateFd(fd), normalizePosition(position), length);
     toBytes(target).set(bytes, offset);
     return bytes.length;
@@ -156,7 +166,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
           position === null ? null : position + total,
         );
         total += byteCount;
-        if (byteCount < buffer.byteLength) break;
+        if (byteCount < buffer.byteLength) {
+          break;
+        }
       }
       return total;
     };
@@ -191,9 +203,12 @@ export function createFileOperations(cwd: () => string, random: Random) {
     const { encoding, flag = flags, mode, flush = false } = textOptions(options);
     const bytes = typeof data === 'string' ? Buffer.from(data, encodingOf(encoding)) : toBytes(data);
     yield* withOpen(file, flag, mode, function* (fd) {
-      for (let start = 0; start < bytes.length; start += chunkBytes)
+      for (let start = 0; start < bytes.length; start += chunkBytes) {
         yield* syscall({ call: 'write' }, 'write', fd, null, bytes.subarray(start, start + chunkBytes));
-      if (flush) yield* syscall({ call: 'fsync' }, 'sync', fd);
+      }
+      if (flush) {
+        yield* syscall({ call: 'fsync' }, 'sync', fd);
+      }
     });
   }
 
@@ -208,7 +223,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
           call === 'fstat' ? syscall({ call }, 'status', validateFd(file)) : pathSyscall(call, 'status', file);
         return toStats(yield* status, options?.bigint === true);
       } catch (error) {
-        if (options?.throwIfNoEntry === false && /^(ENOENT|ENOTDIR)$/.test(errorCode(error) ?? '')) return undefined;
+        if (options?.throwIfNoEntry === false && /^(ENOENT|ENOTDIR)$/.test(errorCode(error) ?? '')) {
+          return undefined;
+        }
         throw error;
       }
     };
@@ -221,7 +238,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
   ) =>
     function* (file: unknown, ...args: Args): FileSteps<void> {
       const update = changes(...args);
-      if (/^f/.test(call)) return yield* syscall({ call }, 'setStatus', validateFd(file), update);
+      if (/^f/.test(call)) {
+        return yield* syscall({ call }, 'setStatus', validateFd(file), update);
+      }
       const [path, absolutePath] = resolvePath(file);
       yield* syscall({ call, path }, 'setStatus', absolutePath, update);
     };
@@ -236,7 +255,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
     const [path, absolutePath] = resolvePath(pathArg);
     const { recursive = false, mode = 0o777 } = typeof options === 'object' ? (options ?? {}) : { mode: options };
     const makeOne = (dir: string) => syscall({ call: 'mkdir', path }, 'makeDirectory', dir, parseMode(mode) & ~umask);
-    if (!recursive) return void (yield* makeOne(absolutePath));
+    if (!recursive) {
+      return void (yield* makeOne(absolutePath));
+    }
     const makeRecursive = function* (dir: string): FileSteps<string | undefined> {
       try {
         yield* makeOne(dir);
@@ -248,7 +269,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
         }
         const exists =
           errorCode(error) === 'EEXIST' && (yield* syscall({ call: 'mkdir', path }, 'status', dir)).isDirectory;
-        if (!exists) throw error;
+        if (!exists) {
+          throw error;
+        }
         return undefined;
       }
     };
@@ -263,7 +286,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
         yield* syscall({ call: 'mkdtemp', path: `${path}XXXXXX` }, 'makeDirectory', resolve(cwd(), name), 0o700);
         return encodePath(name, options);
       } catch (error) {
-        if (errorCode(error) !== 'EEXIST') throw error;
+        if (errorCode(error) !== 'EEXIST') {
+          throw error;
+        }
       }
     }
   }
@@ -279,7 +304,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
     for (const subdir of directories) {
       const parent = join(path, subdir);
       for (const { name, isDirectory } of yield* pathSyscall('scandir', 'list', subdir === '' ? pathArg : parent)) {
-        if (recursive && isDirectory) directories.push(join(subdir, name));
+        if (recursive && isDirectory) {
+          directories.push(join(subdir, name));
+        }
         entries.push(withFileTypes ? toDirent(name, subdir === '' ? path : parent, isDirectory) : join(subdir, name));
       }
     }
@@ -294,12 +321,20 @@ export function createFileOperations(cwd: () => string, random: Random) {
     try {
       ({ isDirectory } = yield* pathSyscall('lstat', 'status', pathArg));
     } catch (error) {
-      if (force && errorCode(error) === 'ENOENT') return;
+      if (force && errorCode(error) === 'ENOENT') {
+        return;
+      }
       throw error;
     }
-    if (!isDirectory) return yield* pathSyscall('unlink', 'remove', pathArg);
-    if (!recursive) throw isDirectoryError(path);
-    for (const { name } of yield* pathSyscall('scandir', 'list', pathArg)) yield* rm(join(path, name), options);
+    if (!isDirectory) {
+      return yield* pathSyscall('unlink', 'remove', pathArg);
+    }
+    if (!recursive) {
+      throw isDirectoryError(path);
+    }
+    for (const { name } of yield* pathSyscall('scandir', 'list', pathArg)) {
+      yield* rm(join(path, name), options);
+    }
     yield* pathSyscall('rmdir', 'removeDirectory', pathArg);
   }
 
@@ -315,7 +350,9 @@ export function createFileOperations(cwd: () => string, random: Random) {
       const flags = { ...toOpenFlags(mustBeNew ? 'wx' : 'w', mode), truncate: false };
       const targetFd = yield* syscall(context, 'open', target, flags);
       try {
-        if ((yield* syscall(context, 'status', targetFd)).inode === inode) return;
+        if ((yield* syscall(context, 'status', targetFd)).inode === inode) {
+          return;
+        }
         yield* syscall(context, 'truncate', targetFd, 0);
         yield* syscall(context, 'setStatus', targetFd, { mode });
         for (let lastLength = chunkBytes; lastLength === chunkBytes; ) {
@@ -378,15 +415,19 @@ export function createFileOperations(cwd: () => string, random: Random) {
       yield* pathSyscall('unlink', 'remove', path);
     },
     *rmdir(path: unknown, options?: Options<{ recursive: boolean }>): FileSteps<void> {
-      if (options?.recursive === true) yield* rm(path, options);
-      else yield* pathSyscall('rmdir', 'removeDirectory', path);
+      if (options?.recursive === true) {
+        yield* rm(path, options);
+      } else {
+        yield* pathSyscall('rmdir', 'removeDirectory', path);
+      }
     },
     /** Makes one system call per path component, so that the error names the first missing directory. */
     *realpath(pathArg: unknown, options?: TextOptions): FileSteps<string | Buffer> {
       const [, absolutePath] = resolvePath(pathArg);
       const names = absolutePath.split('/').slice(1);
-      for (let count = 1; count <= names.length; count++)
+      for (let count = 1; count <= names.length; count++) {
         yield* pathSyscall('lstat', 'status', `/${names.slice(0, count).join('/')}`);
+      }
       return encodePath(absolutePath, options);
     },
     /** Always fails, because the simulated disk has no symbolic links. */
@@ -418,8 +459,9 @@ function toOpenFlags(flags: string | number, mode: Mode): OpenFlags {
 }
 
 function parseFlags(text: string): number {
-  if (!/^(rs?|sr|wx?|xw|a[xs]?|[xs]a)\+?$/.test(text))
+  if (!/^(rs?|sr|wx?|xw|a[xs]?|[xs]a)\+?$/.test(text)) {
     throw argumentError('ERR_INVALID_ARG_VALUE', `The argument 'flags' is invalid. Received '${text}'`);
+  }
   const kind = text.includes('w') ? O_CREAT | O_TRUNC : text.includes('a') ? O_CREAT | O_APPEND : 0;
   const access = text.includes('+') ? O_RDWR : kind === 0 ? 0 : O_WRONLY;
   return kind | access | (text.includes('x') ? O_EXCL : 0) | (text.includes('s') ? O_SYNC : 0);
@@ -438,7 +480,9 @@ function isDirectoryError(path: string): Error {
 }
 
 function validateFd(fd: unknown): number {
-  if (Number.isInteger(fd) && (fd as number) >= 0) return fd as number;
+  if (Number.isInteger(fd) && (fd as number) >= 0) {
+    return fd as number;
+  }
   // The file descriptor is invalid, so call Node's `fstatSync` to throw the usual error.
   fs.fstatSync(fd as number);
   throw new NotSimulatedError(`the file descriptor ${String(fd)}`);
@@ -458,11 +502,12 @@ function encodingOf(encoding: string | null | undefined): BufferEncoding {
 }
 
 function toBytes(data: Bytes): Uint8Array {
-  if (!ArrayBuffer.isView(data))
+  if (!ArrayBuffer.isView(data)) {
     throw argumentError(
       'ERR_INVALID_ARG_TYPE',
       `The "data" argument must be of type string or an instance of Buffer, TypedArray, or DataView. Received ${typeof data}`,
     );
+  }
   return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
 }
 
@@ -476,7 +521,9 @@ function toEpochMs(time: Time): number {
 
 /** Validates a truncation length. As in Node, a negative length is treated as zero. */
 function validateLength(length: number | null): number {
-  if (Number.isInteger(length ?? 0)) return Math.max(0, length ?? 0);
+  if (Number.isInteger(length ?? 0)) {
+    return Math.max(0, length ?? 0);
+  }
   throw argumentError(
     'ERR_INVALID_ARG_TYPE',
     `The "len" argument must be of type number. Received ${JSON.stringify(length)}`,
@@ -497,9 +544,10 @@ function parseRange(target: Bytes, from: number | Range | undefined, size: numbe
   const range = typeof from === 'object' && from !== null ? from : { offset: from, length: size, position: filePos };
   const offset = range.offset ?? 0;
   const length = range.length ?? target.byteLength - offset;
-  if (offset < 0 || length < 0 || offset + length > target.byteLength)
+  if (offset < 0 || length < 0 || offset + length > target.byteLength) {
     throw Object.assign(new RangeError(`The value of "length" is out of range. Received ${length}`), {
       code: 'ERR_OUT_OF_RANGE',
     });
+  }
   return { offset, length, position: range.position };
 }

@@ -39,13 +39,17 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
     overrides[`${name}Sync`] = toSyncApi(runSync, operation);
     overrides[name] = toCallbackApi(runAsync, operation, (value, args) => {
       // The callbacks for `fs.read`, `fs.write` and similar functions also receive the buffer.
-      if (/^(read|write)v?$/.test(name)) return [value ?? 0, args[1]];
+      if (/^(read|write)v?$/.test(name)) {
+        return [value ?? 0, args[1]];
+      }
       return value === undefined ? [] : [value];
     });
     if (Object.hasOwn(fs.promises, name)) {
       promises[name] = async (file: unknown, ...args: readonly unknown[]): Promise<unknown> => {
         // The promise API does not accept file descriptors. If given one, call Node's `accessSync` so that it throws the usual error.
-        if (typeof file === 'number') fs.accessSync(file as never);
+        if (typeof file === 'number') {
+          fs.accessSync(file as never);
+        }
         return perform(name, file instanceof SimFileHandle ? file.fd : file, ...args);
       };
     }
@@ -74,7 +78,9 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
       runSync(fileOps.operations.access(path));
       return true;
     } catch (error) {
-      if (error instanceof ProcessExitError) throw error;
+      if (error instanceof ProcessExitError) {
+        throw error;
+      }
       return false;
     }
   };
@@ -107,7 +113,9 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
   const files = overrideModule(fs, overrides);
   for (const kind of ['ReadStream', 'WriteStream'] as const) {
     const stream = wrapStreamClass(fs[kind], files);
-    for (const name of [kind, `File${kind}`]) defineValue(files, name, stream);
+    for (const name of [kind, `File${kind}`]) {
+      defineValue(files, name, stream);
+    }
     defineValue(files, `create${kind}`, (...args: readonly unknown[]) => Reflect.construct(stream, args));
   }
   return files;
@@ -130,7 +138,9 @@ interface Runners {
 function createRunners(simProcess: SimProcess, disk: FileSystem): Runners {
   return {
     runSync: (steps) => {
-      if (simProcess.isDead) throw new ProcessExitError('the process has exited');
+      if (simProcess.isDead) {
+        throw new ProcessExitError('the process has exited');
+      }
       // Save the simulated event loop phase, and restore it below. Disk calls advance virtual time, which resets the phase to `sockets`. In real
       // Node, a synchronous call returns in the phase in which it started.
       const { phase } = simProcess;
@@ -193,7 +203,9 @@ function createRunners(simProcess: SimProcess, disk: FileSystem): Runners {
 
 /** Strips the stack trace from an asynchronous operation's error. In Node, such errors do not include the call site either. */
 function withoutStack(error: unknown): unknown {
-  if (error instanceof Error && 'syscall' in error) error.stack = `${error.name}: ${error.message}`;
+  if (error instanceof Error && 'syscall' in error) {
+    error.stack = `${error.name}: ${error.message}`;
+  }
   return error;
 }
 
@@ -242,7 +254,9 @@ function toSyncApi(runSync: Runners['runSync'], operation: Operation): AnyFuncti
       return runSync(operation(...args));
     } catch (error) {
       // As in Node, the stack trace starts at the program's call site.
-      if (error instanceof Error && 'syscall' in error) Error.captureStackTrace(error, call);
+      if (error instanceof Error && 'syscall' in error) {
+        Error.captureStackTrace(error, call);
+      }
       throw error;
     }
   };
@@ -258,7 +272,9 @@ function toCallbackApi(
   return (...args) => {
     const done = args.at(-1);
     // If the callback is missing, call Node's `access` so that it throws the usual error.
-    if (typeof done !== 'function') return fs.access('/', 0, undefined as never);
+    if (typeof done !== 'function') {
+      return fs.access('/', 0, undefined as never);
+    }
     const callback = AsyncResource.bind(done as NodeCallback);
     const operationArgs = args.slice(0, -1);
     runAsync(operation(...operationArgs), (error, value) =>
@@ -277,7 +293,9 @@ function wrapStreamClass(real: object, files: ModuleExports): new (...args: read
   const withFsOption = ([path, options]: readonly unknown[]): readonly unknown[] => {
     const streamOptions: object = typeof options === 'string' ? { encoding: options } : ((options ?? {}) as object);
     const handle = 'fd' in streamOptions ? streamOptions.fd : undefined;
-    if (!(handle instanceof SimFileHandle)) return [path, { fs: files, ...streamOptions }];
+    if (!(handle instanceof SimFileHandle)) {
+      return [path, { fs: files, ...streamOptions }];
+    }
     const close = (_fd: number, done: NodeCallback): void => {
       handle.close().then(
         () => done(null),

@@ -29,7 +29,9 @@ export class HostAddresses {
       this.#addresses.set(host, address);
     };
     this.#nodes.forEach(({ name }, index) => void add(name, index + 1));
-    for (const [host, lastOctet] of Object.entries(reservedHosts)) add(host, lastOctet);
+    for (const [host, lastOctet] of Object.entries(reservedHosts)) {
+      add(host, lastOctet);
+    }
   }
 
   /** Looks up the current address of a node or other host by name. Returns undefined if the name is unknown. */

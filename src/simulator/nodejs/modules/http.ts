@@ -68,7 +68,9 @@ export function createHttpServerClass(
       super({ ServerResponse, IncomingMessage: SimIncomingMessage, ...options }, findListener(args));
       this.prependListener(connectionEvent, (socket: Socket) => this.#trackConnection(socket));
       const { connectionsCheckingInterval = checkIntervalMs } = options;
-      if (connectionsCheckingInterval === 0) return;
+      if (connectionsCheckingInterval === 0) {
+        return;
+      }
       let checkTimer: SimTimeout | null = null;
       this.on('listening', () => {
         checkTimer = timers.setInterval(() => this.#checkTimeouts(), connectionsCheckingInterval).unref();
@@ -77,18 +79,26 @@ export function createHttpServerClass(
     }
 
     override closeAllConnections(): void {
-      for (const { socket } of this.#tracked.values()) socket.destroy();
+      for (const { socket } of this.#tracked.values()) {
+        socket.destroy();
+      }
     }
 
     override closeIdleConnections(): void {
-      for (const { socket, isResponding } of this.#tracked.values()) if (!isResponding) socket.destroy();
+      for (const { socket, isResponding } of this.#tracked.values()) {
+        if (!isResponding) {
+          socket.destroy();
+        }
+      }
     }
 
     override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
       const [request, response] = eventArgs as readonly [IncomingMessage, http.ServerResponse];
       if (name === 'request' || name === 'checkContinue' || name === 'checkExpectation') {
         const connection = this.#tracked.get(request.socket);
-        if (connection !== undefined) this.#trackRequest(connection, request, response);
+        if (connection !== undefined) {
+          this.#trackRequest(connection, request, response);
+        }
       } else if (name === 'upgrade' || name === 'connect') {
         this.#tracked.delete(request.socket);
       }
@@ -100,9 +110,13 @@ export function createHttpServerClass(
       this.#tracked.set(socket, connection);
       socket.on('close', () => this.#tracked.delete(socket));
       const transport = getTransport(socket);
-      if (transport === null) return;
+      if (transport === null) {
+        return;
+      }
       transport.onActivity = () => {
-        if (connection.request?.complete !== true) return;
+        if (connection.request?.complete !== true) {
+          return;
+        }
         connection.waitStartMs = nowMs();
         connection.request = null;
       };
@@ -113,7 +127,9 @@ export function createHttpServerClass(
       connection.isResponding = true;
       response.once('close', () => {
         connection.isResponding = false;
-        if (!this.listening) connection.socket.destroySoon();
+        if (!this.listening) {
+          connection.socket.destroySoon();
+        }
       });
     }
 
@@ -121,9 +137,13 @@ export function createHttpServerClass(
     #checkTimeouts(): void {
       for (const { socket, waitStartMs, request } of this.#tracked.values()) {
         const timeoutMs = request === null ? this.headersTimeout : this.requestTimeout;
-        if (request?.complete === true || timeoutMs === 0 || nowMs() - waitStartMs < timeoutMs) continue;
+        if (request?.complete === true || timeoutMs === 0 || nowMs() - waitStartMs < timeoutMs) {
+          continue;
+        }
         const error = Object.assign(new Error('Request timeout'), { code: 'ERR_HTTP_REQUEST_TIMEOUT' });
-        if (this.emit('clientError', error, socket)) continue;
+        if (this.emit('clientError', error, socket)) {
+          continue;
+        }
         socket.end('HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n', () => void socket.destroy());
       }
     }
@@ -159,8 +179,12 @@ export function withHttpClients(
   Agent: new (options?: object) => http.Agent,
 ): ModuleExports {
   const withAgent = (options: RequestOptions): RequestOptions => {
-    if (options.agent === false) return { ...options, agent: new Agent() };
-    if (options.agent || typeof options.createConnection === 'function') return options;
+    if (options.agent === false) {
+      return { ...options, agent: new Agent() };
+    }
+    if (options.agent || typeof options.createConnection === 'function') {
+      return options;
+    }
     return { ...options, agent: module['globalAgent'] as http.Agent };
   };
   /** Starts a request. Accepts a URL, options or both, followed by a callback. */
@@ -195,9 +219,13 @@ function createResponseClass(wallMs: () => number): object {
       const hasHeaders = typeof headers === 'object' && headers !== null;
       const hasDate =
         this.hasHeader('date') || (hasHeaders && Object.keys(headers).some((name) => /^date$/i.test(name)));
-      if (!this.sendDate || this.headersSent || hasDate) return Reflect.apply(writeHead, this, args) as this;
+      if (!this.sendDate || this.headersSent || hasDate) {
+        return Reflect.apply(writeHead, this, args) as this;
+      }
       const date = new Date(wallMs()).toUTCString();
-      if (!hasHeaders) this.setHeader('Date', date);
+      if (!hasHeaders) {
+        this.setHeader('Date', date);
+      }
       const datedHeaders = Array.isArray(headers) ? [...headers, 'Date', date] : { ...(headers as object), Date: date };
       return Reflect.apply(writeHead, this, hasHeaders ? [...args.slice(0, -1), datedHeaders] : args) as this;
     }

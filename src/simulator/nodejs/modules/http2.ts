@@ -47,7 +47,9 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
     const real = session[name] as AnyFunction;
     const patched: AnyFunction = (...args) => {
       const done = args.at(-1);
-      if (typeof done !== 'function') return Reflect.apply(real, session, args);
+      if (typeof done !== 'function') {
+        return Reflect.apply(real, session, args);
+      }
       const sentNs = clock.nowNs();
       const onAck: AnyFunction = (...outcome) => {
         const elapsedMs = (clock.nowNs() - sentNs) / 1e6;
@@ -92,7 +94,9 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
       pushStream: (...args: readonly unknown[]) => {
         const done = args.at(-1) as AnyFunction;
         const onPush: AnyFunction = (error, pushedStream, headers) => {
-          if (error === null) patchServerStream(pushedStream as ServerHttp2Stream);
+          if (error === null) {
+            patchServerStream(pushedStream as ServerHttp2Stream);
+          }
           done(error, pushedStream, headers);
         };
         Reflect.apply(pushStream, stream, [...args.slice(0, -1), onPush]);
@@ -117,9 +121,13 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
       }
 
       override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
-        if (name === 'connection') simProcess.enableExtraTurns();
-        else if (name === 'session') patchSession(eventArgs[0] as Http2Session, net.activeSocket());
-        else if (name === 'stream') patchServerStream(eventArgs[0] as ServerHttp2Stream);
+        if (name === 'connection') {
+          simProcess.enableExtraTurns();
+        } else if (name === 'session') {
+          patchSession(eventArgs[0] as Http2Session, net.activeSocket());
+        } else if (name === 'stream') {
+          patchServerStream(eventArgs[0] as ServerHttp2Stream);
+        }
         const isHandled = Reflect.apply(super.emit, this, [name, ...eventArgs]);
         if (name === 'unknownProtocol' && !isHandled) {
           timers.setTimeout(() => (eventArgs[0] as Socket).destroy(), this.#unknownProtocolTimeoutMs);
@@ -147,14 +155,18 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
       const isSecure = (url.protocol || options.protocol) !== 'http:';
       const host = url.hostname.replace(/^\[|\]$/g, '') || 'localhost';
       const address = { host, port: Number(url.port || (isSecure ? 443 : 80)) };
-      if (!isSecure) return net.connect({ ...address, ...options }) as unknown as Socket;
+      if (!isSecure) {
+        return net.connect({ ...address, ...options }) as unknown as Socket;
+      }
       const servername = isIP(host) === 0 ? { servername: host } : {};
       return tls.connect({ ALPNProtocols: ['h2'], ...servername, ...address, ...options });
     };
     const session = http2.connect(authority, { ...options, createConnection } as object, findListener(args));
     const transport = socket === null ? null : getTransport(socket);
     patchSession(session, transport);
-    if (transport?.connecting === true) deferConnectEvent(session, transport);
+    if (transport?.connecting === true) {
+      deferConnectEvent(session, transport);
+    }
     const { request } = session;
     session.request = (...requestArgs) => {
       const stream = Reflect.apply(request, session, requestArgs);
@@ -180,7 +192,9 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
 function deferConnectEvent(session: ClientHttp2Session, transport: SimSocket): void {
   const { emit } = session;
   session.emit = (name: string | symbol, ...eventArgs: readonly unknown[]): boolean => {
-    if (name !== 'connect' || !transport.connecting) return Reflect.apply(emit, session, [name, ...eventArgs]);
+    if (name !== 'connect' || !transport.connecting) {
+      return Reflect.apply(emit, session, [name, ...eventArgs]);
+    }
     transport.once('connect', () => session.emit('connect', ...(eventArgs as [Http2Session, Socket])));
     return true;
   };
@@ -194,12 +208,20 @@ function emitResponseBeforeData(stream: ClientHttp2Stream): void {
   const { emit } = stream;
   const bufferedData: unknown[] = [];
   stream.emit = (name: string | symbol, ...eventArgs: readonly unknown[]): boolean => {
-    if (name === 'data') return bufferedData.push(eventArgs[0]) > 0;
-    if (name !== 'response') return Reflect.apply(emit, stream, [name, ...eventArgs]);
+    if (name === 'data') {
+      return bufferedData.push(eventArgs[0]) > 0;
+    }
+    if (name !== 'response') {
+      return Reflect.apply(emit, stream, [name, ...eventArgs]);
+    }
     stream.emit = emit;
     const hadListeners = Reflect.apply(emit, stream, [name, ...eventArgs]);
-    while (bufferedData.length > 0 && !stream.isPaused()) Reflect.apply(emit, stream, ['data', bufferedData.shift()]);
-    for (const data of bufferedData.reverse()) stream.unshift(data);
+    while (bufferedData.length > 0 && !stream.isPaused()) {
+      Reflect.apply(emit, stream, ['data', bufferedData.shift()]);
+    }
+    for (const data of bufferedData.reverse()) {
+      stream.unshift(data);
+    }
     return hadListeners;
   };
 }

@@ -56,8 +56,12 @@ export function isPort(port: unknown): boolean {
 }
 
 function normalizeOptions(first: unknown, second: unknown): ConnectOptions {
-  if (typeof first === 'object' && first !== null) return first;
-  if (typeof first === 'string' && !/^\d+$/.test(first)) return { path: first };
+  if (typeof first === 'object' && first !== null) {
+    return first;
+  }
+  if (typeof first === 'string' && !/^\d+$/.test(first)) {
+    return { path: first };
+  }
   return {
     port: typeof first === 'function' ? 0 : ((first as number | undefined) ?? 0),
     ...(typeof second === 'string' ? { host: second } : {}),

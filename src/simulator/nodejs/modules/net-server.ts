@@ -36,27 +36,37 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
     this.#host = host;
     this.#options = args.find((value) => typeof value === 'object' && value !== null) ?? {};
     const listener = args.find((value) => typeof value === 'function');
-    if (typeof args[0] === 'string') net.createServer(args[0] as never);
-    if (listener !== undefined) this.on('connection', listener as () => void);
+    if (typeof args[0] === 'string') {
+      net.createServer(args[0] as never);
+    }
+    if (listener !== undefined) {
+      this.on('connection', listener as () => void);
+    }
   }
 
   listen(...args: readonly unknown[]): this {
     const { options, done } = parseSocketArgs(args);
-    if (done !== undefined) this.once('listening', done);
+    if (done !== undefined) {
+      this.once('listening', done);
+    }
     if (this.listening || this.#isStarting) {
       const error = new Error('Listen method has been called more than once without closing.');
       throw Object.assign(error, { code: 'ERR_SERVER_ALREADY_LISTEN' });
     }
-    if (options.port !== undefined && options.port !== null && !isPort(options.port))
+    if (options.port !== undefined && options.port !== null && !isPort(options.port)) {
       net.createServer().listen(options);
+    }
     this.#isStarting = true;
     this.#asyncResource = new AsyncResource('TCPSERVERWRAP');
     this.#closeOnAbort(options.signal);
     const { host } = options;
     if (host && isIP(host) === 0) {
       this.#host.lookup(host, {}, (error, address) => {
-        if (error === null) this.#bind(options, address as string);
-        else this.#emitError(error);
+        if (error === null) {
+          this.#bind(options, address as string);
+        } else {
+          this.#emitError(error);
+        }
       });
     } else {
       this.#bind(options, host || '::');
@@ -65,7 +75,9 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
   }
 
   address(): AddressInfo | string | null {
-    if (!this.listening || this.#listener === null) return null;
+    if (!this.listening || this.#listener === null) {
+      return null;
+    }
     const family = this.#address.includes(':') ? 'IPv6' : 'IPv4';
     return this.#path ?? { address: this.#address, family, port: this.#listener.port };
   }
@@ -78,24 +90,32 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
   close(done?: (error?: Error) => void): this {
     if (!this.listening) {
       const error = Object.assign(new Error('Server is not running.'), { code: 'ERR_SERVER_NOT_RUNNING' });
-      if (done !== undefined) this.once('close', () => done(error));
+      if (done !== undefined) {
+        this.once('close', () => done(error));
+      }
       nextTick(() => this.emit('close'));
       return this;
     }
-    if (done !== undefined) this.once('close', done);
+    if (done !== undefined) {
+      this.once('close', done);
+    }
     this.listening = false;
     this.#isClosing = true;
     this.#listener?.close();
     this.#listener = null;
     this.#host.simProcess.unrefHandle(this);
-    if (this.#path !== null) this.#host.unixSockets.remove(this.#path);
+    if (this.#path !== null) {
+      this.#host.unixSockets.remove(this.#path);
+    }
     this.#closeIfUnused();
     return this;
   }
 
   ref(): this {
     this.#isReferenced = true;
-    if (this.listening) this.#host.simProcess.refHandle(this);
+    if (this.listening) {
+      this.#host.simProcess.refHandle(this);
+    }
     return this;
   }
 
@@ -110,7 +130,9 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
   }
 
   #closeOnAbort(signal: AbortSignal | undefined): void {
-    if (signal === undefined) return;
+    if (signal === undefined) {
+      return;
+    }
     const close = (): void => void this.close();
     if (signal.aborted) {
       nextTick(close);
@@ -152,10 +174,14 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
     }
     this.#listener = outcome.value;
     this.listening = true;
-    if (this.#isReferenced) simProcess.refHandle(this);
+    if (this.#isReferenced) {
+      simProcess.refHandle(this);
+    }
     simProcess.onListening(outcome.value.port);
     nextTick(() => {
-      if (this.listening) this.emit('listening');
+      if (this.listening) {
+        this.emit('listening');
+      }
     });
   }
 
@@ -179,13 +205,18 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
       this.#closeIfUnused();
     });
     this.#host.activeSocket = socket;
-    if (this.#options.pauseOnConnect === true) socket.pause();
-    else socket.read(0);
+    if (this.#options.pauseOnConnect === true) {
+      socket.pause();
+    } else {
+      socket.read(0);
+    }
     this.emit('connection', socket);
   }
 
   #closeIfUnused(): void {
-    if (!this.#isClosing || this.#connectionCount > 0) return;
+    if (!this.#isClosing || this.#connectionCount > 0) {
+      return;
+    }
     this.#isClosing = false;
     nextTick(() => this.emit('close'));
   }

@@ -88,8 +88,12 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   get readyState(): string {
-    if (this.connecting) return 'opening';
-    if (this.readable) return this.writable ? 'open' : 'readOnly';
+    if (this.connecting) {
+      return 'opening';
+    }
+    if (this.readable) {
+      return this.writable ? 'open' : 'readOnly';
+    }
     return this.writable ? 'writeOnly' : 'closed';
   }
 
@@ -145,8 +149,11 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   setKeepAlive(isEnabled?: boolean, initialDelayMs = 0): this {
     // Node passes whole seconds. With none, an open socket keeps its previous delay, and a connecting one gets libuv's 60 s.
-    if (initialDelayMs >= 1000) this.#keepAliveIdleMs = Math.floor(initialDelayMs / 1000) * 1000;
-    else if (this.connecting) this.#keepAliveIdleMs = 60_000;
+    if (initialDelayMs >= 1000) {
+      this.#keepAliveIdleMs = Math.floor(initialDelayMs / 1000) * 1000;
+    } else if (this.connecting) {
+      this.#keepAliveIdleMs = 60_000;
+    }
     this.#hasKeepAlive = Boolean(isEnabled);
     this.#applyKeepAlive();
     return this;
@@ -154,7 +161,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   ref(): this {
     this.#isReferenced = true;
-    if (this.connecting || this.#isOpen) this.#host.simProcess.refHandle(this);
+    if (this.connecting || this.#isOpen) {
+      this.#host.simProcess.refHandle(this);
+    }
     return this;
   }
 
@@ -165,19 +174,31 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   setTimeout(delayMs: number, done?: () => void): this {
-    if (typeof delayMs !== 'number') new net.Socket().setTimeout(delayMs);
-    if (!this.destroyed) this.#idleTimer.set(delayMs, done);
+    if (typeof delayMs !== 'number') {
+      new net.Socket().setTimeout(delayMs);
+    }
+    if (!this.destroyed) {
+      this.#idleTimer.set(delayMs, done);
+    }
     return this;
   }
 
   connect(...args: readonly unknown[]): this {
     const { options, done } = parseSocketArgs(args);
     // If the arguments are invalid, call Node's `connect` so that it throws the usual error.
-    if (!options.path && !isPort(options.port)) net.connect(options as TcpNetConnectOpts);
-    if (done !== undefined) this.once('connect', done);
-    if (this.destroyed) this.#reinitialize();
+    if (!options.path && !isPort(options.port)) {
+      net.connect(options as TcpNetConnectOpts);
+    }
+    if (done !== undefined) {
+      this.once('connect', done);
+    }
+    if (this.destroyed) {
+      this.#reinitialize();
+    }
     this.connecting = true;
-    if (this.#isReferenced) this.#host.simProcess.refHandle(this);
+    if (this.#isReferenced) {
+      this.#host.simProcess.refHandle(this);
+    }
     this.#refreshTimers();
     const { unixSockets, lookup } = this.#host;
     this.#asyncResource = new AsyncResource('TCPWRAP');
@@ -186,8 +207,11 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     this.#description = this.#host.simProcess.callSites?.describeConnection(peer);
     if (options.path) {
       const resolved = unixSockets.find(options.path);
-      if (typeof resolved === 'string') this.#fail(resolved, 'connect', { address: options.path });
-      else nextTick(() => this.#connectTo('127.0.0.1', resolved));
+      if (typeof resolved === 'string') {
+        this.#fail(resolved, 'connect', { address: options.path });
+      } else {
+        nextTick(() => this.#connectTo('127.0.0.1', resolved));
+      }
       return this;
     }
     const port = Number(options.port);
@@ -200,9 +224,14 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       const [first] = Array.isArray(resolved) ? resolved : [];
       const address = (first as AddressInfo | undefined)?.address ?? (resolved as string);
       this.emit('lookup', error, address, family, name);
-      if (!this.connecting) return;
-      if (error) nextTick(() => this.destroy(error));
-      else this.#connectTo(address, port);
+      if (!this.connecting) {
+        return;
+      }
+      if (error) {
+        nextTick(() => this.destroy(error));
+      } else {
+        this.#connectTo(address, port);
+      }
     });
     return this;
   }
@@ -210,8 +239,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   /** Attaches this socket to a connection accepted by a server. `onRelease` is called once the socket has closed. */
   accept(handle: KernelSocket, isUnix: boolean, onRelease: () => void): void {
     this.#isUnix = isUnix;
-    if (this.#host.simProcess.callSites !== null)
+    if (this.#host.simProcess.callSites !== null) {
       this.#description = `a connection from ${handle.remote.host} to its port ${handle.local.port}`;
+    }
     this.#handle = handle;
     this.#isOpen = true;
     this.#host.simProcess.refHandle(this);
@@ -222,9 +252,14 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   destroySoon(): void {
-    if (this.writable) this.end();
-    if (this.writableFinished) this.destroy();
-    else this.once('finish', () => this.destroy());
+    if (this.writable) {
+      this.end();
+    }
+    if (this.writableFinished) {
+      this.destroy();
+    } else {
+      this.once('finish', () => this.destroy());
+    }
   }
 
   resetAndDestroy(): this {
@@ -233,8 +268,11 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   override _read(): void {
-    if (this.#isOpen) this.#handle?.resume();
-    else if (this.connecting) this.once('connect', () => this._read());
+    if (this.#isOpen) {
+      this.#handle?.resume();
+    } else if (this.connecting) {
+      this.once('connect', () => this._read());
+    }
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: Done): void {
@@ -247,8 +285,11 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       this.#flushedBytes += chunk.length;
       this.trace('sent', chunk);
       handle.write(new Uint8Array(chunk));
-      if (handle.bufferedBytes === 0) done();
-      else this.#drainCallback = AsyncResource.bind(done);
+      if (handle.bufferedBytes === 0) {
+        done();
+      } else {
+        this.#drainCallback = AsyncResource.bind(done);
+      }
     });
   }
 
@@ -272,7 +313,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   override _destroy(error: Error | null, done: Done): void {
-    if (error) this.#markCurrent();
+    if (error) {
+      this.#markCurrent();
+    }
     this.connecting = false;
     this.#isOpen = false;
     this.#idleTimer.stop();
@@ -295,7 +338,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   #markCurrent(): void {
     const { callSites } = this.#host.simProcess;
-    if (callSites !== null) callSites.connection = this.#description;
+    if (callSites !== null) {
+      callSites.connection = this.#description;
+    }
   }
 
   /** Prepares a destroyed socket to reconnect. Rerunning the `Duplex` constructor on the socket resets its stream state. */
@@ -304,7 +349,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     Reflect.deleteProperty(this, 'write');
     const construct = Duplex as unknown as (this: Duplex, options: object) => void;
     construct.call(this, toDuplexOptions(this.#options));
-    if (isFlowing) this.resume();
+    if (isFlowing) {
+      this.resume();
+    }
     this.#handle = null;
     this.#hasEnded = false;
   }
@@ -314,13 +361,17 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   #connectTo(address: string, port: number): void {
-    if (!this.connecting) return;
+    if (!this.connecting) {
+      return;
+    }
     const { simProcess } = this.#host;
     const host = simProcess.addresses.hostAt(address);
     if (host === undefined) {
       simProcess.machine.warn?.(unknownHostWarning(address));
       this.#fail('EHOSTUNREACH', 'connect', { address, port });
-    } else this.#handle = simProcess.machine.sockets.connect({ host, port }, this.#createHandlers(address));
+    } else {
+      this.#handle = simProcess.machine.sockets.connect({ host, port }, this.#createHandlers(address));
+    }
   }
 
   /**
@@ -333,9 +384,11 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       ended: () => {
         const end = (): void => this.#runInScope(() => this.#onEnd());
         // As in Node, report the end of the stream in a later event loop turn than the last data.
-        if (this.#receivedNs === this.#host.simProcess.machine.clock.nowNs())
+        if (this.#receivedNs === this.#host.simProcess.machine.clock.nowNs()) {
           this.#host.simProcess.scheduleInPhase('sockets', end);
-        else end();
+        } else {
+          end();
+        }
       },
       drained: () => this.#takeDrainCallback()?.(),
       failed: (error) => this.#runInScope(() => this.#onError(error, requestedAddress)),
@@ -343,7 +396,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   #onOpen(): void {
-    if (this.destroyed) return;
+    if (this.destroyed) {
+      return;
+    }
     this.connecting = false;
     this.#isOpen = true;
     this.#handle?.pause();
@@ -351,15 +406,21 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     this.#refreshTimers();
     this.emit('connect');
     this.emit('ready');
-    if (!this.isPaused()) this.read(0);
+    if (!this.isPaused()) {
+      this.read(0);
+    }
   }
 
   #applyKeepAlive(): void {
-    if (this.#isOpen) this.#handle?.setKeepAlive(this.#hasKeepAlive ? this.#keepAliveIdleMs : null);
+    if (this.#isOpen) {
+      this.#handle?.setKeepAlive(this.#hasKeepAlive ? this.#keepAliveIdleMs : null);
+    }
   }
 
   #refreshTimers(): void {
-    for (const timer of this.idleTimers) timer.refresh();
+    for (const timer of this.idleTimers) {
+      timer.refresh();
+    }
   }
 
   /** Extracts messages from sent or received data and adds them to the node's trace. */
@@ -367,7 +428,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     const handle = this.#handle;
     const { machine, callSites } = this.#host.simProcess;
     const { trace } = machine;
-    if (!trace || handle === null || layer !== tracedLayer(handle)) return;
+    if (!trace || handle === null || layer !== tracedLayer(handle)) {
+      return;
+    }
     this.#decoders[direction] ??= createTraceDecoder(trace, direction, handle, (call) =>
       callSites?.sourceOfMessage(call),
     );
@@ -382,12 +445,17 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     this.bytesRead += bytes.length;
     this.onActivity?.();
     const { onread } = this.#options;
-    if (onread !== undefined) this.#readInto(bytes, onread);
-    else if (!this.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))) this.#handle?.pause();
+    if (onread !== undefined) {
+      this.#readInto(bytes, onread);
+    } else if (!this.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))) {
+      this.#handle?.pause();
+    }
   }
 
   #onEnd(): void {
-    if (this.destroyed) return;
+    if (this.destroyed) {
+      return;
+    }
     this.push(null);
     // `read(0)` makes the stream detect EOF even if the program is not reading.
     this.read(0);
@@ -400,17 +468,22 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       const chunk = bytes.subarray(offset, offset + target.length);
       target.set(chunk);
       offset += chunk.length;
-      if (callback(chunk.length, target) === false) this.#handle?.pause();
+      if (callback(chunk.length, target) === false) {
+        this.#handle?.pause();
+      }
     }
   }
 
   #onError(error: ChaosError, requestedAddress: string | undefined): void {
     const { code } = error;
     const callback = this.#takeDrainCallback();
-    if (this.connecting && requestedAddress !== undefined)
+    if (this.connecting && requestedAddress !== undefined) {
       this.destroy(systemError(code, 'connect', { address: requestedAddress, port: this.#handle?.remote.port ?? 0 }));
-    else if (callback !== null) callback(systemError(code, 'write'));
-    else this.destroy(systemError(code, code === 'EPIPE' ? 'write' : 'read'));
+    } else if (callback !== null) {
+      callback(systemError(code, 'write'));
+    } else {
+      this.destroy(systemError(code, code === 'EPIPE' ? 'write' : 'read'));
+    }
   }
 
   #takeDrainCallback(): Done | null {
@@ -421,8 +494,11 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   #whenOpen(onError: Done, action: (handle: KernelSocket) => void): void {
     if (!this.connecting) {
-      if (this.#isOpen && this.#handle !== null) action(this.#handle);
-      else onError(systemError('EPIPE', 'write'));
+      if (this.#isOpen && this.#handle !== null) {
+        action(this.#handle);
+      } else {
+        onError(systemError('EPIPE', 'write'));
+      }
       return;
     }
     const onClose = (): void => {
@@ -438,11 +514,15 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   /** Makes all writes fail once the peer has closed its end of the connection, unless `allowHalfOpen` is set. */
   #rejectWritesAfterEnd(): void {
-    if (this.allowHalfOpen) return;
+    if (this.allowHalfOpen) {
+      return;
+    }
     this.write = (_: unknown, ...rest: readonly unknown[]): boolean => {
       const error = Object.assign(new Error('This socket has been ended by the other party'), { code: 'EPIPE' });
       const done = rest.at(-1);
-      if (typeof done === 'function') nextTick(done as Done, error);
+      if (typeof done === 'function') {
+        nextTick(done as Done, error);
+      }
       this.destroy(error);
       return false;
     };

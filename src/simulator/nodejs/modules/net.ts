@@ -50,7 +50,9 @@ export function createNetModule(
   const connect = (...args: readonly unknown[]): SimSocket => {
     const { options } = parseSocketArgs(args);
     const socket = new Socket(options);
-    if (options.timeout !== undefined) socket.setTimeout(options.timeout);
+    if (options.timeout !== undefined) {
+      socket.setTimeout(options.timeout);
+    }
     return socket.connect(...args);
   };
   const createServer = (...args: readonly unknown[]): SimServer => new Server(...args);

@@ -31,7 +31,9 @@ export function findWorkingProgram(line: string, optional: readonly string[]): s
     const text = [program, ...args].join(' ');
     const patterns = index === 0 ? probePatterns : [...probePatterns, filterPattern];
     const isProbe = !text.includes('>') && patterns.some((pattern) => pattern.test(text));
-    if (!isProbe && !optional.includes(program)) return program;
+    if (!isProbe && !optional.includes(program)) {
+      return program;
+    }
   }
   return undefined;
 }

@@ -31,7 +31,9 @@ export function createServerClass<Instance extends Server>(
 
     override listen(...args: readonly unknown[]): this {
       const done = args.at(-1);
-      if (typeof done === 'function') this.once('listening', done as () => void);
+      if (typeof done === 'function') {
+        this.once('listening', done as () => void);
+      }
       const inner = net.createServer(connectionOptionsOf(this.#options));
       this.#inner = inner;
       inner.maxConnections = this.maxConnections;
@@ -44,8 +46,12 @@ export function createServerClass<Instance extends Server>(
 
     override close(done?: (error?: Error) => void): this {
       const inner = this.#inner;
-      if (inner?.listening !== true) return super.close(done) ?? this;
-      if (done !== undefined) this.once('close', done);
+      if (inner?.listening !== true) {
+        return super.close(done) ?? this;
+      }
+      if (done !== undefined) {
+        this.once('close', done);
+      }
       this.#isClosing = true;
       // Call Node's `close` only to shut down idle connections. It also emits `close` on the next tick, while other connections may still be open, so
       // `emit` below suppresses that event.
@@ -60,7 +66,9 @@ export function createServerClass<Instance extends Server>(
     override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
       // Suppress the premature `close` event from Node's base class. The inner simulated server does the listening, so the base class knows of no
       // connections to wait for. `close` is emitted again once the inner server has closed.
-      if (name === 'close' && this.#isClosing) return false;
+      if (name === 'close' && this.#isClosing) {
+        return false;
+      }
       return Reflect.apply(super.emit, this, [name, ...eventArgs]);
     }
 
@@ -69,8 +77,11 @@ export function createServerClass<Instance extends Server>(
     }
 
     override getConnections(done: (error: Error | null, count: number) => void): this {
-      if (this.#inner === null) nextTick(done, null, 0);
-      else this.#inner.getConnections(done);
+      if (this.#inner === null) {
+        nextTick(done, null, 0);
+      } else {
+        this.#inner.getConnections(done);
+      }
       return this;
     }
 

@@ -60,13 +60,17 @@ class Timeout {
   }
 
   refresh(): this {
-    if (!this._destroyed) this.#start();
+    if (!this._destroyed) {
+      this.#start();
+    }
     return this;
   }
 
   ref(): this {
     this.#isReferenced = true;
-    if (this.#timer !== null) this.#process.refHandle(this);
+    if (this.#timer !== null) {
+      this.#process.refHandle(this);
+    }
     return this;
   }
 
@@ -106,19 +110,25 @@ class Timeout {
   #start(): void {
     this.#timer?.cancel();
     this.#timer = this.#process.machine.clock.setTimer(this._idleTimeout, () => this.#fire());
-    if (this.#isReferenced) this.#process.refHandle(this);
+    if (this.#isReferenced) {
+      this.#process.refHandle(this);
+    }
   }
 
   #fire(): void {
     this.#process.phase = 'timers';
     this.#timer = null;
     this.#process.unrefHandle(this);
-    if (!this.#repeats) this.#timersById.delete(this.#id);
+    if (!this.#repeats) {
+      this.#timersById.delete(this.#id);
+    }
     try {
       this.#asyncResource.runInAsyncScope(this.#callback, this, ...this.#args);
     } finally {
       // Reschedule an interval only after its callback has run, so that timers set by the callback fire first.
-      if (this.#repeats && !this._destroyed && this.#timer === null) this.#start();
+      if (this.#repeats && !this._destroyed && this.#timer === null) {
+        this.#start();
+      }
     }
   }
 }
@@ -148,8 +158,12 @@ export class IdleTimer {
   set(delayMs: number, done?: () => void): void {
     this.stop();
     this.#owner.timeout = delayMs;
-    if (delayMs > 0) this.#timer = this.#timers.setTimeout(() => this.#owner.emit('timeout'), delayMs).unref();
-    if (done !== undefined) this.#owner[delayMs > 0 ? 'once' : 'off']('timeout', done);
+    if (delayMs > 0) {
+      this.#timer = this.#timers.setTimeout(() => this.#owner.emit('timeout'), delayMs).unref();
+    }
+    if (done !== undefined) {
+      this.#owner[delayMs > 0 ? 'once' : 'off']('timeout', done);
+    }
   }
 
   refresh(): void {
@@ -174,7 +188,9 @@ class Immediate {
   }
 
   run(): void {
-    if (this.#callback !== null) this.#asyncResource.runInAsyncScope(this.#callback, undefined, ...this.#args);
+    if (this.#callback !== null) {
+      this.#asyncResource.runInAsyncScope(this.#callback, undefined, ...this.#args);
+    }
   }
 
   [stopTimer](): void {
@@ -196,7 +212,9 @@ class Immediate {
 
 /** Throws Node's own error if the callback is not a function. */
 function validateCallback(callback: unknown): void {
-  if (typeof callback !== 'function') queueMicrotask(callback as never);
+  if (typeof callback !== 'function') {
+    queueMicrotask(callback as never);
+  }
 }
 
 export function createTimersModule(process: SimProcess): SimTimers {
@@ -211,8 +229,11 @@ export function createTimersModule(process: SimProcess): SimTimers {
   const setInterval = (callback: TimerCallback, delayMs?: number, ...args: unknown[]) =>
     start(true, callback, delayMs, args);
   const clearTimeout = (handle: unknown): void => {
-    if (handle instanceof Timeout) handle.close();
-    else if (handle !== null && handle !== undefined) timersById.get(Number(handle))?.close();
+    if (handle instanceof Timeout) {
+      handle.close();
+    } else if (handle !== null && handle !== undefined) {
+      timersById.get(Number(handle))?.close();
+    }
   };
 
   /**
@@ -223,21 +244,30 @@ export function createTimersModule(process: SimProcess): SimTimers {
   let nextBatch: Immediate[] = [];
   const runNext = (): void => {
     process.phase = 'immediates';
-    if (currentBatch.length === 0) [currentBatch, nextBatch] = [nextBatch, currentBatch];
+    if (currentBatch.length === 0) {
+      [currentBatch, nextBatch] = [nextBatch, currentBatch];
+    }
     const immediate = currentBatch.shift();
-    if (currentBatch.length > 0) process.schedule(0, runNext);
-    else if (nextBatch.length > 0) process.scheduleInPhase('immediates', runNext);
+    if (currentBatch.length > 0) {
+      process.schedule(0, runNext);
+    } else if (nextBatch.length > 0) {
+      process.scheduleInPhase('immediates', runNext);
+    }
     immediate?.run();
   };
   const setImmediate = (callback: TimerCallback, ...args: unknown[]): Immediate => {
     validateCallback(callback);
     const immediate = new Immediate(callback, args);
     nextBatch.push(immediate);
-    if (nextBatch.length === 1 && currentBatch.length === 0) process.scheduleInPhase('immediates', runNext);
+    if (nextBatch.length === 1 && currentBatch.length === 0) {
+      process.scheduleInPhase('immediates', runNext);
+    }
     return immediate;
   };
   const clearImmediate = (handle: unknown): void => {
-    if (handle instanceof Immediate) handle[stopTimer]();
+    if (handle instanceof Immediate) {
+      handle[stopTimer]();
+    }
   };
 
   const promises = createPromiseTimers({ setTimeout, clearTimeout, setImmediate, clearImmediate });
@@ -291,7 +321,9 @@ function createPromiseTimers(
     setTimeout,
     setImmediate,
     setInterval: async function* <Value>(delayMs?: number, value?: Value, options?: TimerOptions) {
-      for (;;) yield await setTimeout(delayMs, value, options);
+      for (;;) {
+        yield await setTimeout(delayMs, value, options);
+      }
     },
     scheduler: {
       wait: (delayMs: number, options?: TimerOptions) => setTimeout(delayMs, undefined, options),

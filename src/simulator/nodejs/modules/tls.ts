@@ -62,7 +62,9 @@ export function createTlsModule(
     const transport = net.connect(transportOptions);
     const socket = connect({ ...options, socket: transport });
     register(socket, transport);
-    if (typeof timeout === 'number') socket.setTimeout(timeout);
+    if (typeof timeout === 'number') {
+      socket.setTimeout(timeout);
+    }
     // Node does not track the connection progress of a simulated socket, so do it here. `connecting` stays true until the underlying socket has
     // connected.
     Object.assign(socket, { connecting: true });
@@ -77,7 +79,9 @@ export function createTlsModule(
 
   const register = (socket: TLSSocket, transport: SimSocket | null): void => {
     attachTransport(socket, transport, timers);
-    if (transport !== null && simProcess.machine.trace) tracePlaintext(socket, transport);
+    if (transport !== null && simProcess.machine.trace) {
+      tracePlaintext(socket, transport);
+    }
     simProcess.streams.add(socket);
     socket.on('close', () => simProcess.streams.delete(socket));
     // Disallow the TLS socket's `connect` method, because it would reach the real network.
@@ -98,8 +102,11 @@ export function createTlsModule(
       }
 
       override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
-        if (name === 'connection') this.#startHandshakeTimer(getTransport(eventArgs[0] as Socket));
-        else if (name === 'secureConnection') this.#finishHandshake(eventArgs[0] as TLSSocket);
+        if (name === 'connection') {
+          this.#startHandshakeTimer(getTransport(eventArgs[0] as Socket));
+        } else if (name === 'secureConnection') {
+          this.#finishHandshake(eventArgs[0] as TLSSocket);
+        }
         return Reflect.apply(super.emit, this, [name, ...eventArgs]);
       }
 
@@ -136,7 +143,9 @@ export function createTlsModule(
     TLSSocket: new Proxy(tls.TLSSocket, {
       construct: (target, args, newTarget) => {
         const [transport] = args as [Socket?];
-        if (transport === undefined) throw new NotSimulatedError('a new tls.TLSSocket without a socket');
+        if (transport === undefined) {
+          throw new NotSimulatedError('a new tls.TLSSocket without a socket');
+        }
         simProcess.enableExtraTurns();
         const socket = Reflect.construct(target, args, newTarget) as TLSSocket;
         register(socket, getTransport(transport));
@@ -153,7 +162,9 @@ function stubOptions(
   { servername, host = '', port = 443, ca }: ConnectionOptions,
 ): ConnectionOptions {
   const name = servername || host;
-  if (ca || Number(port) !== 443 || !isOutsideHost(name) || addresses.addressOf(name) === undefined) return {};
+  if (ca || Number(port) !== 443 || !isOutsideHost(name) || addresses.addressOf(name) === undefined) {
+    return {};
+  }
   // The default algorithms, and with them the size of a handshake, depend on the version of Node.js.
   return {
     ca: stubCertificate(name).cert,
@@ -169,11 +180,16 @@ function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
   const { push, _write, _writev } = socket;
   const traceSent = (bytes: Buffer): void => {
     const trace = () => transport.trace('sent', bytes, 'tls');
-    if (socket.connecting) socket.prependOnceListener('secureConnect', trace);
-    else trace();
+    if (socket.connecting) {
+      socket.prependOnceListener('secureConnect', trace);
+    } else {
+      trace();
+    }
   };
   socket.push = (chunk: Buffer | null) => {
-    if (chunk !== null) transport.trace('received', chunk, 'tls');
+    if (chunk !== null) {
+      transport.trace('received', chunk, 'tls');
+    }
     return push.call(socket, chunk);
   };
   socket._write = (chunk, encoding, done) => {

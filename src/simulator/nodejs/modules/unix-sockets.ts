@@ -19,7 +19,9 @@ export class UnixSockets {
 
   /** Creates the socket file. Returns an error code, or null on success. */
   add(path: string, port: number): string | null {
-    if (path.startsWith('\0')) throw new NotSimulatedError('a Unix socket without a file');
+    if (path.startsWith('\0')) {
+      throw new NotSimulatedError('a Unix socket without a file');
+    }
     const files = this.#getFs();
     try {
       files.closeSync(files.openSync(path, 'wx', 0o777));

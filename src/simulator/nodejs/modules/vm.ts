@@ -10,7 +10,9 @@ function withoutLoader(options: Options): vm.BaseOptions & { importModuleDynamic
 }
 
 function createContext(sandbox: vm.Context = {}, options?: Options): vm.Context {
-  if (typeof sandbox === 'object' && vm.isContext(sandbox)) return sandbox;
+  if (typeof sandbox === 'object' && vm.isContext(sandbox)) {
+    return sandbox;
+  }
   const context = vm.createContext(sandbox, withoutLoader(options));
   patchRealm(vm.runInContext('this', context));
   return context;

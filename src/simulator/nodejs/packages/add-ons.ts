@@ -31,20 +31,29 @@ export function loadAddOn(
   const subject = `the add-on ${name}`;
   const load = () => runAsHarness(() => createRequire(file)(file) as ModuleExports);
   const inVirtualTime = (exports: unknown) => new AddOnWrapper(simProcess, subject).wrap(exports) as ModuleExports;
-  if (isPasswordHash(name)) return inVirtualTime(adaptPasswordHash(simProcess, name, file, load()));
-  if (name === 'sharp' || name === '@img/sharp')
+  if (isPasswordHash(name)) {
+    return inVirtualTime(adaptPasswordHash(simProcess, name, file, load()));
+  }
+  if (name === 'sharp' || name === '@img/sharp') {
     return redirectSharpFiles(inVirtualTime(load()), modules.require('node:fs') as typeof fs);
-  if (ioAddOns.test(name)) return refuse(subject);
+  }
+  if (ioAddOns.test(name)) {
+    return refuse(subject);
+  }
   if (allowed.includes(name)) {
     simProcess.machine.warn?.(`${subject} ran outside the simulation, so no fault reached it`);
     return inVirtualTime(load());
   }
   const remedy = `If it only computes, add \`addOns: ['${name}']\` to the system. Otherwise use --backend docker.`;
   const error = new NotSimulatedError(subject, remedy);
-  if (simProcess.refusals.bypasses(error)) return createPlaceholder();
+  if (simProcess.refusals.bypasses(error)) {
+    return createPlaceholder();
+  }
   // Many packages try an add-on and fall back to JavaScript, so the program goes on.
   simProcess.refusals.note(error);
-  if (simProcess.isServing) simProcess.machine.warn?.(`${error.message}, and the program went on without it`);
+  if (simProcess.isServing) {
+    simProcess.machine.warn?.(`${error.message}, and the program went on without it`);
+  }
   throw error;
 }
 
@@ -63,19 +72,28 @@ class AddOnWrapper {
 
   wrap(real: unknown): unknown {
     const isFunction = typeof real === 'function';
-    if (!isFunction && (!real || Object.getPrototypeOf(real) !== Object.prototype)) return real;
-    if (this.#copies.has(real)) return this.#copies.get(real);
+    if (!isFunction && (!real || Object.getPrototypeOf(real) !== Object.prototype)) {
+      return real;
+    }
+    if (this.#copies.has(real)) {
+      return this.#copies.get(real);
+    }
     const copy = isFunction ? this.#wrapFunction(real as NativeFunction) : {};
     this.#copies.set(real, copy);
-    for (const name of Object.getOwnPropertyNames(real))
-      if (!(name in copy)) defineValue(copy, name, this.wrap((real as ModuleExports)[name]));
+    for (const name of Object.getOwnPropertyNames(real)) {
+      if (!(name in copy)) {
+        defineValue(copy, name, this.wrap((real as ModuleExports)[name]));
+      }
+    }
     return copy;
   }
 
   #wrapFunction(real: NativeFunction): object {
     const addOn = this;
     function wrapper(this: unknown, ...args: readonly unknown[]): unknown {
-      if (new.target !== undefined) return addOn.#wrapMethods(Reflect.construct(real, args, new.target));
+      if (new.target !== undefined) {
+        return addOn.#wrapMethods(Reflect.construct(real, args, new.target));
+      }
       return addOn.#call((...values) => Reflect.apply(real, this, values), args);
     }
     this.#prototypes.add(real.prototype);
@@ -84,11 +102,17 @@ class AddOnWrapper {
 
   /** Wraps the methods of a native object on the object itself, because all processes share its prototype. */
   #wrapMethods(object: unknown): unknown {
-    if (typeof object !== 'object' || object === null) return object;
+    if (typeof object !== 'object' || object === null) {
+      return object;
+    }
     for (let owner = Object.getPrototypeOf(object); owner !== null; owner = Object.getPrototypeOf(owner)) {
-      if (!this.#prototypes.has(owner)) continue;
+      if (!this.#prototypes.has(owner)) {
+        continue;
+      }
       for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-        if (name === 'constructor' || typeof value !== 'function' || Reflect.get(object, name) !== value) continue;
+        if (name === 'constructor' || typeof value !== 'function' || Reflect.get(object, name) !== value) {
+          continue;
+        }
         Reflect.defineProperty(object, name, { value: this.wrap(value), writable: true, configurable: true });
       }
     }
@@ -101,7 +125,9 @@ class AddOnWrapper {
       typeof last === 'function'
         ? this.#callWithCallback(real, args.slice(0, -1), last as NativeFunction)
         : real(...args);
-    if (!(result instanceof Promise)) return this.#wrapMethods(result);
+    if (!(result instanceof Promise)) {
+      return this.#wrapMethods(result);
+    }
     return this.#waitFor(result).then((value) => this.#wrapMethods(value));
   }
 
@@ -114,7 +140,9 @@ class AddOnWrapper {
     const result = real(...args, (...values: readonly unknown[]) => onCall(...values));
     const refuseEvent = (): void => this.#refuse('an event');
     onCall = refuseEvent;
-    if (isSynchronous || result instanceof Promise) return result;
+    if (isSynchronous || result instanceof Promise) {
+      return result;
+    }
     const outcome = new Promise<readonly unknown[]>((resolve) => {
       onCall = (...values) => {
         onCall = refuseEvent;

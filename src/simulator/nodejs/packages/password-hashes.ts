@@ -60,7 +60,9 @@ export function isPasswordHash(addOn: string): boolean {
 export function adaptPasswordHash(simProcess: SimProcess, addOn: string, file: string, real: ModuleExports): object {
   const overrides: ModuleExports = {};
   for (const [name, value] of Object.entries(real)) {
-    if (!/^(hash|verify|encrypt|compare|gen)/.test(name)) continue;
+    if (!/^(hash|verify|encrypt|compare|gen)/.test(name)) {
+      continue;
+    }
     const cached = memoize(`${file} ${name}`, value as NativeFunction);
     overrides[name] = salters[addOn]?.[name]?.(cached, saltsOf(simProcess)) ?? cached;
   }
@@ -97,7 +99,9 @@ function memoize(id: string, real: NativeFunction): NativeFunction {
     const key = createHash('sha256')
       .update(JSON.stringify([id, args]))
       .digest('base64');
-    if (results.size >= maxCachedResults) results.clear();
+    if (results.size >= maxCachedResults) {
+      results.clear();
+    }
     const callback = args.at(-1);
     if (typeof callback !== 'function') {
       const result = getOrCreate(results, key, () => real(...args));

@@ -24,7 +24,9 @@ export class LogTransports {
     this.#modules = modules;
     // A real port keeps its messages until it has a listener.
     this.#port.on('newListener', (_, listener) => {
-      if (this.#lastMessage !== undefined) process.nextTick(listener, this.#lastMessage);
+      if (this.#lastMessage !== undefined) {
+        process.nextTick(listener, this.#lastMessage);
+      }
     });
   }
 
@@ -50,7 +52,9 @@ export class LogTransports {
     const { register } = hooks;
     hooks.register = (target, hook) =>
       register(target, (stream, event) => {
-        if (!this.#hasTransports || stream.fd !== -1) hook(stream, event);
+        if (!this.#hasTransports || stream.fd !== -1) {
+          hook(stream, event);
+        }
       });
     return hooks;
   }
@@ -89,7 +93,9 @@ class TransportStream extends EventEmitter {
   async #open(modules: ProgramModules, { filename, workerData }: StreamOptions): Promise<Writable> {
     let create = await modules.import(filename);
     // A module that was compiled to CommonJS has two levels of `default`.
-    for (let level = 0; level < 2 && typeof create === 'object'; level++) create = (create as ModuleExports)['default'];
+    for (let level = 0; level < 2 && typeof create === 'object'; level++) {
+      create = (create as ModuleExports)['default'];
+    }
     const transport = await (create as (data: unknown) => Promise<Writable>)(structuredClone(workerData));
     transport.on('error', (error) => this.emit('error', error));
     transport.on('close', () => {
@@ -108,7 +114,9 @@ class TransportStream extends EventEmitter {
   }
 
   write(line: string): boolean {
-    if (!this.writable) return false;
+    if (!this.writable) {
+      return false;
+    }
     if (this.#pending === '') {
       this.#send((transport) => {
         const lines = this.#pending;
@@ -126,7 +134,9 @@ class TransportStream extends EventEmitter {
   }
 
   end(): void {
-    if (this.writable) this.#send((transport) => transport.end());
+    if (this.writable) {
+      this.#send((transport) => transport.end());
+    }
     this.writable = false;
   }
 

@@ -31,8 +31,12 @@ export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): Modu
       const isFromFile = isRecord(options['input']) && 'file' in options['input'];
       const onResult: NodeCallback = (error, ...results) => {
         // Only the metadata of a buffer has a size.
-        if (!error && name === 'metadata' && isFromFile) delete (results[0] as ModuleExports)['size'];
-        if (error || path === '') return done(error, ...results);
+        if (!error && name === 'metadata' && isFromFile) {
+          delete (results[0] as ModuleExports)['size'];
+        }
+        if (error || path === '') {
+          return done(error, ...results);
+        }
         files.writeFile(path, results[0] as Buffer, (failure) => (failure ? done(failure) : done(null, results[1])));
       };
       Promise.all(inputs.map((input) => readInput(input, files)))
@@ -45,13 +49,20 @@ export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): Modu
 
 /** Copies sharp's options, and adds each description of an input file in the copy to `inputs`. */
 function copyOptions(value: unknown, inputs: ModuleExports[]): unknown {
-  if (Array.isArray(value)) return value.map((item) => copyOptions(item, inputs));
-  if (!isRecord(value) || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  if (Array.isArray(value)) {
+    return value.map((item) => copyOptions(item, inputs));
+  }
+  if (!isRecord(value) || Object.getPrototypeOf(value) !== Object.prototype) {
+    return value;
+  }
   const copy = Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copyOptions(item, inputs)]));
   const profile = copy['withIccProfile'] ?? copy['withMetadataIcc'] ?? '';
-  if (copy['textFontfile'] || !/^(srgb|p3|cmyk|)$/i.test(String(profile)))
+  if (copy['textFontfile'] || !/^(srgb|p3|cmyk|)$/i.test(String(profile))) {
     throwNotSimulated("sharp's reading of a font or an ICC profile");
-  if (typeof copy['file'] === 'string') inputs.push(copy);
+  }
+  if (typeof copy['file'] === 'string') {
+    inputs.push(copy);
+  }
   return copy;
 }
 
@@ -61,13 +72,17 @@ async function readInput(input: ModuleExports, files: typeof fs): Promise<void> 
   const buffer = await files.promises.readFile(path).catch((error: NodeJS.ErrnoException) => {
     throw error.code === 'ENOENT' ? new Error(`Input file is missing: ${path}`) : error;
   });
-  if (buffer.length === 0) throw new Error('Input file contains unsupported image format');
+  if (buffer.length === 0) {
+    throw new Error('Input file contains unsupported image format');
+  }
   input['buffer'] = buffer;
 }
 
 function outputFormat({ formatOut }: ModuleExports, path: string): unknown {
   const [inferred = formatOut] = Object.entries(extensions).find(([, pattern]) => pattern.test(extname(path))) ?? [];
   const format = formatOut === 'input' ? inferred : formatOut;
-  if (path !== '' && (format === 'dz' || format === 'v')) throwNotSimulated("sharp's output of tiles or VIPS files");
+  if (path !== '' && (format === 'dz' || format === 'v')) {
+    throwNotSimulated("sharp's output of tiles or VIPS files");
+  }
   return format;
 }

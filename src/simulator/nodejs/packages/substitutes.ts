@@ -25,7 +25,9 @@ export function createSubstitutes(
   const loaded = new Map<string, unknown>();
   return (file) => {
     const [, load] = loaders.find(([suffix]) => file.endsWith(suffix)) ?? [];
-    if (load === undefined || loaded.has(file)) return loaded.get(file);
+    if (load === undefined || loaded.has(file)) {
+      return loaded.get(file);
+    }
     // A loader that requires its own file gets the original.
     loaded.set(file, undefined);
     try {

@@ -27,7 +27,9 @@ await a.query('create role web login; set role web');
 const web = await connect({ user: 'web', database: 'postgres' });
 await web.query('set search_path to other');
 const users = [];
-for (const client of [b, a, web]) users.push(await oneOf(client, 'select current_user'));
+for (const client of [b, a, web]) {
+  users.push(await oneOf(client, 'select current_user'));
+}
 say('roles', users);
 await a.query('reset role');
 await web.query('create temp table own (value int)');
@@ -38,8 +40,9 @@ say(
 );
 
 const heard = [];
-for (const [name, client] of Object.entries({ a, b }))
+for (const [name, client] of Object.entries({ a, b })) {
   client.on('notification', ({ payload }) => heard.push(name + payload));
+}
 await a.query('listen news');
 await b.query("notify news, '1'");
 await b.query('listen news');

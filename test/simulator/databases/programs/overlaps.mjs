@@ -37,7 +37,9 @@ say('idle transaction', await timed(update(b, 1)));
 
 const c = await connect();
 for (const level of ['repeatable read', 'serializable']) {
-  for (const client of [b, c]) await client.query(`begin isolation level ${level}; select sum(value) from counts`);
+  for (const client of [b, c]) {
+    await client.query(`begin isolation level ${level}; select sum(value) from counts`);
+  }
   await Promise.all([update(b, 1), update(c, 2)]);
   say(`write skew, ${level}`, [await timed(b.query('commit')), await timed(c.query('commit'))]);
 }

@@ -32,7 +32,9 @@ const race = (before, begin) => async (a, b, w) => {
       txn(
         c,
         async () => {
-          if (before) await c.query(before);
+          if (before) {
+            await c.query(before);
+          }
           const v = await oneOf(c, 'select v from t where k=1');
           await sleep(100);
           await c.query('update t set v=$1 where k=1', [v + 1]);
@@ -60,7 +62,9 @@ const cases = {
         txn(c, async () => {
           const n = await oneOf(c, `select count(*)::int from log`);
           await sleep(100);
-          if (n === 0) await c.query(`insert into log values ('x')`);
+          if (n === 0) {
+            await c.query(`insert into log values ('x')`);
+          }
         }),
       ),
     );
@@ -72,7 +76,9 @@ const cases = {
         txn(c, async () => {
           const n = (await c.query(`select * from log for update`)).rowCount;
           await sleep(100);
-          if (n === 0) await c.query(`insert into log values ('x')`);
+          if (n === 0) {
+            await c.query(`insert into log values ('x')`);
+          }
         }),
       ),
     );
@@ -86,7 +92,9 @@ const cases = {
           async () => {
             const n = await oneOf(c, `select sum(v)::int from t`);
             await sleep(100);
-            if (n === 0) await c.query(`update t set v=1 where k=$1`, [i + 1]);
+            if (n === 0) {
+              await c.query(`update t set v=1 where k=$1`, [i + 1]);
+            }
           },
           'BEGIN ISOLATION LEVEL REPEATABLE READ',
         ),
@@ -112,17 +120,19 @@ const cases = {
     ).sort();
   },
   async 'INSERT WHERE NOT EXISTS, 300 pairs: duplicates?'(a, b, w) {
-    for (let i = 0; i < 300; i++)
+    for (let i = 0; i < 300; i++) {
       await Promise.all(
         [a, b].map((c) =>
           c.query(`insert into log select $1::text where not exists (select from log where x=$1)`, [i]),
         ),
       );
+    }
     return (await oneOf(w, 'select count(*)::int from log')) > 300;
   },
   async 'UPDATE = (subselect)+1, 300 pairs: lost?'(a, b, w) {
-    for (let i = 0; i < 300; i++)
+    for (let i = 0; i < 300; i++) {
       await Promise.all([a, b].map((c) => c.query(`update t set v=(select v from t where k=1)+1 where k=1`)));
+    }
     return (await oneOf(w, 'select v from t where k=1')) < 600;
   },
   async deadlock(a, b) {
@@ -288,7 +298,9 @@ for (const [name, run] of Object.entries(cases)) {
   await (await client()).query(setUp);
   const result = await run(await client(), await client(), await client()).catch((e) => `threw ${e.code} ${e.message}`);
   say(name, result);
-  for (const c of open) c.connection.stream.destroy();
+  for (const c of open) {
+    c.connection.stream.destroy();
+  }
   open = [];
   await sleep(200);
 }

@@ -44,6 +44,8 @@ export async function executesMissingPrograms() {
       async () => execSync(line, options),
       async () => execFileSync(missing, args, options),
     ];
-    for (const call of calls) await call().catch((error) => say('thrown', fields(error)));
+    for (const call of calls) {
+      await call().catch((error) => say('thrown', fields(error)));
+    }
   }
 }

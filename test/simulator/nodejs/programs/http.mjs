@@ -83,8 +83,11 @@ export async function endsIdleConnections() {
 
 export async function closesAfterTheLastResponse() {
   const server = http.createServer((request, response) => {
-    if (request.url === '/slow') setTimeout(() => response.end('slow'), 100);
-    else response.end('fast');
+    if (request.url === '/slow') {
+      setTimeout(() => response.end('slow'), 100);
+    } else {
+      response.end('fast');
+    }
   });
   const port = await listen(server);
   const agent = new http.Agent({ keepAlive: true });
@@ -118,8 +121,11 @@ export async function isLeftByTheClient() {
 
 export async function isLeftByTheServer() {
   const server = http.createServer((request, response) => {
-    if (request.url === '/at-once') request.socket.destroy();
-    else response.write('half', () => setTimeout(() => response.destroy(), 10));
+    if (request.url === '/at-once') {
+      request.socket.destroy();
+    } else {
+      response.write('half', () => setTimeout(() => response.destroy(), 10));
+    }
   });
   const port = await listen(server);
   const first = watch('first', http.get({ port, host: '127.0.0.1', path: '/at-once' }), requestEvents);

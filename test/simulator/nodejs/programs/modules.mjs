@@ -128,7 +128,9 @@ export async function printsToTheConsole() {
   console.count('named');
   console.assert(true, 'never');
   process.stdout.write = write;
-  for (const line of printed.join('').split('\n')) say('console', line);
+  for (const line of printed.join('').split('\n')) {
+    say('console', line);
+  }
   say('inspect', inspect(setTimeout).slice(0, 20), inspect(new Error('x')).slice(0, 8));
 }
 

@@ -100,7 +100,9 @@ export async function waitsForASlowReader() {
   let byteCount = 0;
   for await (const bytes of accepted[0]) {
     byteCount += bytes.length;
-    if (byteCount === 32 * 1024 * 1024) break;
+    if (byteCount === 32 * 1024 * 1024) {
+      break;
+    }
   }
   say('server', byteCount);
   await closed(client);

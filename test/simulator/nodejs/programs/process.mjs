@@ -69,7 +69,9 @@ export async function endsWhenNothingIsLeft() {
   process.on('beforeExit', (status) => {
     say('before exit', status);
     count += 1;
-    if (count === 1) setTimeout(() => say('timer', 'once more'), 5);
+    if (count === 1) {
+      setTimeout(() => say('timer', 'once more'), 5);
+    }
   });
   setInterval(() => say('interval', 'never'), 10_000).unref();
   const server = net

@@ -6,14 +6,20 @@ export function say(part, ...values) {
 }
 
 function shown(word) {
-  if (word instanceof Error) return `${word.name} ${word.code} ${word.message}`.replaceAll(/\b\d{4,5}\b/g, 'PORT');
-  if (Buffer.isBuffer(word)) return JSON.stringify(word.toString());
+  if (word instanceof Error) {
+    return `${word.name} ${word.code} ${word.message}`.replaceAll(/\b\d{4,5}\b/g, 'PORT');
+  }
+  if (Buffer.isBuffer(word)) {
+    return JSON.stringify(word.toString());
+  }
   return typeof word === 'object' && word !== null ? (word.constructor?.name ?? 'Object') : String(word);
 }
 
 /** Prints the events that an object emits. */
 export function watch(part, emitter, events) {
-  for (const event of events.split(' ')) emitter.on(event, (...values) => say(part, event, ...values));
+  for (const event of events.split(' ')) {
+    emitter.on(event, (...values) => say(part, event, ...values));
+  }
   return emitter;
 }
 

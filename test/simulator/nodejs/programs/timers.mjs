@@ -50,14 +50,18 @@ export async function clearsTimers() {
   clearTimeout(Number(byNumber));
   const byText = setTimeout(() => say('timers', 'never'), 5);
   clearTimeout(String(Number(byText)));
-  for (const nothing of [undefined, null, {}, 'x', 123_456]) clearTimeout(nothing);
+  for (const nothing of [undefined, null, {}, 'x', 123_456]) {
+    clearTimeout(nothing);
+  }
   let count = 0;
   await new Promise((resolve) => {
     const repeated = setInterval(() => {
       count += 1;
       say('interval', count);
       setTimeout(() => say('interval', `timeout of ${count}`), 5);
-      if (count < 3) return;
+      if (count < 3) {
+        return;
+      }
       clearInterval(repeated);
       resolve();
     }, 5);
@@ -96,7 +100,9 @@ export async function waitsByPromises() {
   for await (const value of ticks(2, 'tick')) {
     say('promises', value);
     count += 1;
-    if (count === 2) break;
+    if (count === 2) {
+      break;
+    }
   }
   const controller = new AbortController();
   const waiting = sleep(1000, null, { signal: controller.signal });
@@ -132,7 +138,9 @@ export async function waitsForEvents() {
   });
   for await (const [value] of on(emitter, 'news', { close: ['end'] })) {
     say('events', value);
-    if (value === 'b') break;
+    if (value === 'b') {
+      break;
+    }
   }
 }
 
@@ -149,7 +157,7 @@ export async function tellsTheTime() {
   say('time', new Date() instanceof Date, typeof Date(), new Date(0).toISOString(), Date.UTC(2000, 0));
   const [earlierNs, earlierMs] = [process.hrtime.bigint(), performance.now()];
   say('time', earlierNs < process.hrtime.bigint(), earlierMs < performance.now());
-  while (performance.now() < earlierMs + 60);
+  while (performance.now() < earlierMs + 60) {}
   const afterSpinMs = performance.now();
   await sleep(55);
   say('time', near(performance.now() - afterSpinMs));

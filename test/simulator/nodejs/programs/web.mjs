@@ -71,10 +71,15 @@ export async function readsBlobs() {
 
 export async function fetchesInVain() {
   const answer = (request, response) => {
-    if (request.url === '/cut') response.write('half', () => response.destroy());
-    else if (request.url === '/text') response.end('no JSON');
-    else if (request.url === '/loop') response.writeHead(302, { location: '/loop' }).end();
-    else if (request.url === '/moved') response.writeHead(301, { location: '/text' }).end();
+    if (request.url === '/cut') {
+      response.write('half', () => response.destroy());
+    } else if (request.url === '/text') {
+      response.end('no JSON');
+    } else if (request.url === '/loop') {
+      response.writeHead(302, { location: '/loop' }).end();
+    } else if (request.url === '/moved') {
+      response.writeHead(301, { location: '/text' }).end();
+    }
   };
   const tellError = (name) => (error) => say(name, error, error.cause);
   let address = '';
@@ -128,7 +133,9 @@ export async function readsResponsesAsTheyCome() {
   await withServer(answer, async (url, server) => {
     watch('server', server, 'connection');
     const { body } = await fetch(url);
-    for await (const part of body) say('client', Buffer.from(part));
+    for await (const part of body) {
+      say('client', Buffer.from(part));
+    }
     const { body: other } = await fetch(url);
     const reader = other.getReader();
     say('client', Buffer.from((await reader.read()).value));

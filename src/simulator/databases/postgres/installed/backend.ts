@@ -53,25 +53,33 @@ export class PostgresBackend {
 
   /** Sends a batch of messages that the server answers as a unit. */
   send(messages: readonly PostgresMessage[]): void {
-    if (this.isClosed) return;
+    if (this.isClosed) {
+      return;
+    }
     const types = messages.map(messageType);
     if (types.at(-1) === 'H') {
       // No message marks the end of the response to a `Flush`. Each message before it gets one final reply, unless one of them fails.
       let pendingReplies = this.#isSkipping ? 0 : types.filter((type) => 'PBCDE'.includes(type)).length;
       this.status = null;
       const isFinalReply = (type: string): boolean => {
-        if ('123TnCIs'.includes(type)) pendingReplies -= 1;
+        if ('123TnCIs'.includes(type)) {
+          pendingReplies -= 1;
+        }
         this.#isSkipping = type === 'E';
         return pendingReplies === 0 || this.#isSkipping;
       };
       this.#isFinalReply = pendingReplies === 0 ? null : isFinalReply;
-    } else this.#isFinalReply = (type) => type === 'Z' || (type === 'G' && !types.includes('Q'));
+    } else {
+      this.#isFinalReply = (type) => type === 'Z' || (type === 'G' && !types.includes('Q'));
+    }
     this.#host.afterPending(() => this.#socket.write(Buffer.concat(messages)));
   }
 
   /** Resolves to true once the response is complete or the backend has exited, or to false after `timeoutMs` of real time. */
   respondsWithin(timeoutMs: number): Promise<boolean> {
-    if (this.#isFinalReply === null) return Promise.resolve(true);
+    if (this.#isFinalReply === null) {
+      return Promise.resolve(true);
+    }
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, timeoutMs, false);
       this.#wake = () => {
@@ -96,14 +104,20 @@ export class PostgresBackend {
     this.send([encodeMessage('Q', sql)]);
     const messages = await this.readResponse();
     const error = messages.find((message) => messageType(message) === 'E');
-    if (error !== undefined) throw new Error(readFields(error).get('M'));
-    if (this.isClosed) throw new Error('the server has closed the connection');
+    if (error !== undefined) {
+      throw new Error(readFields(error).get('M'));
+    }
+    if (this.isClosed) {
+      throw new Error('the server has closed the connection');
+    }
     return messages.filter((message) => messageType(message) === 'D').map(readColumns);
   }
 
   /** Ends the session. Resolves once the process has exited, so that its locks are free. */
   async close(): Promise<void> {
-    if (this.isClosed) return;
+    if (this.isClosed) {
+      return;
+    }
     this.#isFinalReply = () => false;
     this.#host.afterPending(() => this.#socket.write(encodeMessage('X')));
     await this.readResponse();
@@ -111,7 +125,9 @@ export class PostgresBackend {
 
   /** Sends a signal to the backend process, unless it has ended. */
   signal(signal: NodeJS.Signals): void {
-    if (!this.isClosed && this.pid !== 0) this.#host.signal(this.pid, signal);
+    if (!this.isClosed && this.pid !== 0) {
+      this.#host.signal(this.pid, signal);
+    }
   }
 
   #onData(bytes: Buffer): void {
@@ -123,13 +139,17 @@ export class PostgresBackend {
         this.sleepMs = Number(readFields(message).get('M'));
         continue;
       }
-      if (type === 'K') this.pid = message.readInt32BE(5);
+      if (type === 'K') {
+        this.pid = message.readInt32BE(5);
+      }
       if (type === 'Z') {
         this.status = message.toString('latin1', 5);
         this.#isSkipping = false;
       }
       this.#messages.push(message);
-      if (this.#isFinalReply?.(type) === true) this.#finishResponse();
+      if (this.#isFinalReply?.(type) === true) {
+        this.#finishResponse();
+      }
     }
   }
 

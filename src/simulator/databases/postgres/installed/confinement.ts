@@ -51,8 +51,12 @@ function confinementError(feature: string): UsageError {
 
 /** Throws `not-simulated` if an error message of the server comes from the confinement, so that the system is not blamed for it. */
 export function rejectConfinedError(message: string): void {
-  if (message.startsWith(unsupportedPrefix)) throw confinementError(message.slice(unsupportedPrefix.length));
-  if (/^foreign-data wrapper .* has no handler/.test(message)) throw confinementError('a foreign table');
+  if (message.startsWith(unsupportedPrefix)) {
+    throw confinementError(message.slice(unsupportedPrefix.length));
+  }
+  if (/^foreign-data wrapper .* has no handler/.test(message)) {
+    throw confinementError('a foreign table');
+  }
 }
 
 /** Matches comments and quoted text. Quoted text is `code` if it is the body of a function, or looks like dynamic SQL. */
@@ -69,14 +73,23 @@ const copyPattern =
 
 /** Throws `not-simulated` if the SQL, or a function that it defines, has a `COPY` with a file or a program. */
 export function rejectServerSideCopy(sql: string): void {
-  if (!/\bcopy\b/i.test(sql)) return;
+  if (!/\bcopy\b/i.test(sql)) {
+    return;
+  }
   const bare = sql.replace(quotedPattern, (_, ...rest) => {
     const { name, code, escaped, plain, body } = rest.at(-1) as Readonly<Record<string, string | undefined>>;
     const text = body ?? (escaped ?? plain)?.replaceAll(/['\\]'/g, "'");
-    if (text === undefined) return name === undefined ? ' ' : ' name ';
-    if (code !== undefined)
-      for (const variant of new Set([text, text.replace(concatenationPattern, ' ')])) rejectServerSideCopy(variant);
+    if (text === undefined) {
+      return name === undefined ? ' ' : ' name ';
+    }
+    if (code !== undefined) {
+      for (const variant of new Set([text, text.replace(concatenationPattern, ' ')])) {
+        rejectServerSideCopy(variant);
+      }
+    }
     return " '' ";
   });
-  if (copyPattern.test(bare)) throw confinementError('COPY with a file or program');
+  if (copyPattern.test(bare)) {
+    throw confinementError('COPY with a file or program');
+  }
 }

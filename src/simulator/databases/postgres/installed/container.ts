@@ -39,7 +39,9 @@ export class ContainerHost implements PostgresHost {
     // `close` follows every error.
     shell.on('error', () => undefined);
     shell.on('close', () => {
-      for (const id of this.#waiting.keys()) this.#settle(id, containerGone);
+      for (const id of this.#waiting.keys()) {
+        this.#settle(id, containerGone);
+      }
     });
   }
 
@@ -74,7 +76,9 @@ export class ContainerHost implements PostgresHost {
       const host = new ContainerHost(shell, output, published);
       // The first line break ends the options of `attach`, which dockerode also writes to the input.
       const { text } = await host.#run(`\n${setUpScript}`, '$(postgres --version)');
-      if (Number(/\d+/.exec(text)?.[0]) >= minVersion) return host;
+      if (Number(/\d+/.exec(text)?.[0]) >= minVersion) {
+        return host;
+      }
       throw new Error(`the image ${image} needs PostgreSQL ${minVersion} or newer, but has ${text || 'none'}`);
     } catch (error) {
       await container.remove({ force: true, v: true }).catch(() => undefined);
@@ -101,7 +105,9 @@ export class ContainerHost implements PostgresHost {
       hasExited: () => output !== null,
       lastOutput: () => output ?? 'its port on 127.0.0.1 does not respond',
       stop: async (signal) => {
-        if (output === null) this.signal(Number((await started.reply).text), signal);
+        if (output === null) {
+          this.signal(Number((await started.reply).text), signal);
+        }
         await exited;
       },
     };
@@ -143,7 +149,9 @@ export class ContainerHost implements PostgresHost {
   /** The connection to the shell keeps this thread alive only while a reply is due. */
   #expectReply(): { readonly id: number; readonly reply: Promise<Reply> } {
     const id = ++this.#lastId;
-    if (this.#shell.destroyed) return { id, reply: Promise.resolve(containerGone) };
+    if (this.#shell.destroyed) {
+      return { id, reply: Promise.resolve(containerGone) };
+    }
     this.#shell.ref();
     return { id, reply: new Promise((resolve) => this.#waiting.set(id, resolve)) };
   }
@@ -151,7 +159,9 @@ export class ContainerHost implements PostgresHost {
   #settle(id: number, reply: Reply): void {
     this.#waiting.get(id)?.(reply);
     this.#waiting.delete(id);
-    if (this.#waiting.size === 0) this.#shell.unref();
+    if (this.#waiting.size === 0) {
+      this.#shell.unref();
+    }
   }
 }
 

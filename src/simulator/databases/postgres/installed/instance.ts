@@ -88,7 +88,9 @@ export class PostgresInstance {
 
   /** Creates a server that has not been started, in a container if `image` is given. Rejects if it is unavailable, or if the content's SQL fails. */
   static async create(content: InitialContent, image: string | null = null): Promise<PostgresInstance> {
-    for (const { sql } of [...(content.migrations ?? []), content]) rejectServerSideCopy(sql);
+    for (const { sql } of [...(content.migrations ?? []), content]) {
+      rejectServerSideCopy(sql);
+    }
     const host = await hostFor(image);
     const template = getOrCreate(templates, JSON.stringify([image, content]), () =>
       new PostgresInstance(host, content, '').#initialize(),
@@ -108,7 +110,9 @@ export class PostgresInstance {
       const { address, settings } = present(server.#running, 'the server is not running').endpoint;
       await fill(address);
       const dump = server.#host.start(dumpScript, [server.#directory, settings.port, content.user, content.database]);
-      if ((await dump.exited) !== 0) throw new Error(`pg_dump failed: ${dump.lastOutput()}`);
+      if ((await dump.exited) !== 0) {
+        throw new Error(`pg_dump failed: ${dump.lastOutput()}`);
+      }
       return present((await server.query(`select pg_read_file('dump.sql')`))[0]?.[0], 'there is no dump');
     } finally {
       await server.discard();
@@ -118,7 +122,9 @@ export class PostgresInstance {
   async #startEmpty(): Promise<void> {
     const { database, user } = this.#content;
     const initdb = this.#host.start(initScript, [this.#directory, user]);
-    if ((await initdb.exited) !== 0) throw new Error(`initdb failed: ${initdb.lastOutput()}`);
+    if ((await initdb.exited) !== 0) {
+      throw new Error(`initdb failed: ${initdb.lastOutput()}`);
+    }
     if (database !== 'postgres') {
       await this.#start({}, 'template1');
       await this.query(`alter database postgres rename to "${database.replaceAll('"', '""')}"`);
@@ -134,7 +140,9 @@ export class PostgresInstance {
       await this.#startEmpty();
       // Removing the template databases leaves only a third of the files for each run to copy.
       await this.query('update pg_database set datistemplate = false');
-      for (const name of ['template0', 'template1']) await this.query(`drop database ${name}`);
+      for (const name of ['template0', 'template1']) {
+        await this.query(`drop database ${name}`);
+      }
       await this.query(`${confinementSql}; ${virtualFunctions}; select setseed(0)`);
       this.setClock([initialContentTimeUs, initialContentTimeUs, initialContentTimeUs]);
       for (const migration of migrations) {
@@ -242,7 +250,9 @@ export class PostgresInstance {
         }),
       );
       await monitor.readResponse();
-      if (monitor.isClosed) continue;
+      if (monitor.isClosed) {
+        continue;
+      }
       this.#running = { program, monitor, endpoint };
       return;
     }
@@ -253,9 +263,13 @@ export class PostgresInstance {
   /** `SIGINT` shuts the server down cleanly. With `SIGQUIT` it exits at once, as in a crash. */
   async #shutdown(signal: 'SIGINT' | 'SIGQUIT'): Promise<void> {
     const running = this.#running;
-    if (running === null) return;
+    if (running === null) {
+      return;
+    }
     this.#running = null;
-    for (const backend of this.#stopped) backend.signal('SIGKILL');
+    for (const backend of this.#stopped) {
+      backend.signal('SIGKILL');
+    }
     this.#stopped.clear();
     await running.program.stop(signal);
   }

@@ -28,10 +28,14 @@ const watchdogScript = `ulimit -c 0; exec 4<&0
 export function findPrograms(folders: readonly string[] = defaultSearchPath()): string {
   let problem = 'none is installed';
   for (const folder of folders) {
-    if (!existsSync(join(folder, 'postgres'))) continue;
+    if (!existsSync(join(folder, 'postgres'))) {
+      continue;
+    }
     const program = realpathSync(join(folder, 'postgres'));
     const version = Number(/\d+/.exec(execFileSync(program, ['--version'], { encoding: 'utf8' }))?.[0]);
-    if (version >= minVersion) return dirname(program);
+    if (version >= minVersion) {
+      return dirname(program);
+    }
     problem = `${program} has version ${version}`;
   }
   throw new UsageError(
@@ -73,7 +77,9 @@ export class InstalledHost implements PostgresHost {
       once(cleanupProcess, 'close'),
     ]);
     const folder = String(line).trim();
-    if (!folder.startsWith('/tmp/')) throw new Error(`cannot create a temporary folder: ${folder}`);
+    if (!folder.startsWith('/tmp/')) {
+      throw new Error(`cannot create a temporary folder: ${folder}`);
+    }
     cleanupProcess.stdout.destroy();
     cleanupProcess.stderr.destroy();
     (cleanupProcess.stdin as Socket).unref();
@@ -90,7 +96,9 @@ export class InstalledHost implements PostgresHost {
     try {
       process.kill(pid, signal);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') {
+        throw error;
+      }
     }
   }
 

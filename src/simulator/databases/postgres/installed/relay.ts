@@ -66,11 +66,15 @@ export class PostgresRelay {
         onClose: () => this.#enqueue(() => this.#onRequest(connection, [])),
       });
     });
-    if (!listening.ok) throw listening.error;
+    if (!listening.ok) {
+      throw listening.error;
+    }
   }
 
   #enqueue(step: () => Promise<void>): void {
-    if (this.#steps.push(step) > 1) return;
+    if (this.#steps.push(step) > 1) {
+      return;
+    }
     const work = async (): Promise<void> => {
       for (; this.#steps.length > 0; this.#steps.shift()) {
         await this.#steps[0]?.();
@@ -83,7 +87,9 @@ export class PostgresRelay {
   async #open(connection: PostgresConnection, parameters: ReadonlyMap<string, string>): Promise<void> {
     const { instance, random, settings } = this.#deps;
     const clientSettings = parseStartupSettings(parameters);
-    if (clientSettings.some(([name]) => name === 'synchronous_commit')) this.#deps.warnNotDurable();
+    if (clientSettings.some(([name]) => name === 'synchronous_commit')) {
+      this.#deps.warnNotDurable();
+    }
     const backend = instance.connect(clientSettings.map(([name, value]) => [realSettingName(name), value] as const));
     const requests = new RequestQueue(this.#deps.machine, () => this.#enqueue(() => this.#serve(session)));
     const session: RelayedSession = new RelayedSession(connection, backend, requests, {
@@ -93,14 +99,20 @@ export class PostgresRelay {
     });
     this.#sessions.set(connection, session);
     const startupReply = await backend.readResponse();
-    if (!backend.isClosed) await backend.query(`select setseed(${random.fraction()})`);
+    if (!backend.isClosed) {
+      await backend.query(`select setseed(${random.fraction()})`);
+    }
     await this.#reply(session, startupReply);
   }
 
   async #onRequest(connection: PostgresConnection, request: readonly PostgresMessage[]): Promise<void> {
     const session = this.#sessions.get(connection);
-    if (session === undefined) return;
-    if (request.some((item) => item.includes('synchronous_commit'))) this.#deps.warnNotDurable();
+    if (session === undefined) {
+      return;
+    }
+    if (request.some((item) => item.includes('synchronous_commit'))) {
+      this.#deps.warnNotDurable();
+    }
     session.requests.push(request);
     await this.#serve(session);
   }
@@ -112,7 +124,9 @@ export class PostgresRelay {
     while (requests.isReady && !this.#waiting.has(session)) {
       const request = requests.take();
       session.cancelTimers();
-      if (request === null) return;
+      if (request === null) {
+        return;
+      }
       if (request.length === 0) {
         this.#sessions.delete(connection);
         await backend.close();
@@ -137,13 +151,18 @@ export class PostgresRelay {
         throw new AbortedError('did-not-yield', description, { remedy: yieldRemedy });
       }
       const [blockers = []] = await instance.blockersOf([backend]);
-      if (blockers.length > 0) instance.stop(backend);
-      else if (backend.sleepMs === null) continue;
+      if (blockers.length > 0) {
+        instance.stop(backend);
+      } else if (backend.sleepMs === null) {
+        continue;
+      }
       this.#waiting.add(session);
       this.#startWaitTimeouts(session);
       break;
     }
-    if (!this.#waiting.has(session)) await this.#reply(session, await backend.readResponse());
+    if (!this.#waiting.has(session)) {
+      await this.#reply(session, await backend.readResponse());
+    }
     await this.#deliverNotifications(session);
   }
 
@@ -153,7 +172,9 @@ export class PostgresRelay {
       const unblocked = [...this.#waiting].find(
         (session) => session.backend.sleepMs === null && blockers.get(session)?.length === 0,
       );
-      if (unblocked === undefined) return;
+      if (unblocked === undefined) {
+        return;
+      }
       await this.#continue(unblocked);
     }
   }
@@ -162,7 +183,9 @@ export class PostgresRelay {
   async #continue(session: RelayedSession): Promise<void> {
     const isAsleep = session.backend.sleepMs !== null;
     this.#resume(session);
-    if (isAsleep) session.backend.signal('SIGINT');
+    if (isAsleep) {
+      session.backend.signal('SIGINT');
+    }
     await this.#run(session);
     await this.#serve(session);
   }
@@ -205,20 +228,28 @@ export class PostgresRelay {
       const blockingPids = new Set(blockers.get(session));
       for (const pid of blockingPids) {
         const waiter = this.#findWaiter(pid);
-        for (const next of (waiter && blockers.get(waiter)) ?? []) blockingPids.add(next);
+        for (const next of (waiter && blockers.get(waiter)) ?? []) {
+          blockingPids.add(next);
+        }
       }
-      if (blockingPids.has(session.backend.pid)) await this.#interrupt(session, lockWaitErrors.deadlock);
+      if (blockingPids.has(session.backend.pid)) {
+        await this.#interrupt(session, lockWaitErrors.deadlock);
+      }
     });
   }
 
   /** Queues `step` after `timeoutMs` of virtual time. A timeout of zero is disabled, as in PostgreSQL. */
   #setTimeout(session: RelayedSession, timeoutMs: number, step: () => Promise<void>): void {
-    if (timeoutMs > 0) session.timers.push(this.#deps.machine.clock.setTimer(timeoutMs, () => this.#enqueue(step)));
+    if (timeoutMs > 0) {
+      session.timers.push(this.#deps.machine.clock.setTimer(timeoutMs, () => this.#enqueue(step)));
+    }
   }
 
   /** Cancels the request of a waiting session, and responds with `error`. */
   async #interrupt(session: RelayedSession | undefined, error: PostgresMessage): Promise<void> {
-    if (session === undefined) return;
+    if (session === undefined) {
+      return;
+    }
     session.backend.signal('SIGINT');
     this.#resume(session);
     const replies = await session.backend.readResponse();
@@ -233,10 +264,14 @@ export class PostgresRelay {
   async #deliverNotifications(sender: RelayedSession): Promise<void> {
     for (const session of this.#sessions.values()) {
       const { backend, connection, mayListen } = session;
-      if (!mayListen || session === sender || backend.status !== 'I' || this.#waiting.has(session)) continue;
+      if (!mayListen || session === sender || backend.status !== 'I' || this.#waiting.has(session)) {
+        continue;
+      }
       backend.send([encodeMessage('S')]);
       const notifications = (await backend.readResponse()).filter((item) => messageType(item) !== 'Z');
-      if (notifications.length > 0) connection.send(Buffer.concat(notifications), false);
+      if (notifications.length > 0) {
+        connection.send(Buffer.concat(notifications), false);
+      }
     }
   }
 
@@ -245,7 +280,9 @@ export class PostgresRelay {
     const { backend, connection, requests } = session;
     const replies = requests.release(received, backend.isClosed);
     // A backend may end with the whole server, which is not the fault of the system under test. In that case this query fails.
-    if (backend.isClosed) await instance.query('select');
+    if (backend.isClosed) {
+      await instance.query('select');
+    }
     for (const fields of replies.filter((item) => messageType(item) === 'E').map(readFields)) {
       rejectConfinedError(fields.get('M') ?? '');
       machine.log(`${fields.get('V')}:  ${fields.get('M')}`);
@@ -255,9 +292,12 @@ export class PostgresRelay {
     if (forwarded.length < replies.length && messageType(replies.at(-1) ?? encodeMessage('Z')) === 'G') {
       throw new Error('COPY FROM STDIN is only simulated as a separate simple query');
     }
-    if (forwarded.length > 0) connection.send(Buffer.concat(forwarded), false);
-    if (backend.isClosed) connection.end();
-    else if (backend.status === 'T' || backend.status === 'E') {
+    if (forwarded.length > 0) {
+      connection.send(Buffer.concat(forwarded), false);
+    }
+    if (backend.isClosed) {
+      connection.end();
+    } else if (backend.status === 'T' || backend.status === 'E') {
       this.#setTimeout(session, session.timeoutMs('idle_in_transaction_session_timeout'), async () => {
         const text = 'terminating connection due to idle-in-transaction timeout';
         machine.log(`FATAL:  ${text}`);

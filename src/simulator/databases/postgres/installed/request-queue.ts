@@ -38,31 +38,45 @@ export class RequestQueue {
   take(): Request | null {
     const due = this.#held?.request;
     this.#held = null;
-    if (due !== undefined) return due;
+    if (due !== undefined) {
+      return due;
+    }
     const request = this.#requests.shift() ?? [];
-    if (!this.#hasWrite(request)) return request;
+    if (!this.#hasWrite(request)) {
+      return request;
+    }
     const execution = withoutCommit(request);
     const delay = this.#machine.nextWriteDelay?.(execution === null ? ['run'] : ['run', 'commit']);
-    if (delay == null) return request;
+    if (delay == null) {
+      return request;
+    }
     const held = { request: delay.before === 'run' ? request : [encodeMessage('S')], isDue: false };
     this.#held = held;
     this.#machine.clock.setTimer(delay.delayMs, () => {
       held.isDue = true;
       this.#onReady();
     });
-    if (delay.before === 'run') return null;
+    if (delay.before === 'run') {
+      return null;
+    }
     this.#withheld = { replies: [], isSimpleQuery: request.map(messageType).includes('Q') };
     return execution;
   }
 
   /** Returns the replies that the client gets now. `isLast` means that the backend has exited. */
   release(replies: readonly PostgresMessage[], isLast: boolean): readonly PostgresMessage[] {
-    if (this.#withheld === null) return replies;
+    if (this.#withheld === null) {
+      return replies;
+    }
     const { replies: all, isSimpleQuery } = this.#withheld;
     all.push(...replies);
-    if (this.#held !== null && !isLast) return [];
+    if (this.#held !== null && !isLast) {
+      return [];
+    }
     this.#withheld = null;
-    if (!isSimpleQuery) return all;
+    if (!isSimpleQuery) {
+      return all;
+    }
     // A simple query gets no `ParseComplete`, `BindComplete` or `NoData`, and no `CommandComplete` if its commit fails.
     const omitted = all.map(messageType).includes('E') ? '12nC' : '12n';
     return all.filter((reply) => !omitted.includes(messageType(reply)));
@@ -72,11 +86,18 @@ export class RequestQueue {
     let hasWrite = false;
     for (const message of request) {
       const type = messageType(message);
-      if (type === 'Q') hasWrite ||= isWriteStatement(readStrings(message, 1)[0] ?? '');
-      if (type !== 'P' && type !== 'B') continue;
+      if (type === 'Q') {
+        hasWrite ||= isWriteStatement(readStrings(message, 1)[0] ?? '');
+      }
+      if (type !== 'P' && type !== 'B') {
+        continue;
+      }
       const [first = '', second = ''] = readStrings(message, 2);
-      if (type === 'P') this.#isWrite.set(first, isWriteStatement(second));
-      else hasWrite ||= this.#isWrite.get(second) === true;
+      if (type === 'P') {
+        this.#isWrite.set(first, isWriteStatement(second));
+      } else {
+        hasWrite ||= this.#isWrite.get(second) === true;
+      }
     }
     return hasWrite;
   }
@@ -86,11 +107,17 @@ export class RequestQueue {
 function withoutCommit(request: Request): Request | null {
   const last = request.at(-1);
   const flush = encodeMessage('H');
-  if (last !== undefined && messageType(last) === 'S') return [...request.slice(0, -1), flush];
-  if (last === undefined || messageType(last) !== 'Q' || request.length > 1) return null;
+  if (last !== undefined && messageType(last) === 'S') {
+    return [...request.slice(0, -1), flush];
+  }
+  if (last === undefined || messageType(last) !== 'Q' || request.length > 1) {
+    return null;
+  }
   const [sql = ''] = readStrings(last, 1);
   // The extended protocol takes only one statement, and would expect a value for `$1`.
-  if (/;\s*\S|\$\d/.test(sql)) return null;
+  if (/;\s*\S|\$\d/.test(sql)) {
+    return null;
+  }
   return [
     encodeMessage('P', '', sql, Buffer.alloc(2)),
     encodeMessage('B', '', '', Buffer.alloc(6)),

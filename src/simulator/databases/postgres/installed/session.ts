@@ -44,7 +44,9 @@ export class RelayedSession {
   }
 
   cancelTimers(): void {
-    for (const timer of this.timers.splice(0)) timer.cancel();
+    for (const timer of this.timers.splice(0)) {
+      timer.cancel();
+    }
   }
 
   /** Records the start of a request, and returns it with its SQL rewritten for virtual time. */
@@ -59,16 +61,23 @@ export class RelayedSession {
 
   #rewrite(original: PostgresMessage): PostgresMessage {
     const type = messageType(original);
-    if (type === 'B') this.#applyChanges(this.#prepared.get(readStrings(original, 2)[1] ?? '') ?? []);
-    if (type !== 'Q' && type !== 'P') return original;
+    if (type === 'B') {
+      this.#applyChanges(this.#prepared.get(readStrings(original, 2)[1] ?? '') ?? []);
+    }
+    if (type !== 'Q' && type !== 'P') {
+      return original;
+    }
     const names = type === 'P' ? readStrings(original, 1) : [];
     const start = type === 'P' ? original.indexOf(0, 5) + 1 : 5;
     const [text = ''] = readStrings(original, 1, start);
     rejectServerSideCopy(text);
     const { sql, changes } = rewriteSql(text);
     this.mayListen ||= /\blisten\b/i.test(sql);
-    if (names[0] === undefined) this.#applyChanges(changes);
-    else this.#prepared.set(names[0], changes);
+    if (names[0] === undefined) {
+      this.#applyChanges(changes);
+    } else {
+      this.#prepared.set(names[0], changes);
+    }
     return sql === text
       ? original
       : encodeMessage(type, ...names, sql, original.subarray(original.indexOf(0, start) + 1));

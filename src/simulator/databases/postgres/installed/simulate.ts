@@ -32,7 +32,9 @@ export async function simulateRealPostgres(
     machine.warn(
       `${machine.node} was not tested for loss of unsynced commits, because a real PostgreSQL server keeps them through a simulated crash`,
     );
-  if (!isDurable) warnNotDurable();
+  if (!isDurable) {
+    warnNotDurable();
+  }
   const onError = (error: Error): void => machine.exit(toUsageError(error));
   new PostgresRelay({
     instance,
@@ -48,7 +50,9 @@ export async function simulateRealPostgres(
 
 /** A failure of the real server is not a bug in the system under test, so it must end the run without a verdict. */
 function toUsageError(error: Error): Error {
-  if (error instanceof ChaosError) return error;
+  if (error instanceof ChaosError) {
+    return error;
+  }
   return new UsageError('not-simulated', `the real PostgreSQL server cannot be used: ${error.message}`, {
     remedy: 'Check `settings` and `image`, and that the user nobody can run postgres.',
     cause: error,

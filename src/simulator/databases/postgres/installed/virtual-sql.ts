@@ -138,11 +138,19 @@ export function rewriteSql(original: string): { readonly sql: string; readonly c
   const sql = original.replace(tokenPattern, (token, ...rest) => {
     const groups = rest.at(-1) as Readonly<Record<string, string | undefined>>;
     const { code, quote, body = '', keyword, call = '()', timeout, verb, local, value = null } = groups;
-    if (code !== undefined) return `${code}${quote}${rewriteSql(body).sql}${quote}`;
-    if (keyword !== undefined) return `"${keyword.toLowerCase()}"${call}`;
-    if (timeout === undefined) return token;
+    if (code !== undefined) {
+      return `${code}${quote}${rewriteSql(body).sql}${quote}`;
+    }
+    if (keyword !== undefined) {
+      return `"${keyword.toLowerCase()}"${call}`;
+    }
+    if (timeout === undefined) {
+      return token;
+    }
     const name = timeout.toLowerCase();
-    if (verb?.toLowerCase() !== 'show') changes.push({ name, value, isLocal: local !== undefined });
+    if (verb?.toLowerCase() !== 'show') {
+      changes.push({ name, value, isLocal: local !== undefined });
+    }
     return realSettingName(name);
   });
   return { sql, changes };

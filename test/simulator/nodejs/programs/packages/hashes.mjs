@@ -30,5 +30,6 @@ for (const fail of [
   () => bcrypt.hash('a', 'no salt'),
   () => rustArgon2.verify('no hash', 'a'),
   async () => rustBcrypt.hash(5),
-])
+]) {
   await fail().catch((error) => console.log('>', error.message));
+}

@@ -17,10 +17,11 @@ say((await sharp('output/a.png').stats()).dominant);
 const overlays = [{ input: 'output/b.jpg' }];
 say(digest(await sharp('output/a.png').composite(overlays).withMetadata().toBuffer()));
 say(digest(await buffer(createReadStream('output/a.png').pipe(sharp().rotate(90)))));
-for (const input of ['output/missing.png', Buffer.from('no image')])
+for (const input of ['output/missing.png', Buffer.from('no image')]) {
   await sharp(input)
     .toBuffer()
     .catch(({ message }) => say(message));
+}
 
 // This add-on must be allowed by name. It has a class with asynchronous methods.
 say(digest(await new Transformer(readFileSync('output/a.png')).resize(8).png()));

@@ -20,7 +20,9 @@ for (const options of [
   log.child({ id: 1 }).error('läte');
   await new Promise((resolve) => setTimeout(resolve, 500));
 }
-for (const name of 'abcdef') console.log('>', name, JSON.stringify(readFileSync(`output/${name}`, 'utf8')));
+for (const name of 'abcdef') {
+  console.log('>', name, JSON.stringify(readFileSync(`output/${name}`, 'utf8')));
+}
 const [error] = await once(pino.transport({ target: 'pino/file', options: { destination: '/no/log' } }), 'error');
 console.log('>', error.message);
 
