@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 
 /**
- * Finds free TCP ports on this machine. They are below the range that the system uses for outgoing connections, so that they stay free
- * until the nodes start.
+ * Finds free TCP ports on this machine. They are below the range that the system uses for outgoing
+ * connections, so that they stay free until the nodes start.
  */
 export async function freeAddresses(count: number): Promise<string[]> {
   const servers = new Map<number, Server>();

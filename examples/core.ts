@@ -1,6 +1,7 @@
 /**
- * Drives the pure Raft core by hand: three nodes elect a leader and broadcast, and one crashes and restarts. Disks, network and timers are plain
- * data here; replace them with yours. docs/raft/core.md has the contract.
+ * Drives the pure Raft core by hand: three nodes elect a leader and broadcast, and one crashes and
+ * restarts. Disks, network and timers are plain data here; replace them with yours.
+ * docs/raft/core.md has the contract.
  *
  *   npm run build && node dist/examples/core.js
  */
@@ -141,7 +142,8 @@ console.log(`n1 is ${n1.state.role.name}`);
 n2.broadcast('hello');
 settle();
 
-// All nodes receive the next entry, but no disk has synced it. So nobody acknowledges it, and n3 may safely lose it.
+// All nodes receive the next entry, but no disk has synced it. So nobody acknowledges it, and n3
+// may safely lose it.
 n1.broadcast('world');
 deliverMessages();
 console.log(`n3 crashes, holding ${n3.queue.deferred.length} acknowledgement`);

@@ -1,9 +1,11 @@
 /**
- * A service that updates counters in transactions, with the PostgreSQL server that is installed on this machine (`apt install postgresql`). It loses updates:
+ * A service that updates counters in transactions, with the PostgreSQL server that is installed on
+ * this machine (`apt install postgresql`). It loses updates:
  *
  *   npx raft-chaos run --system examples/counts.ts --backend sim --seeds 100 --shrink 1m
  *
- * The cause: a transaction reads a count and then updates it. Under `read committed`, another transaction can change the count in between.
+ * The cause: a transaction reads a count and then updates it. Under `read committed`, another
+ * transaction can change the count in between.
  *
  * With `--option read=for-update`, the read locks the row, and no update is lost.
  */

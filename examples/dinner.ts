@@ -1,6 +1,7 @@
 /**
- * Three guests agree on where to have dinner. Each suggests a place, and all receive the suggestions in the same order. The last one
- * wins. This is the example of raft-lite, with real sockets and disks:
+ * Three guests agree on where to have dinner. Each suggests a place, and all receive the
+ * suggestions in the same order. The last one wins. This is the example of raft-lite, with real
+ * sockets and disks:
  *
  *   npm run build && node dist/examples/dinner.js
  */
@@ -25,7 +26,10 @@ async function main(): Promise<void> {
   rmSync(directory, { recursive: true });
 }
 
-/** Suggests a place and waits for the suggestions of all guests. The last one in the common order is the decision. */
+/**
+ * Suggests a place and waits for the suggestions of all guests. The last one in the common order is
+ * the decision.
+ */
 async function decide(raft: Raft, restaurant: string): Promise<string> {
   await raft.broadcast(new TextEncoder().encode(restaurant));
   for await (const { position, payload } of raft.deliveries()) {

@@ -1,7 +1,8 @@
 /**
- * A replicated key-value store: three nodes in one process, each with its own socket and directory. The example shows a state machine
- * with snapshots, linearizable reads on any node, and a session that executes each change exactly once even if it is sent again. It
- * also stops the leader and restarts it:
+ * A replicated key-value store: three nodes in one process, each with its own socket and directory.
+ * The example shows a state machine with snapshots, linearizable reads on any node, and a session
+ * that executes each change exactly once even if it is sent again. It also stops the leader and
+ * restarts it:
  *
  *   npm run build && node dist/examples/kv.js
  */
@@ -15,7 +16,10 @@ import { freeAddresses } from './addresses.ts';
 
 type Change = { readonly set: string; readonly to: number } | { readonly add: number; readonly to: string };
 
-/** The state machine. Every node applies the same changes in the same order, so all have the same values. */
+/**
+ * The state machine. Every node applies the same changes in the same order, so all have the same
+ * values.
+ */
 class Values implements StateMachine<number> {
   #values = new Map<string, number>();
   snapshotsRestored = 0;
@@ -101,7 +105,10 @@ async function main(): Promise<void> {
   rmSync(directory, { recursive: true });
 }
 
-/** A linearizable read: the node first waits until it has everything that was committed before the request. */
+/**
+ * A linearizable read: the node first waits until it has everything that was committed before the
+ * request.
+ */
 async function read({ raft, values }: Node, key: string): Promise<number | undefined> {
   await raft.read();
   return values.get(key);

@@ -1,13 +1,15 @@
 /**
- * Services that elect a leader with unmodified safe-redis-leader 0.0.6 and a Redis server. Sometimes there are two leaders at once:
+ * Services that elect a leader with unmodified safe-redis-leader 0.0.6 and a Redis server.
+ * Sometimes there are two leaders at once:
  *
  *   npm install --prefix examples/leaders --ignore-scripts
  *   npx raft-chaos run --system examples/leaders.ts --workload examples/one-leader.ts --backend sim --seeds 100 --shrink 2m
  *
- * The cause: a leader that is partitioned from Redis is demoted only when it reconnects. By then its key has expired, and
- * another node is the leader.
+ * The cause: a leader that is partitioned from Redis is demoted only when it reconnects. By then
+ * its key has expired, and another node is the leader.
  *
- * With `--option election=lease`, a leader steps down when its lease expires, and there is never a second one.
+ * With `--option election=lease`, a leader steps down when its lease expires, and there is never a
+ * second one.
  */
 import { defineSystem, redis } from 'raft-chaos';
 

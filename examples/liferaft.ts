@@ -1,14 +1,15 @@
 /**
- * A replicated set on unmodified @markwylde/liferaft 1.4.0, used as its README describes. It loses acknowledged elements
- * during partitions:
+ * A replicated set on unmodified @markwylde/liferaft 1.4.0, used as its README describes. It loses
+ * acknowledged elements during partitions:
  *
  *   npm install --prefix examples/liferaft --ignore-scripts
  *   npx raft-chaos run --system examples/liferaft.ts --seeds 100 --shrink 2m
  *
- * The cause: a follower compares the index of its last entry with that of the leader, but not the term. So it keeps an entry that was never
- * committed, and commits it in place of another one.
+ * The cause: a follower compares the index of its last entry with that of the leader, but not the
+ * term. So it keeps an entry that was never committed, and commits it in place of another one.
  *
- * With `--option log=raft-chaos` the same store uses this project's Raft library, and loses nothing.
+ * With `--option log=raft-chaos` the same store uses this project's Raft library, and loses
+ * nothing.
  */
 import { defineSystem } from 'raft-chaos';
 

@@ -1,10 +1,12 @@
 /**
- * A service that updates lists under a lock from unmodified redlock 4.2.0, with a Redis server. It loses elements:
+ * A service that updates lists under a lock from unmodified redlock 4.2.0, with a Redis server. It
+ * loses elements:
  *
  *   npm install --prefix examples/locks --ignore-scripts
  *   npx raft-chaos run --system examples/locks.ts --backend sim --seeds 100
  *
- * The cause: an instance that is paused or partitioned until its lock expires still writes back the stale list.
+ * The cause: an instance that is paused or partitioned until its lock expires still writes back the
+ * stale list.
  *
  * With `--option fence=yes`, Redis rejects a write whose lock has expired, and nothing is lost.
  */

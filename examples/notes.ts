@@ -1,13 +1,16 @@
 /**
- * A service that stores notes with unmodified lowdb 7.0.1. After a power cut it sometimes cannot read its file:
+ * A service that stores notes with unmodified lowdb 7.0.1. After a power cut it sometimes cannot
+ * read its file:
  *
  *   npm install --prefix examples/notes --ignore-scripts
  *   npx raft-chaos run --system examples/notes.ts --workload examples/whole-notes.ts --backend sim --seeds 100
  *
- * The cause: lowdb writes a new file and renames it, but does not fsync it first. So the disk may have the new name without the contents.
- * The writer node-json-db does the same, and node-persist overwrites its file in place.
+ * The cause: lowdb writes a new file and renames it, but does not fsync it first. So the disk may
+ * have the new name without the contents. The writer node-json-db does the same, and node-persist
+ * overwrites its file in place.
  *
- * With `--option writer=write-file-atomic`, the file can always be read. It may still lack the last notes, because its directory is never synced.
+ * With `--option writer=write-file-atomic`, the file can always be read. It may still lack the last
+ * notes, because its directory is never synced.
  */
 import { defineSystem } from 'raft-chaos';
 

@@ -5,7 +5,9 @@ interface LeaderClient {
   isLeader(): Promise<boolean>;
 }
 
-/** Groups the calls into periods: consecutive responses in which one node claimed to be the leader. */
+/**
+ * Groups the calls into periods: consecutive responses in which one node claimed to be the leader.
+ */
 function leadershipPeriods(calls: readonly ClientCall[]): readonly (readonly ClientCall[])[] {
   const current = new Map<string | undefined, ClientCall[]>();
   const periods: ClientCall[][] = [];

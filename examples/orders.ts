@@ -1,12 +1,15 @@
 /**
- * An order service with a PostgreSQL server, both unmodified, in one process. It places some orders twice:
+ * An order service with a PostgreSQL server, both unmodified, in one process. It places some orders
+ * twice:
  *
  *   npm install --prefix examples/orders --ignore-scripts
  *   npx raft-chaos run --system examples/orders.ts --backend sim --seeds 100 --shrink 2m
  *
- * The cause: when the database's response is lost, the service retries an `INSERT` that is not idempotent.
+ * The cause: when the database's response is lost, the service retries an `INSERT` that is not
+ * idempotent.
  *
- * With `--option keys=unique`, the database rejects a second order with the same key, and each order is placed once.
+ * With `--option keys=unique`, the database rejects a second order with the same key, and each
+ * order is placed once.
  */
 import { defineSystem, postgres } from 'raft-chaos';
 

@@ -1,11 +1,13 @@
 /**
- * A replicated list on raft-lite 0.2.7, the Rust library that this project's own is modelled on. It has three bugs and a weakness (docs/found.md):
+ * A replicated list on raft-lite 0.2.7, the Rust library that this project's own is modelled on. It
+ * has three bugs and a weakness (docs/found.md):
  *
  *   npx raft-chaos run --system examples/raft-lite.ts --seeds 5
  *
- * `--option version=patched` fixes all of them, and `--option version=only-offsets` all but that one, so that no bug hides another.
- * The first run builds the server, which needs Linux, Cargo and `patch`. The build is unoptimized, to be quick. So on an overloaded machine, a
- * follower may take too long to catch up in the versions that have the weakness, `0.2.7` and `only-backlog`.
+ * `--option version=patched` fixes all of them, and `--option version=only-offsets` all but that
+ * one, so that no bug hides another. The first run builds the server, which needs Linux, Cargo and
+ * `patch`. The build is unoptimized, to be quick. So on an overloaded machine, a follower may take
+ * too long to catch up in the versions that have the weakness, `0.2.7` and `only-backlog`.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -18,7 +20,9 @@ const bugs = ['offsets', 'torn-tail', 'sync', 'backlog'];
 const source = join(import.meta.dirname, 'raft-lite');
 const cache = join(homedir(), '.cache', 'raft-chaos');
 
-/** Returns the path of a server in which the given bugs are fixed. Each such server is built once. */
+/**
+ * Returns the path of a server in which the given bugs are fixed. Each such server is built once.
+ */
 function buildServer(fixed: readonly string[]): string {
   const patches = fixed.map((bug) => join('patches', `${bug}.patch`));
   const inputs = ['Cargo.toml', 'src/main.rs', ...patches].map((file) => readFileSync(join(source, file)));

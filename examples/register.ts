@@ -1,6 +1,6 @@
 /**
- * Replicated registers on the Raft library, tested in a simulation. A hundred runs with partitions, kills, power cuts, slow networks and clock
- * skew:
+ * Replicated registers on the Raft library, tested in a simulation. A hundred runs with partitions,
+ * kills, power cuts, slow networks and clock skew:
  *
  *   npx raft-chaos run --system examples/register.ts --seeds 100
  *

@@ -1,10 +1,12 @@
 /**
- * A service that sells seats, with invariants in its own words: an assertion inside the program, and a SQL query at the end. It needs PostgreSQL.
+ * A service that sells seats, with invariants in its own words: an assertion inside the program,
+ * and a SQL query at the end. It needs PostgreSQL.
  *
  *   npx raft-chaos run --system examples/seats.ts --backend sim --seeds 100
  *
- * It books a seat in three statements. Two buyers can get the last seat, which the workload and the assertion notice. A fault between the statements
- * takes a seat without a ticket, which only the final check notices. With `--option booking=atomic`, one statement does it all.
+ * It books a seat in three statements. Two buyers can get the last seat, which the workload and the
+ * assertion notice. A fault between the statements takes a seat without a ticket, which only the
+ * final check notices. With `--option booking=atomic`, one statement does it all.
  */
 import pg from 'pg';
 import { defineSystem, postgres, type TestedNode } from 'raft-chaos';

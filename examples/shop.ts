@@ -1,12 +1,13 @@
 /**
- * A typical backend, unmodified and from its TypeScript source: NestJS, Prisma, argon2, pino, Stripe's SDK, and a BullMQ worker that relays an outbox.
- * It needs Node.js 22 and PostgreSQL.
+ * A typical backend, unmodified and from its TypeScript source: NestJS, Prisma, argon2, pino,
+ * Stripe's SDK, and a BullMQ worker that relays an outbox. It needs Node.js 22 and PostgreSQL.
  *
  *   npm ci --prefix examples/shop
  *   npx raft-chaos run --system examples/shop.ts --backend sim --seeds 20 --option mistake=charge
  *
- * With `mistake=charge`, Stripe gets no idempotency key, so an order that is sent again can be charged twice. With `mistake=outbox`, the worker marks
- * a row as sent before it queues the mail, so a fault between the two loses the mail.
+ * With `mistake=charge`, Stripe gets no idempotency key, so an order that is sent again can be
+ * charged twice. With `mistake=outbox`, the worker marks a row as sent before it queues the mail,
+ * so a fault between the two loses the mail.
  */
 import pg from 'pg';
 import { defineSystem, postgres, redis } from 'raft-chaos';

@@ -1,12 +1,14 @@
 /**
- * The published headless CMS Strapi 5.61.0 (Koa, Knex, sharp), with PostgreSQL, started by its own command. It needs Node.js 22.
+ * The published headless CMS Strapi 5.61.0 (Koa, Knex, sharp), with PostgreSQL, started by its own
+ * command. It needs Node.js 22.
  *
  *   npm install --prefix examples/strapi --ignore-scripts --no-package-lock
  *   npx raft-chaos run --system examples/strapi.ts --backend sim --rate 10
  */
 import { defineSystem, postgres } from 'raft-chaos';
 
-// Strapi creates its tables whenever it loads, and instances that start together would race to do so.
+// Strapi creates its tables whenever it loads, and instances that start together would race to do
+// so.
 const migrations = { command: 'strapi routes:list', cwd: './strapi' };
 
 export default defineSystem({

@@ -1,8 +1,9 @@
 import { type Model, plainModel } from 'raft-chaos/model';
 
 /**
- * A model of two-phase commit, as Gray and Lamport specify it in "Consensus on Transaction Commit" (2006). Messages stay on the network. The
- * number of states is known: 288 for three resource managers, 8832 for five.
+ * A model of two-phase commit, as Gray and Lamport specify it in "Consensus on Transaction Commit"
+ * (2006). Messages stay on the network. The number of states is known: 288 for three resource
+ * managers, 8832 for five.
  *
  *   raft-chaos model check --model examples/two-phase-commit.ts
  */

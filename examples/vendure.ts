@@ -1,5 +1,6 @@
 /**
- * The published commerce framework Vendure 3.8.2 (NestJS, TypeORM, GraphQL, bcrypt), with PostgreSQL. It needs Node.js 22.
+ * The published commerce framework Vendure 3.8.2 (NestJS, TypeORM, GraphQL, bcrypt), with
+ * PostgreSQL. It needs Node.js 22.
  *
  *   npm install --prefix examples/vendure --ignore-scripts --no-package-lock
  *   npx raft-chaos run --system examples/vendure.ts --backend sim --rate 10

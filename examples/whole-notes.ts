@@ -6,7 +6,10 @@ interface NotesClient {
   read(): Promise<readonly string[]>;
 }
 
-/** Finds notes that were never saved. Notes may be lost: the workload `set` is for services with stronger guarantees. */
+/**
+ * Finds notes that were never saved. Notes may be lost: the workload `set` is for services with
+ * stronger guarantees.
+ */
 const intactNotes = defineInvariant((calls) => {
   const saved = new Set(calls.filter(({ f }) => f === 'save').map(({ input }) => input));
   return calls.flatMap((call) => {
@@ -21,7 +24,9 @@ const intactNotes = defineInvariant((calls) => {
   });
 });
 
-/** Saves notes and reads them. As in every workload, the service must also recover after each fault. */
+/**
+ * Saves notes and reads them. As in every workload, the service must also recover after each fault.
+ */
 export default defineWorkload<NotesClient>({
   name: 'whole-notes',
   summary: 'saves and reads notes; checks that no note is corrupted',

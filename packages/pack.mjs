@@ -1,5 +1,6 @@
-// Makes the tarballs of all packages: `npm run packages`, or `node packages/pack.mjs FOLDER` for another folder than this one.
-// There is one tree of sources. The package of a part has the files that its entry in the main package.json reaches.
+// Makes the tarballs of all packages: `npm run packages`, or `node packages/pack.mjs FOLDER` for
+// another folder than this one. There is one tree of sources. The package of a part has the files
+// that its entry in the main package.json reaches.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -10,7 +11,10 @@ import { rolldown } from 'rolldown';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const main = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-/** The parts that are also packages. `workers` are the modules that threads load by URL, which no import reaches. */
+/**
+ * The parts that are also packages. `workers` are the modules that threads load by URL, which no
+ * import reaches.
+ */
 const parts = {
   raft: { workers: [] },
   checker: { workers: [] },
@@ -65,7 +69,8 @@ async function assemble(part, folder) {
     ...JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')),
     version: main.version,
     license: main.license,
-    // release.mjs writes it into the main package.json. npm derives the homepage and the page for bugs from it.
+    // release.mjs writes it into the main package.json. npm derives the homepage and the page for
+    // bugs from it.
     repository: main.repository && { ...main.repository, directory: `packages/${part}` },
     type: main.type,
     engines: main.engines,
@@ -85,7 +90,9 @@ async function assemble(part, folder) {
   }
 }
 
-/** Returns the modules that the entries import, directly or not, and the packages that those import. */
+/**
+ * Returns the modules that the entries import, directly or not, and the packages that those import.
+ */
 async function moduleGraph(entries) {
   const files = [];
   const packages = new Set();
@@ -111,7 +118,10 @@ async function moduleGraph(entries) {
   return { files, packages: [...packages].sort() };
 }
 
-/** Returns the declaration files that an entry needs. The compiler lists them, because a bundler does not follow type imports. */
+/**
+ * Returns the declaration files that an entry needs. The compiler lists them, because a bundler
+ * does not follow type imports.
+ */
 function declarationFiles(entry) {
   const args = ['--ignoreConfig', '--listFilesOnly', '--module', 'nodenext', '--types', '', entry];
   const listing = execFileSync('npm', ['run', '--silent', 'tsc', '--', ...args], { cwd: root, encoding: 'utf8' });
@@ -127,7 +137,10 @@ function versionOf(name) {
   return version;
 }
 
-/** The text of a document. Links to what the package has lead there. Of other links to files the words are left, and of pictures nothing. */
+/**
+ * The text of a document. Links to what the package has lead there. Of other links to files the
+ * words are left, and of pictures nothing.
+ */
 function linkedWithin(documents, path) {
   const from = dirname(documents.get(path));
   return readFileSync(path, 'utf8').replaceAll(

@@ -1,5 +1,6 @@
-// The steps of a release, which .github/workflows/release.yml calls in the order of `commands`. CONTRIBUTING.md describes it.
-// Each step can be repeated. The version's tag is created last, so a release is finished exactly if its tag exists.
+// The steps of a release, which .github/workflows/release.yml calls in the order of `commands`.
+// CONTRIBUTING.md describes it. Each step can be repeated. The version's tag is created last, so a
+// release is finished exactly if its tag exists.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,7 +32,10 @@ try {
   process.exitCode = 1;
 }
 
-/** Checks out the release commit: the one that an earlier attempt has pushed, or else a new one. Changes nothing in origin. */
+/**
+ * Checks out the release commit: the one that an earlier attempt has pushed, or else a new one.
+ * Changes nothing in origin.
+ */
 function prepare(version = '') {
   if (!versionPattern.test(version)) {
     throw new Error(`"${version}" is not a version such as 1.2.3`);
@@ -90,21 +94,29 @@ function datedChangelog(version) {
   return readFileSync('CHANGELOG.md', 'utf8').replace(/^## Unreleased$/m, `$&\n\n## ${version} (${today})`);
 }
 
-/** npm shows the README of a version for good, so it must not say that the package is unpublished. */
+/**
+ * npm shows the README of a version for good, so it must not say that the package is unpublished.
+ */
 function publishedReadme() {
   return readFileSync('README.md', 'utf8')
     .replace(/^raft-chaos is not on npm yet.*?\. Build/m, 'Run `npm install --save-dev raft-chaos`. Or build')
     .replace(/^Version \S+ is unpublished, tested/m, 'raft-chaos is tested');
 }
 
-/** The text of the changelog's section whose heading begins with `name`, or undefined if there is none. */
+/**
+ * The text of the changelog's section whose heading begins with `name`, or undefined if there is
+ * none.
+ */
 function releaseNotes(name) {
   const sections = readFileSync('CHANGELOG.md', 'utf8').split(/^## /m).slice(1);
   const section = sections.find((text) => text.split(/\s/, 1)[0] === name);
   return section?.replace(/.*/, '').trim();
 }
 
-/** The other packages and the program take their version from package.json. The docs have it in the names of tarballs. */
+/**
+ * The other packages and the program take their version from package.json. The docs have it in the
+ * names of tarballs.
+ */
 function setVersion(version) {
   const tarballs = new RegExp(`(?<=raft-chaos-(\\w+-)?)${currentVersion().replaceAll('.', '\\.')}(?=\\.tgz)`, 'g');
   for (const page of git('ls-files', '*.md').split('\n')) {
@@ -120,7 +132,10 @@ function pack() {
   run('npm', 'run', 'packages');
 }
 
-/** Pushes the release commit to the default branch. Git refuses that if the branch has moved since the tested commit. */
+/**
+ * Pushes the release commit to the default branch. Git refuses that if the branch has moved since
+ * the tested commit.
+ */
 function push() {
   const [, branch] = /^ref: (\S+)/.exec(git('ls-remote', '--symref', 'origin', 'HEAD'));
   git('fetch', '--quiet', 'origin', branch);
@@ -166,7 +181,10 @@ async function publishImage(name) {
   run('docker', 'push', reference);
 }
 
-/** Builds the base of users' runner images from the package's tarball, and pushes it as `name:VERSION`. */
+/**
+ * Builds the base of users' runner images from the package's tarball, and pushes it as
+ * `name:VERSION`.
+ */
 async function publishRunner(name, tarball = `packages/raft-chaos-${currentVersion()}.tgz`) {
   if (!name) {
     throw new Error('the image needs a name, such as REGISTRY/OWNER/REPOSITORY/runner');
@@ -186,7 +204,10 @@ async function publishRunner(name, tarball = `packages/raft-chaos-${currentVersi
   run('docker', 'push', reference);
 }
 
-/** Moves the action's major tag, and creates the release on GitHub, which also creates the version's tag. */
+/**
+ * Moves the action's major tag, and creates the release on GitHub, which also creates the version's
+ * tag.
+ */
 async function publishRelease() {
   const version = currentVersion();
   // An old attempt that is repeated must not move the major tag backwards.

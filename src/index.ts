@@ -1,4 +1,7 @@
-/** The `raft-chaos` package: functions for defining your own systems, workloads and nemeses, and for running tests with them. */
+/**
+ * The `raft-chaos` package: functions for defining your own systems, workloads and nemeses, and for
+ * running tests with them.
+ */
 export type { ChaosResult } from './api/chaos-result.ts';
 export type { CheckResult } from './api/check/check.ts';
 export type { CheckOptions } from './api/check/options.ts';

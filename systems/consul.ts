@@ -1,6 +1,9 @@
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
-/** Sends a request to the key-value store. Resolves to the response's text, or to null if the key does not exist. */
+/**
+ * Sends a request to the key-value store. Resolves to the response's text, or to null if the key
+ * does not exist.
+ */
 async function kvRequest({ host, port }: TestedNode, path: string, request: RequestInit = {}): Promise<string | null> {
   const response = await fetch(`http://${host}:${port}/v1/kv/${path}`, request);
   const text = await response.text();
@@ -13,7 +16,10 @@ async function kvRequest({ host, port }: TestedNode, path: string, request: Requ
   return text;
 }
 
-/** Consul's servers, from conda-forge. By default a leader serves reads without confirming its leadership. */
+/**
+ * Consul's servers, from conda-forge. By default a leader serves reads without confirming its
+ * leadership.
+ */
 export default defineSystem({
   name: 'consul',
   options: {

@@ -22,7 +22,10 @@ function encode(field: number | string): Buffer {
 
 const readString = (body: Buffer, start: number) => body.toString('utf8', start, body.indexOf(0, start));
 
-/** Opens a connection for one request at a time. It implements the wire protocol directly, to control which server responds. */
+/**
+ * Opens a connection for one request at a time. It implements the wire protocol directly, to
+ * control which server responds.
+ */
 async function open(address: { host: string; port: number }, signal?: AbortSignal) {
   const socket = connect({ host: address.host, port: address.port, noDelay: true, signal });
   await once(socket, 'connect');
@@ -62,7 +65,10 @@ async function findLeader(node: TestedNode, { nodes }: ClusterInfo): Promise<str
   return nodes.find(({ host }) => address === `${host}:${port}`)?.name;
 }
 
-/** Opens the database on the leader that a node knows of. Only leaders accept statements, so the report names the node that was used to discover the leader. */
+/**
+ * Opens the database on the leader that a node knows of. Only leaders accept statements, so the
+ * report names the node that was used to discover the leader.
+ */
 async function openDatabase(node: TestedNode, cluster: ClusterInfo) {
   const leader = await findLeader(node, cluster);
   if (leader === undefined) {
@@ -73,7 +79,10 @@ async function openDatabase(node: TestedNode, cluster: ClusterInfo) {
   return { run: (type: 'execute' | 'query', sql: string) => request(type, id, sql), request, close };
 }
 
-/** dqlite from Debian, in its demo program. A leader serves reads without confirming its leadership. A write before each read confirms it. */
+/**
+ * dqlite from Debian, in its demo program. A leader serves reads without confirming its leadership.
+ * A write before each read confirms it.
+ */
 export default defineSystem({
   name: 'dqlite',
   options: { before: { summary: 'what precedes each read', default: 'nothing', values: ['nothing', 'write'] } },
@@ -91,7 +100,8 @@ export default defineSystem({
     cluster: async (nodes, cluster) => {
       const { run, request, close } = await openDatabase(nodes[0] as TestedNode, cluster);
       try {
-        // After the member count, each member has an id, an address and a role. The demo makes three of them voters.
+        // After the member count, each member has an id, an address and a role. The demo makes
+        // three of them voters.
         const members = await request('cluster', 1);
         let voters = 0;
         for (let end = 8; end < members.length; ) {
@@ -120,7 +130,8 @@ export default defineSystem({
         if (cluster.options.before === 'write') {
           await write('before-reads', 'random()');
         }
-        // The response holds the column count, the column name, the type and value of a row if there is one, and an end marker.
+        // The response holds the column count, the column name, the type and value of a row if
+        // there is one, and an end marker.
         const rows = await run('query', `SELECT value FROM registers WHERE key = '${key}'`);
         return rows.length > 24 ? rows.readInt32LE(24) : null;
       };

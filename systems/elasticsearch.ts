@@ -13,7 +13,10 @@ interface SearchResponse {
 /** Version 7 replaced Zen, the protocol that elects the master. */
 const hasZen = (version: string): boolean => version.startsWith('1.');
 
-/** Returns the path of the official archive, which Maven downloads once. For version 7, it is the server without optional modules. */
+/**
+ * Returns the path of the official archive, which Maven downloads once. For version 7, it is the
+ * server without optional modules.
+ */
 function download(version: string): string {
   const folder = join(homedir(), '.cache', 'raft-chaos');
   const archive = join(folder, `elasticsearch-${version}.zip`);
@@ -26,8 +29,9 @@ function download(version: string): string {
 }
 
 /**
- * A majority elects the master. A node counts as down after three seconds without a response, and a master waits as long for nodes to accept a new state. The
- * defaults are 30 seconds or more, which outlasts the faults of a run.
+ * A majority elects the master. A node counts as down after three seconds without a response, and a
+ * master waits as long for nodes to accept a new state. The defaults are 30 seconds or more, which
+ * outlasts the faults of a run.
  */
 function discoverySettings({ nodes, options }: ClusterInfo): object {
   const hosts = nodes.map(({ host }) => host);
@@ -48,7 +52,8 @@ function discoverySettings({ nodes, options }: ClusterInfo): object {
     'cluster.fault_detection.leader_check.timeout': '1s',
     'cluster.fault_detection.follower_check.timeout': '1s',
     'cluster.publish.timeout': '3s',
-    // Without these, the server requires specific kernel settings and a percentage of free disk space.
+    // Without these, the server requires specific kernel settings and a percentage of free disk
+    // space.
     'node.store.allow_mmap': false,
     'bootstrap.system_call_filter': false,
     'cluster.routing.allocation.disk.threshold_enabled': false,
@@ -58,7 +63,10 @@ function discoverySettings({ nodes, options }: ClusterInfo): object {
 const add = (node: TestedNode, set: string, element: number) =>
   node.post(`/sets/element/${encodeURIComponent(set)}-${element}`, { set, element });
 
-/** A search sees only what was refreshed. If shards are missing, it returns a partial result, which is not a valid read. */
+/**
+ * A search sees only what was refreshed. If shards are missing, it returns a partial result, which
+ * is not a valid read.
+ */
 async function read(node: TestedNode, set: string): Promise<number[]> {
   const refreshed = await node.get<SearchResponse>('/sets/_refresh');
   if (refreshed._shards.failed > 0) {
@@ -74,7 +82,10 @@ async function read(node: TestedNode, set: string): Promise<number[]> {
   return hits.hits.filter(({ _source }) => _source.set === set).map(({ _source }) => _source.element);
 }
 
-/** An Elasticsearch index with a replica on each node. Each element is a document. Version 1.1.0 loses acknowledged writes during partitions. */
+/**
+ * An Elasticsearch index with a replica on each node. Each element is a document. Version 1.1.0
+ * loses acknowledged writes during partitions.
+ */
 export default defineSystem({
   name: 'elasticsearch',
   options: { version: { summary: 'the server version', default: '7.10.2', values: ['1.1.0', '7.10.2'] } },
@@ -90,7 +101,8 @@ export default defineSystem({
     ...['java', '-Xms256m', '-Xmx256m', '-XX:TieredStopAtLevel=1', '-Xverify:none', '-cp', '/opt/server/lib/*'],
     ...['-Des.path.home=/opt/server', '-Des.path.conf=/opt/server/config', '-Dlog4j2.disable.jmx=true'],
     ...(hasZen(version) ? ['-Des.foreground=yes'] : ['-Des.distribution.flavor=oss', '-Des.distribution.type=zip']),
-    // It also refuses a limit of fewer than 65,535 open files, which some engines have. Without the module jdk.management it cannot see the limit.
+    // It also refuses a limit of fewer than 65,535 open files, which some engines have. Without the
+    // module jdk.management it cannot see the limit.
     ...(hasZen(version) ? [] : ['--limit-modules=java.se,jdk.unsupported,jdk.net']),
     'org.elasticsearch.bootstrap.Elasticsearch',
   ],

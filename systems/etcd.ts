@@ -62,7 +62,10 @@ function registerClient(node: TestedNode, { options }: ClusterInfo) {
   };
 }
 
-/** Each element is a separate key. `0` is the character after `/`, so the range has all keys of one set. */
+/**
+ * Each element is a separate key. `0` is the character after `/`, so the range has all keys of one
+ * set.
+ */
 function setClient(node: TestedNode) {
   return {
     add: (set: string, element: number) => node.post('/v3/kv/put', { key: encode(`${set}/${element}`) }),

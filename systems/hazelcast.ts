@@ -18,7 +18,10 @@ function download(version: string): string {
 /** From version 3.12 on, the CP subsystem replicates atomic longs with Raft. */
 const hasRaft = ({ options }: ClusterInfo): boolean => options['version'] !== '3.8.3';
 
-/** Hazelcast is a library, and its atomic longs have no HTTP interface. This Nashorn script starts a member and serves them over HTTP. */
+/**
+ * Hazelcast is a library, and its atomic longs have no HTTP interface. This Nashorn script starts a
+ * member and serves them over HTTP.
+ */
 const memberScript = (cluster: ClusterInfo): string => `
 var hazelcast = com.hazelcast.core.Hazelcast.newHazelcastInstance();
 var server = com.sun.net.httpserver.HttpServer.create(new java.net.InetSocketAddress(8080), 0);
@@ -43,7 +46,10 @@ server.start();
 java.lang.Thread.currentThread().join();
 `;
 
-/** A member counts as down after five seconds without a heartbeat, and split clusters try to merge just as often. The defaults are minutes, which outlast a run. */
+/**
+ * A member counts as down after five seconds without a heartbeat, and split clusters try to merge
+ * just as often. The defaults are minutes, which outlast a run.
+ */
 const properties = {
   'hazelcast.heartbeat.interval.seconds': 1,
   'hazelcast.max.no.heartbeat.seconds': 5,
@@ -66,7 +72,10 @@ function xmlConfig(cluster: ClusterInfo): string {
 `;
 }
 
-/** Ids from a Hazelcast IAtomicLong. In version 3.8.3, both sides of a partition keep counting (split brain). */
+/**
+ * Ids from a Hazelcast IAtomicLong. In version 3.8.3, both sides of a partition keep counting
+ * (split brain).
+ */
 export default defineSystem({
   name: 'hazelcast',
   options: { version: { summary: 'the library version', default: '3.12.13', values: ['3.8.3', '3.12.13'] } },
@@ -80,7 +89,8 @@ export default defineSystem({
   files: (_, cluster) => ({ '/opt/member.js': memberScript(cluster), '/etc/hazelcast.xml': xmlConfig(cluster) }),
   port: 8080,
   nodes: 3,
-  // Members keep nothing on disk, and one that was killed must be replaced in the CP subsystem by hand.
+  // Members keep nothing on disk, and one that was killed must be replaced in the CP subsystem by
+  // hand.
   survives: ['partition', 'pause'],
   failoverMs: 30_000,
   ready: {

@@ -6,7 +6,10 @@ import { commandOf, imageOf } from './maelstrom/program.ts';
 import { sessionOf } from './maelstrom/session.ts';
 import { topologies } from './maelstrom/topologies.ts';
 
-/** Maelstrom's workloads, each with the workload that stands for it. Its sets and counters have no keys, so they have their own modules. */
+/**
+ * Maelstrom's workloads, each with the workload that stands for it. Its sets and counters have no
+ * keys, so they have their own modules.
+ */
 const workloads = new Map([
   ['lin-kv', 'register'],
   ['txn-list-append', 'append'],
@@ -21,8 +24,9 @@ const port = 8000;
 const peerPort = 7000;
 
 /**
- * Any program that speaks Maelstrom's protocol: `--option program=./my-node --workload lin-kv`. In each container a bridge (maelstrom/bridge/) runs
- * the program and carries its messages over TCP, where faults hit them.
+ * Any program that speaks Maelstrom's protocol: `--option program=./my-node --workload lin-kv`. In
+ * each container a bridge (maelstrom/bridge/) runs the program and carries its messages over TCP,
+ * where faults hit them.
  */
 export default defineSystem<'program' | 'folder' | 'packages' | 'consistency-model' | 'topology'>({
   name: 'maelstrom',
@@ -71,7 +75,10 @@ export default defineSystem<'program' | 'folder' | 'packages' | 'consistency-mod
   clients,
 });
 
-/** Shows the messages that the bridges trace. No invariant is checked on them, because the program need not be Raft. */
+/**
+ * Shows the messages that the bridges trace. No invariant is checked on them, because the program
+ * need not be Raft.
+ */
 function messageObserver() {
   const { traces } = raftTraces();
   if (traces === undefined) {

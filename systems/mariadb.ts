@@ -13,7 +13,10 @@ async function query(node: TestedNode, sql: string) {
   return await client.query<RowDataPacket[]>(sql).finally(() => client.end());
 }
 
-/** A single MariaDB server. With repeatable read it loses updates, unless the option `snapshot-isolation` is ON. */
+/**
+ * A single MariaDB server. With repeatable read it loses updates, unless the option
+ * `snapshot-isolation` is ON.
+ */
 export default defineSystem({
   name: 'mariadb',
   image: { packages: ['mariadb-server'] },
@@ -58,8 +61,8 @@ export default defineSystem({
           await client.query('COMMIT');
           return results;
         } catch (error) {
-          // Error 1020 means that the record has changed, 1205 a lock timeout, 1213 a deadlock. After any other error the transaction may
-          // have been committed.
+          // Error 1020 means that the record has changed, 1205 a lock timeout, 1213 a deadlock.
+          // After any other error the transaction may have been committed.
           if (![1020, 1205, 1213].includes((error as { errno?: number }).errno ?? 0)) {
             throw error;
           }

@@ -4,7 +4,10 @@ import mariadb from './mariadb.ts';
 const server = 'mysqld --no-defaults --user=mysql --datadir=/data/mysql';
 const startScript = `exec ${server} --socket=/tmp/socket --pid-file=/tmp/pid --mysqlx=OFF --skip-name-resolve --skip-log-bin --init-file=/etc/tester.sql`;
 
-/** A single MySQL server, from conda-forge, with the clients of MariaDB. With repeatable read it loses updates. */
+/**
+ * A single MySQL server, from conda-forge, with the clients of MariaDB. With repeatable read it
+ * loses updates.
+ */
 export default defineSystem<string>({
   ...mariadb,
   name: 'mysql',

@@ -19,7 +19,10 @@ interface JetStreamInfo {
   ];
 }
 
-/** Returns the path of the server binary. Go builds each version once, on this machine, which must run Linux. */
+/**
+ * Returns the path of the server binary. Go builds each version once, on this machine, which must
+ * run Linux.
+ */
 function buildServer(version: string): string {
   const folder = join(homedir(), '.cache', 'raft-chaos', `nats-${version}`);
   const program = join(folder, 'nats-server');
@@ -30,7 +33,10 @@ function buildServer(version: string): string {
   return program;
 }
 
-/** Opens a connection for one request at a time. It implements the NATS protocol directly, to avoid hidden retries. */
+/**
+ * Opens a connection for one request at a time. It implements the NATS protocol directly, to avoid
+ * hidden retries.
+ */
 async function open({ host, port }: TestedNode) {
   const socket = connect({ host, port, noDelay: true });
   await once(socket, 'connect');
@@ -60,7 +66,8 @@ async function open({ host, port }: TestedNode) {
       if (to !== replyTo) {
         continue;
       }
-      // A message with headers has a status instead of a response, such as 503 if no server has the stream.
+      // A message with headers has a status instead of a response, such as 503 if no server has the
+      // stream.
       if (verb === 'HMSG') {
         throw new Error(await nextLine());
       }
@@ -80,8 +87,9 @@ async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
 }
 
 /**
- * A file-backed NATS JetStream stream, replicated to all nodes. Each element is a message with its own subject, so the stream's list of subjects
- * is the set. Reading by a consumer would write to the cluster's log, and that hides the loss of the stream in 2.10.20.
+ * A file-backed NATS JetStream stream, replicated to all nodes. Each element is a message with its
+ * own subject, so the stream's list of subjects is the set. Reading by a consumer would write to
+ * the cluster's log, and that hides the loss of the stream in 2.10.20.
  */
 export default defineSystem({
   name: 'nats',

@@ -19,7 +19,10 @@ async function query(node: TestedNode, sql: string) {
   return await client.query(sql).finally(() => client.end());
 }
 
-/** A single PostgreSQL server. Each isolation level must provide the guarantees in PostgreSQL's documentation. */
+/**
+ * A single PostgreSQL server. Each isolation level must provide the guarantees in PostgreSQL's
+ * documentation.
+ */
 export default defineSystem({
   name: 'postgres',
   options: {
@@ -63,7 +66,8 @@ export default defineSystem({
           await client.query('COMMIT');
           return results;
         } catch (error) {
-          // Errors of class 40 mean that PostgreSQL has rolled back the transaction. After any other error it may have been committed.
+          // Errors of class 40 mean that PostgreSQL has rolled back the transaction. After any
+          // other error it may have been committed.
           if (!(error instanceof pg.DatabaseError && error.code?.startsWith('40'))) {
             throw error;
           }

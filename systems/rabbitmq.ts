@@ -1,7 +1,10 @@
 import { connect } from 'amqplib';
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
-/** A quorum queue has a `leader` and members that are `online`. A mirrored queue has a `node` and mirrors. */
+/**
+ * A quorum queue has a `leader` and members that are `online`. A mirrored queue has a `node` and
+ * mirrors.
+ */
 interface ApiResponse {
   readonly leader?: string;
   readonly online?: readonly string[];
@@ -24,7 +27,10 @@ async function getJson(node: TestedNode, path = 'queues/%2F/jobs?disable_stats=t
 
 const mirrorToAll = { pattern: '^jobs$', definition: { 'ha-mode': 'all', 'ha-sync-mode': 'automatic' } };
 
-/** A replicated RabbitMQ queue. When a node is partitioned, clients of all nodes wait until it counts as down, by default after 60 seconds. */
+/**
+ * A replicated RabbitMQ queue. When a node is partitioned, clients of all nodes wait until it
+ * counts as down, by default after 60 seconds.
+ */
 export default defineSystem({
   name: 'rabbitmq',
   options: {

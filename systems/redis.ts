@@ -2,8 +2,9 @@ import { Redis } from 'ioredis';
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
 /**
- * Starts Redis and Sentinel on one node. The first node is the primary until Sentinel elects another one. Both programs rewrite their
- * configuration files, so these are only created at the first start. If Redis exits, Sentinel is killed too, so that the node can be restarted.
+ * Starts Redis and Sentinel on one node. The first node is the primary until Sentinel elects
+ * another one. Both programs rewrite their configuration files, so these are only created at the
+ * first start. If Redis exits, Sentinel is killed too, so that the node can be restarted.
  */
 const startScript = (
   self: string,
@@ -28,7 +29,10 @@ async function info({ host, port }: Pick<TestedNode, 'host' | 'port'>, section: 
   }
 }
 
-/** Redis with Sentinel, configured as in its documentation. Replication is asynchronous, so a failover loses acknowledged writes. */
+/**
+ * Redis with Sentinel, configured as in its documentation. Replication is asynchronous, so a
+ * failover loses acknowledged writes.
+ */
 export default defineSystem({
   name: 'redis',
   image: { packages: ['redis-server'] },
@@ -53,7 +57,8 @@ export default defineSystem({
         if (/master_link_status:down/.test(await info(node, 'replication'))) {
           throw new Error(`${node.name} is not in sync yet`);
         }
-        // Sentinel looks for replicas every 10 seconds. Until it has found them, it cannot promote any.
+        // Sentinel looks for replicas every 10 seconds. Until it has found them, it cannot promote
+        // any.
         const expectedCounts = `slaves=${nodes.length - 1},sentinels=${nodes.length}`;
         if (!(await info(await node.mappedAddress(26379), 'sentinel')).includes(expectedCounts)) {
           throw new Error(`the Sentinel of ${node.name} has not discovered all nodes yet`);
@@ -65,7 +70,8 @@ export default defineSystem({
   version: async (node) => /redis_version:(\S+)/.exec(await info(node, 'server'))?.[1] ?? 'unknown',
   clients: {
     set: async (node, { nodes, options: { wait } }) => {
-      // Sentinel returns the addresses of containers, which this machine may not be able to reach. `natMap` translates them.
+      // Sentinel returns the addresses of containers, which this machine may not be able to reach.
+      // `natMap` translates them.
       const mappings = nodes.flatMap(({ name, host }) =>
         [6379, 26379].map(async (port) => [`${host}:${port}`, await node.mappedAddress(port, name)] as const),
       );

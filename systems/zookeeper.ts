@@ -10,7 +10,10 @@ const anyVersion = -1;
 /** Longer than a run, so that an idle client need not send pings. */
 const sessionTimeoutMs = 3_600_000;
 
-/** A field of ZooKeeper's protocol: an integer of 32 bits, a string with its length, or bytes as they are. */
+/**
+ * A field of ZooKeeper's protocol: an integer of 32 bits, a string with its length, or bytes as
+ * they are.
+ */
 type Field = number | string | Buffer;
 
 function encode(field: Field): Buffer {
@@ -25,7 +28,10 @@ function encode(field: Field): Buffer {
   return bytes;
 }
 
-/** Opens a session for one request at a time. It implements the protocol directly, to stay on one node and avoid hidden retries. */
+/**
+ * Opens a session for one request at a time. It implements the protocol directly, to stay on one
+ * node and avoid hidden retries.
+ */
 async function open({ host, port }: TestedNode) {
   const socket = connect({ host, port, noDelay: true });
   await once(socket, 'connect');
@@ -43,10 +49,14 @@ async function open({ host, port }: TestedNode) {
     }
     return response.subarray(4);
   };
-  // The protocol's version, the last transaction seen, the timeout, and the id and password of a session to resume.
+  // The protocol's version, the last transaction seen, the timeout, and the id and password of a
+  // session to resume.
   await exchange(0, Buffer.alloc(8), sessionTimeoutMs, Buffer.alloc(8), '');
   let requests = 0;
-  /** Resolves to the response body, or to null if the znode is missing, or exists although it was to be created. */
+  /**
+   * Resolves to the response body, or to null if the znode is missing, or exists although it was to
+   * be created.
+   */
   const request = async (type: keyof typeof opCodes, ...fields: Field[]): Promise<Buffer | null> => {
     const response = await exchange(++requests, opCodes[type], ...fields);
     const error = response.readInt32BE(12);
@@ -72,7 +82,10 @@ async function serverStats({ host, port }: TestedNode): Promise<string> {
   return stats;
 }
 
-/** ZooKeeper from Debian. Each server serves reads from its local state. `sync` contacts only the leader, so only a write before a read makes it linearizable. */
+/**
+ * ZooKeeper from Debian. Each server serves reads from its local state. `sync` contacts only the
+ * leader, so only a write before a read makes it linearizable.
+ */
 export default defineSystem({
   name: 'zookeeper',
   options: { before: { summary: 'what precedes each read', default: 'nothing', values: ['nothing', 'sync', 'write'] } },

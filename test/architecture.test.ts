@@ -45,7 +45,10 @@ function isPure(file: string): boolean {
   );
 }
 
-/** Test files share helper modules, so a hook in a helper would be registered for the first file only. */
+/**
+ * Test files share helper modules, so a hook in a helper would be registered for the first file
+ * only.
+ */
 it('test helpers register no hooks', () => {
   const helpers = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' }).filter(
     (name) => name.endsWith('.ts') && !name.endsWith('.test.ts'),
@@ -160,7 +163,10 @@ describe('language', () => {
     expect(files.filter((file) => upperCase.test(sourceOf(file)))).toEqual([]);
   });
 
-  /** `Who asks for others has them`, `What is dropped stays`, `Where none is left`: a sentence begins with its subject, or with `If`. */
+  /**
+   * `Who asks for others has them`, `What is dropped stays`, `Where none is left`: a sentence
+   * begins with its subject, or with `If`.
+   */
   const withoutSubject = /^(?:Who|Whom|Whose|Whoever|What|Whatever|Where|Those who|That which)\b.*[^?]$/;
 
   it('has no comment that begins with a clause in place of its subject', () => {

@@ -29,7 +29,10 @@ describe('the nightly benchmarks', () => {
     },
   ];
 
-  /** Returns the numbers of the nights that fail. A ratio that a night does not name is unchanged, and null removes it. */
+  /**
+   * Returns the numbers of the nights that fail. A ratio that a night does not name is unchanged,
+   * and null removes it.
+   */
   function failingNights(nights: readonly Record<string, number | null>[], commits: readonly string[] = []): number[] {
     let lastNight: unknown = null;
     return nights.flatMap((changes, index) => {
@@ -70,7 +73,10 @@ describe('quoted speeds', () => {
   const amount = String.raw`(?:\d[\d,.]*|half an?|an?|two|three|four|five|ten|twenty|hundreds of|thousands of)(?: (?:hundred|thousand|million))?`;
   const duration = `${amount} (?:µs|ms|s|(?:micro|milli)?seconds?)`;
   const about = '(?:about|around|roughly|only|under|less than)';
-  /** Rates and timeouts are usually settings, so most patterns also need a word that reports a measurement. */
+  /**
+   * Rates and timeouts are usually settings, so most patterns also need a word that reports a
+   * measurement.
+   */
   const speed = new RegExp(
     [
       `(?:${amount} ?(?:times|x|×|%)|twice) (?:faster|as fast|real time)`,

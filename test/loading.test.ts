@@ -7,7 +7,10 @@ import { withDirectory } from './cli/command-line.ts';
 
 const built = resolve(import.meta.dirname, '../dist');
 
-/** The number of files that a Node process loads, those of packages included. The process writes its coverage into `directory`. */
+/**
+ * The number of files that a Node process loads, those of packages included. The process writes its
+ * coverage into `directory`.
+ */
 async function filesLoadedBy(args: readonly string[], directory: string): Promise<number> {
   const coverage = join(directory, 'coverage');
   await promisify(execFile)(process.execPath, args, { env: { ...process.env, NODE_V8_COVERAGE: coverage } });

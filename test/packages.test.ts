@@ -36,7 +36,10 @@ it.each(Object.entries(entries))(
 );
 
 it('Jest can require the package, although its `require` does not support ES modules', () => {
-  /** Loads a module as Jest does: in a separate VM context, with replacements for `require` and `process`. */
+  /**
+   * Loads a module as Jest does: in a separate VM context, with replacements for `require` and
+   * `process`.
+   */
   const requireInJest = (path: string): unknown => {
     const wrapper = `(function (module, require, __filename) {${readFileSync(path, 'utf8')}\n})`;
     const module = { exports: {} };
@@ -231,7 +234,10 @@ describe.runIf(isLong)('a node:test test in TypeScript', () => {
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  /** Many server projects use `node10` resolution. It ignores `exports`, and TypeScript 7 has removed it. */
+  /**
+   * Many server projects use `node10` resolution. It ignores `exports`, and TypeScript 7 has
+   * removed it.
+   */
   const nestJsFlags = ['--module', 'commonjs', '--moduleResolution', 'node10', '--ignoreDeprecations', '6.0'];
 
   it.each([
@@ -245,7 +251,10 @@ describe.runIf(isLong)('a node:test test in TypeScript', () => {
   });
 });
 
-/** The test of docs/tutorials/your-own-system.md, adapted to simulate the built-in node. It also uses the other parts of the package. */
+/**
+ * The test of docs/tutorials/your-own-system.md, adapted to simulate the built-in node. It also
+ * uses the other parts of the package.
+ */
 const page = readFileSync(join(root, 'docs/tutorials/your-own-system.md'), 'utf8');
 const [, example = ''] = /```ts\n(import \{ test \} from 'node:test';.*?)```/s.exec(page) ?? [];
 const chaosTest = `

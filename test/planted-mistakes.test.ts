@@ -13,7 +13,8 @@ const { mistakes } = (await import(join(root, 'bench/sim/planted.mjs'))) as {
   readonly mistakes: readonly (Replacement & { readonly name: string; readonly also?: Replacement })[];
 };
 
-// The benchmark that plants these mistakes takes an hour, so nothing else would notice that the library's text has changed.
+// The benchmark that plants these mistakes takes an hour, so nothing else would notice that the
+// library's text has changed.
 it.each(mistakes)('the mistake $name can be planted in the compiled library', (mistake) => {
   for (const { file, from, occurrences = 1 } of [mistake, mistake.also ?? mistake]) {
     expect(readFileSync(join(root, 'dist/raft', `${file}.js`), 'utf8').split(from)).toHaveLength(occurrences + 1);

@@ -14,7 +14,10 @@ const entries: Readonly<Record<string, string>> = {
   simulator: 'simulator/index.ts',
 };
 
-/** The names that an entry point exports: those in its export lists, after any `as`, and those that it declares. */
+/**
+ * The names that an entry point exports: those in its export lists, after any `as`, and those that
+ * it declares.
+ */
 function exportsOf(entry: string): string[] {
   const source = sourceOf(entries[entry] ?? '');
   return [

@@ -2,16 +2,22 @@ import { moduleOf, cases as npmBugs } from '../npm-bugs/cases.mjs';
 import { handlers } from './systems/races-workload.mjs';
 
 /**
- * The systems of the accuracy suite. To add one, add an entry. Decide whether it is correct or broken before its first run.
+ * The systems of the accuracy suite. To add one, add an entry. Decide whether it is correct or
+ * broken before its first run.
  *
  * - `is`: `correct` (must be valid) or `broken` (must be invalid).
- * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. A case cannot set others, so it cannot be tuned.
- * - `seeds`: the size of its swarm, if not 10. Only the bugs of npm packages have one, the same as in bench/npm-bugs.
- * - `docker`: also run it in Docker, where it must get the same verdict. That is a single run, so a bug must not depend on luck.
- *   `'only'` is for a system that cannot be simulated.
- * - `kubernetes`: also run it on Kubernetes, if the suite is given a cluster. The value is its `--nemesis`, because `delete-pod` is no default.
- * - `mayBeUnknown`: the reason why no history can prove the verdict. Without it, unknown is a wrong verdict.
- * - `knownMiss`: the reason why a broken system is still valid. It counts as valid in the matrix, and fails the suite once it is found.
+ * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. A case
+ *   cannot set others, so it cannot be tuned.
+ * - `seeds`: the size of its swarm, if not 10. Only the bugs of npm packages have one, the same as
+ *   in bench/npm-bugs.
+ * - `docker`: also run it in Docker, where it must get the same verdict. That is a single run, so a
+ *   bug must not depend on luck. `'only'` is for a system that cannot be simulated.
+ * - `kubernetes`: also run it on Kubernetes, if the suite is given a cluster. The value is its
+ *   `--nemesis`, because `delete-pod` is no default.
+ * - `mayBeUnknown`: the reason why no history can prove the verdict. Without it, unknown is a wrong
+ *   verdict.
+ * - `knownMiss`: the reason why a broken system is still valid. It counts as valid in the matrix,
+ *   and fails the suite once it is found.
  */
 export const cases = [
   { is: 'correct', system: 'raft', docker: true, kubernetes: 'partition,delete-pod' },
@@ -127,7 +133,10 @@ export const cases = [
   maelstrom('broken', 'bad-send-once'),
 ];
 
-/** Returns the case for a style of a system in systems/. Styles whose name starts with `ok-` are correct. */
+/**
+ * Returns the case for a style of a system in systems/. Styles whose name starts with `ok-` are
+ * correct.
+ */
 function styled(name, style, workload, more = {}) {
   const is = style.startsWith('ok-') ? 'correct' : 'broken';
   return { is, system: pathOf(name), option: `style=${style}`, workload, ...more };

@@ -1,6 +1,8 @@
-// Runs the correct and broken systems of cases.mjs with default options, and prints a confusion matrix. Each FILTER selects the cases whose name
-// contains it. Needs `npm run build`, `npm run redis`, a PostgreSQL server on this machine, and Docker unless `--no-docker` is given.
-// Exits with 1 if a verdict is wrong or the backends disagree, and with 254 if a filter matches nothing.
+// Runs the correct and broken systems of cases.mjs with default options, and prints a confusion
+// matrix. Each FILTER selects the cases whose name contains it. Needs `npm run build`,
+// `npm run redis`, a PostgreSQL server on this machine, and Docker unless `--no-docker` is given.
+// Exits with 1 if a verdict is wrong or the backends disagree, and with 254 if a filter matches
+// nothing.
 //
 //   node bench/accuracy/run.mjs [--no-docker] [--kubernetes CONTEXT/NAMESPACE] [--cases FILE] [--runs-dir FOLDER] [FILTER...]
 import { execFile } from 'node:child_process';
@@ -46,7 +48,8 @@ if (selected.some(({ system }) => system === 'examples/shop.ts')) {
 }
 
 const startMs = Date.now();
-// A swarm uses all cores. Containers mostly wait, but a busy machine makes their verdicts unknown, so they do not run concurrently with a swarm.
+// A swarm uses all cores. Containers mostly wait, but a busy machine makes their verdicts unknown,
+// so they do not run concurrently with a swarm.
 const simulated = await runAll(
   selected.filter(({ docker }) => docker !== 'only'),
   'sim',
@@ -146,7 +149,10 @@ function execute(args) {
   });
 }
 
-/** A refusal counts as a harness failure, and so does a swarm in which any run failed, even if another run found an anomaly. */
+/**
+ * A refusal counts as a harness failure, and so does a swarm in which any run failed, even if
+ * another run found an anomaly.
+ */
 function outcomeOf({ status, stdout, stderr }) {
   const result = status !== null && status <= 2 && stdout !== '' ? JSON.parse(stdout) : undefined;
   if (result === undefined || result.error || result.failed > 0) {

@@ -1,10 +1,14 @@
-/** A ratio is worse by half if, relative to the peer, we need at least this many times as long as in the baseline. */
+/**
+ * A ratio is worse by half if, relative to the peer, we need at least this many times as long as in
+ * the baseline.
+ */
 export const tolerance = 1.5;
 
 /**
- * Compares a nightly run with the baseline. Both are lists of sections, as in bench/results.json. `lastNight` is the `state` of the nightly run
- * before, or null; it counts only if it had the same baseline. Nothing here changes the baseline, so a regression fails every night until
- * it is fixed or somebody commits new results.
+ * Compares a nightly run with the baseline. Both are lists of sections, as in bench/results.json.
+ * `lastNight` is the `state` of the nightly run before, or null; it counts only if it had the same
+ * baseline. Nothing here changes the baseline, so a regression fails every night until it is fixed
+ * or somebody commits new results.
  */
 export function compareWithBaseline({ baseline, baselineCommit, tonight, lastNight }) {
   // A broken measurement gives NaN or Infinity, which would pass the comparison.

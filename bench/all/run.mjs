@@ -1,5 +1,6 @@
-// Runs the benchmarks of sections.mjs, and writes docs/benchmarks.md and bench/results.json. Exits with 1 if one could not be measured.
-// `--nightly` also compares with the committed results, and exits with 1 on a regression. FILE is what one nightly run leaves for the next.
+// Runs the benchmarks of sections.mjs, and writes docs/benchmarks.md and bench/results.json. Exits
+// with 1 if one could not be measured. `--nightly` also compares with the committed results, and
+// exits with 1 on a regression. FILE is what one nightly run leaves for the next.
 //
 //   npm run bench -- [--against REF | --nightly FILE]
 import { spawnSync } from 'node:child_process';

@@ -124,7 +124,8 @@ No other simulator runs the same system, so the peer is an earlier commit of thi
   measure({ against }) {
     const commit = git('rev-parse', '--short', '--verify', `${against}^{commit}`);
     const turns = withCheckout(commit, (checkout) => {
-      // A commit runs its own script, which knows its internals, unless that script cannot print JSON.
+      // A commit runs its own script, which knows its internals, unless that script cannot print
+      // JSON.
       const [ours, theirs] = [root, checkout].map((folder) => join(folder, 'bench', this.script));
       if (!readFileSync(theirs, 'utf8').includes('--json')) {
         copyFileSync(ours, theirs);

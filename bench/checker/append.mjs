@@ -3,10 +3,11 @@
  *
  *   npm run build && node bench/checker/append.mjs [--large | --json] [--rounds 5]
  *
- * The histories come from generate-append.mjs, and each is checked in a separate process. Elle's figures (commit 0b49a46, Java 17, two
- * cores, 2026-11-23, parsing excluded) were measured elsewhere, on the same histories. Parsing is timed separately. `--large` adds a million
- * transactions, once from an array of operations, and once through `raft-chaos check`, which streams them. That time includes startup, and
- * is shown next to the time for parsing alone.
+ * The histories come from generate-append.mjs, and each is checked in a separate process. Elle's
+ * figures (commit 0b49a46, Java 17, two cores, 2026-11-23, parsing excluded) were measured
+ * elsewhere, on the same histories. Parsing is timed separately. `--large` adds a million
+ * transactions, once from an array of operations, and once through `raft-chaos check`, which
+ * streams them. That time includes startup, and is shown next to the time for parsing alone.
  */
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -3,8 +3,9 @@
  *
  *   node bench/checker/generate-append.mjs TRANSACTIONS CLIENTS [--isolation serializable|snapshot] [--seed N]
  *
- * A serializable transaction runs at one instant between its invocation and its completion. Under snapshot isolation, it reads the state
- * at its invocation and the first committer wins, which allows write skew (G2-item).
+ * A serializable transaction runs at one instant between its invocation and its completion. Under
+ * snapshot isolation, it reads the state at its invocation and the first committer wins, which
+ * allows write skew (G2-item).
  */
 import { parseArgs } from 'node:util';
 import { xorshift } from './xorshift.mjs';
@@ -22,7 +23,9 @@ const below = (limit) => Math.floor(random() * limit);
 const activeKeys = Array.from({ length: activeKeyCount }, (_, key) => key);
 let nextKey = activeKeyCount;
 const appendCounts = new Map();
-/** The committed list of each key. A commit replaces the list, so a snapshot can keep the old one. */
+/**
+ * The committed list of each key. A commit replaces the list, so a snapshot can keep the old one.
+ */
 const committed = new Map();
 const lines = [];
 let index = 0;

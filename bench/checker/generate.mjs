@@ -3,9 +3,11 @@
  *
  *   node bench/checker/generate.mjs KIND OPERATIONS CLIENTS [--crash P] [--values N] [--keys N] [--bad] [--seed N]
  *
- * KIND is `register-unique` (reads, and writes of unique values), `cas` (reads, writes and compare-and-set of a few values), `kv` (`cas`
- * on several keys) or `queue`. Each operation takes effect at a random instant between its invocation and its completion. With
- * probability `--crash` its outcome is unknown. `--bad` corrupts one read near the end; with few values, the history may stay linearizable.
+ * KIND is `register-unique` (reads, and writes of unique values), `cas` (reads, writes and
+ * compare-and-set of a few values), `kv` (`cas` on several keys) or `queue`. Each operation takes
+ * effect at a random instant between its invocation and its completion. With probability `--crash`
+ * its outcome is unknown. `--bad` corrupts one read near the end; with few values, the history may
+ * stay linearizable.
  */
 import { parseArgs } from 'node:util';
 import { xorshift } from './xorshift.mjs';

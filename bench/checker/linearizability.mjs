@@ -3,9 +3,11 @@
  *
  *   npm run build && node bench/checker/linearizability.mjs [--rounds 3] [--timeout 20] [--corpus FOLDER] [--json] ['cas 1000 10' | corpus ...]
  *
- * The two take turns for some rounds, and a figure is the median of the rounds. In a turn, a new process checks the history several times:
- * `first` includes JIT compilation, and `best` is the warm time. Parsing is timed separately. Porcupine (`bench/checker/porcupine`, which
- * needs Go) gets the same operations and a timeout in seconds. It is skipped if it timed out on a much smaller history.
+ * The two take turns for some rounds, and a figure is the median of the rounds. In a turn, a new
+ * process checks the history several times: `first` includes JIT compilation, and `best` is the
+ * warm time. Parsing is timed separately. Porcupine (`bench/checker/porcupine`, which needs Go)
+ * gets the same operations and a timeout in seconds. It is skipped if it timed out on a much
+ * smaller history.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
@@ -101,7 +103,9 @@ function compare() {
   }
 }
 
-/** Generates one history, and lets both check it. Porcupine gets no further turn after a timeout. */
+/**
+ * Generates one history, and lets both check it. Porcupine gets no further turn after a timeout.
+ */
 function compareOn({ words, model, unaided = false }, porcupine, path) {
   const generator = join(import.meta.dirname, 'generate.mjs');
   run(process.execPath, ['--max-old-space-size=8000', generator, ...words.split(' ')], path);
@@ -130,7 +134,10 @@ function compareOn({ words, model, unaided = false }, porcupine, path) {
   return { words, ours, peer: medians(theirTurns, 'first', 'best') };
 }
 
-/** Benchmarks Porcupine's test histories: the total time to check them all in one process, as its tests do. */
+/**
+ * Benchmarks Porcupine's test histories: the total time to check them all in one process, as its
+ * tests do.
+ */
 function compareCorpus(porcupine, folder) {
   const entries = readFileSync(`${values.corpus}/manifest.jsonl`, 'utf8')
     .split('\n')

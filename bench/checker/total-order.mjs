@@ -3,9 +3,11 @@
  *
  *   npm run build && node --max-old-space-size=8192 bench/checker/total-order.mjs [--json] [messages]
  *
- * Ten clients broadcast the messages (by default a million), which are read from each of five nodes in batches of 100. One node restarts
- * halfway and is read again from the start. Checks a valid history, and one in which a node lost two early messages, so that all its later
- * positions differ. The baseline is a bare pass that looks up each delivered message in a Map. Prints seconds and the ratio.
+ * Ten clients broadcast the messages (by default a million), which are read from each of five nodes
+ * in batches of 100. One node restarts halfway and is read again from the start. Checks a valid
+ * history, and one in which a node lost two early messages, so that all its later positions differ.
+ * The baseline is a bare pass that looks up each delivered message in a Map. Prints seconds and the
+ * ratio.
  */
 import { parseArgs } from 'node:util';
 import { checkTotalOrder } from '../../dist/checker/total-order.js';

@@ -1,4 +1,7 @@
-/** Returns a xorshift32 generator of numbers in [0, 1). The published figures of other checkers are for histories drawn with it. */
+/**
+ * Returns a xorshift32 generator of numbers in [0, 1). The published figures of other checkers are
+ * for histories drawn with it.
+ */
 export function xorshift(seed) {
   let state = (seed * 2654435761) >>> 0 || 1;
   return () => {

@@ -1,6 +1,8 @@
-// Injects each disk, power and clock fault into one node of five systems in Docker, under load, and writes docs/reference/fault-table.md: the evidence,
-// the time to inject and to heal each fault, and the launcher's overhead. With names, only the rows of these systems are regenerated.
-// Needs `npm run build`; takes about two minutes for each system; exits with 1 if a node does not serve again after a fault.
+// Injects each disk, power and clock fault into one node of five systems in Docker, under load, and
+// writes docs/reference/fault-table.md: the evidence, the time to inject and to heal each fault,
+// and the launcher's overhead. With names, only the rows of these systems are regenerated. Needs
+// `npm run build`; takes about two minutes for each system; exits with 1 if a node does not serve
+// again after a fault.
 //
 //   node bench/cluster/faults.mjs [--page FILE] [etcd|redis|postgres|mongodb|raft ...]
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -26,7 +28,10 @@ const systems = {
   mongodb: { workload: 'set', systemOptions: { write: 'majority' } },
   raft: { workload: 'set' },
 };
-/** The faults that share a cluster, by the calls that the launcher intercepts for them. A flipped bit comes last, because it may cause permanent corruption. */
+/**
+ * The faults that share a cluster, by the calls that the launcher intercepts for them. A flipped
+ * bit comes last, because it may cause permanent corruption.
+ */
 const groups = {
   nothing: {},
   disks: {
@@ -120,7 +125,9 @@ async function underLoad(name, nemeses, work) {
   }
 }
 
-/** The CPU time of the node and its agent for each write, and the median time that a write takes. */
+/**
+ * The CPU time of the node and its agent for each write, and the median time that a write takes.
+ */
 async function costOf({ runId, successes }) {
   const containers = await docker.listContainers({ filters: { label: [`${labelNames.run}=${runId}`] } });
   const usedMs = async () => {
@@ -134,7 +141,10 @@ async function costOf({ runId, successes }) {
   return `${((afterMs - beforeMs) / writes.length).toFixed(1)} / ${tookMs[writes.length >> 1].toFixed(1)}`;
 }
 
-/** Injects a fault as a run does. Returns its evidence and its times, which leave out the search for evidence. */
+/**
+ * Injects a fault as a run does. Returns its evidence and its times, which leave out the search for
+ * evidence.
+ */
 async function inflicted({ cluster, successes }, spec) {
   const context = { random: seededRandom(1), nodes: cluster.nodes };
   const { timed, takeMs } = timedCluster(cluster);
@@ -160,7 +170,10 @@ async function inflicted({ cluster, successes }, spec) {
   return [`${effect}${shortened(evidence)}`, applyMs, undoMs, servedAfter];
 }
 
-/** Wraps a cluster to add up the time of the calls that inject and heal faults. `takeMs` returns the sum since it was last called. */
+/**
+ * Wraps a cluster to add up the time of the calls that inject and heal faults. `takeMs` returns the
+ * sum since it was last called.
+ */
 function timedCluster(cluster) {
   const acting = ['impair', 'heal', 'flipBit', 'cut', 'set', 'kill', 'restart'];
   let sumMs = 0;

@@ -13,7 +13,10 @@ export async function withPage(options, use) {
   }
 }
 
-/** A picture of a part of a page. Playwright itself only produces PNG and JPEG, which are three times as large as WebP. */
+/**
+ * A picture of a part of a page. Playwright itself only produces PNG and JPEG, which are three
+ * times as large as WebP.
+ */
 export async function capture(page, { format, quality, clip }) {
   const session = await page.context().newCDPSession(page);
   const wanted = { format, quality, clip: { ...clip, scale: 1 }, captureBeyondViewport: true };

@@ -1,5 +1,5 @@
-// `npm run pictures`: runs the commands of the README and the docs, and writes their pictures and sample outputs. Needs Chromium.
-// The pictures in docs/found/ belong to `npm run found`.
+// `npm run pictures`: runs the commands of the README and the docs, and writes their pictures and
+// sample outputs. Needs Chromium. The pictures in docs/found/ belong to `npm run found`.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,11 +14,17 @@ const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-pictures-'));
 const latestReport = pathToFileURL(join(folder, 'runs/latest/report.html')).href;
 const viewport = { width: 1000, height: 1100 };
 
-/** A command, and its sample. The marker between them has the first word of each entry of the output that is shown. */
+/**
+ * A command, and its sample. The marker between them has the first word of each entry of the output
+ * that is shown.
+ */
 const sample =
   /(```sh\n(?:npx raft-chaos|node dist\/cli\/main\.js) (.*)\n```\n\n<!-- output: (.*) -->\n```text\n)[^`]*/g;
 
-/** Runs each command of a page that has a sample, and replaces the sample. `pictures[i]` gets the report of the i-th command. */
+/**
+ * Runs each command of a page that has a sample, and replaces the sample. `pictures[i]` gets the
+ * report of the i-th command.
+ */
 async function updatePage(path, pictures) {
   const text = readFileSync(join(root, path), 'utf8');
   const samples = [];

@@ -3,8 +3,9 @@
 const defaultRuns = 5;
 
 /**
- * Returns the command for one part of a row, without a seed. `bug` and `control` have the row's settings, and `default` and `defaultControl` have
- * none. The two controls differ from the others only by the system's options.
+ * Returns the command for one part of a row, without a seed. `bug` and `control` have the row's
+ * settings, and `default` and `defaultControl` have none. The two controls differ from the others
+ * only by the system's options.
  */
 export function commandOf(row, part) {
   const isDefault = part.startsWith('default');
@@ -25,14 +26,18 @@ export function optionWords(options) {
 }
 
 /**
- * The seed of a row's run at a zero-based index. A swarm takes one seed for each simulation, so swarms begin far enough apart to share none. A row
- * without settings takes only the seeds that choose its profile.
+ * The seed of a row's run at a zero-based index. A swarm takes one seed for each simulation, so
+ * swarms begin far enough apart to share none. A row without settings takes only the seeds that
+ * choose its profile.
  */
 export function seedOf(row, place) {
   return row.settings === undefined ? (row.profile ?? 1) + place * defaultRuns : 1 + place * (row.simulations ?? 1);
 }
 
-/** The seeds of `--seed 1 --seeds 5`, the most promising first. A swarm stops at its first failure. Runs in Docker do not, so they are started one by one. */
+/**
+ * The seeds of `--seed 1 --seeds 5`, the most promising first. A swarm stops at its first failure.
+ * Runs in Docker do not, so they are started one by one.
+ */
 export function defaultSeeds({ simulations, profile = 1 }) {
   if (simulations !== undefined) {
     return [1];
@@ -51,7 +56,10 @@ export function isFind(row, { valid, kinds }) {
   return valid === false && kinds.split(' ').some((kind) => row.kinds.includes(kind));
 }
 
-/** Returns the first default run that shows the row's anomaly while the control with the same seed is valid. Otherwise the cause may be another one. */
+/**
+ * Returns the first default run that shows the row's anomaly while the control with the same seed
+ * is valid. Otherwise the cause may be another one.
+ */
 export function findingDefault(row, measured) {
   const isCleared = (seed) => measured.defaultControl.some((run) => run.seed === seed && run.valid === true);
   return measured.default.find((run) => isFind(row, run) && isCleared(run.seed));

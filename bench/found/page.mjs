@@ -7,7 +7,10 @@ const hashicorpSearch = `**hashicorp/raft 1.7.3**, 11 minutes of targeted runs, 
 - [#697](https://github.com/hashicorp/raft/issues/697), endless snapshots: only its symptom. With \`TrailingLogs\` 0 and constant snapshots, \`partition:shape=diverge:log=longer\` livelocks, but because the follower's previous entry is compacted, not conflicting. #697 needs a snapshot that ends inside the stale entries.
 - [#695](https://github.com/hashicorp/raft/issues/695), a heartbeat's race with the leader's loop: not found in 127 pauses and partitions of leaders, with timeouts of 150 ms. It probably needs pauses of single threads.`;
 
-/** The tables of the page, each with the `standing` of its rows. A row that has no report has no standing. */
+/**
+ * The tables of the page, each with the `standing` of its rows. A row that has no report has no
+ * standing.
+ */
 const sections = [
   {
     title: 'Bugs that were not known before',
@@ -27,7 +30,10 @@ const sections = [
   },
 ];
 
-/** Returns the text of docs/found.md. Each row comes with its measured runs. Rows whose bug was never run are left out. */
+/**
+ * Returns the text of docs/found.md. Each row comes with its measured runs. Rows whose bug was
+ * never run are left out.
+ */
 export function pageOf(all) {
   const rows = all.filter(({ bug }) => bug.length > 0);
   const found = rows.filter((row) => row.bug.some((run) => isFind(row, run)));

@@ -27,7 +27,8 @@ const notes = {
   workload: 'examples/whole-notes.ts',
   kinds: ['node-crash', 'no-recovery'],
   correction: { writer: 'write-file-atomic' },
-  // Random faults may keep the only node down for most of a run, which leaves too few operations to check.
+  // Random faults may keep the only node down for most of a run, which leaves too few operations to
+  // check.
   settings: `--nemesis power:every=4:for=1 ${shortLoad}`,
   simulations: 10,
 };
@@ -268,7 +269,8 @@ export const rows = [
     standing: 'documented',
     module: 'systems/consul.ts',
     workload: 'register',
-    // The default mode has stale reads too, just after a leader's pause, but too few runs show them for a nightly job.
+    // The default mode has stale reads too, just after a leader's pause, but too few runs show them
+    // for a nightly job.
     options: { reads: 'stale' },
     correction: { reads: 'consistent' },
     profile: 1,
@@ -283,7 +285,8 @@ export const rows = [
     module: 'systems/dqlite.ts',
     workload: 'register',
     correction: { before: 'write' },
-    // A leader that is cut off often steps down before its successor is elected, so it takes many partitions.
+    // A leader that is cut off often steps down before its successor is elected, so it takes many
+    // partitions.
     settings: '--nemesis partition:shape=isolate-leader:every=8:for=6 --time-limit 80',
     profile: 5,
     isKeptApart: true,

@@ -1,8 +1,10 @@
-// Reproduces the bugs in rows.mjs, runs their controls, and writes docs/found.md. Each run is stored as soon as it has ended, and is not
-// repeated, so an invocation resumes where an earlier one stopped. Invocations for different rows may run concurrently. NAME selects rows, `--part` some of
-// bug, control and defaults, and `--again` first deletes all stored runs of these rows.
-// Needs `npm run build`, `npm run redis`, Docker, micromamba, Go, Maven, pip, Cargo and Chromium. Exits with 1 if a bug is not found, if a control is missing or not valid,
-// or if default runs find too few of all rows.
+// Reproduces the bugs in rows.mjs, runs their controls, and writes docs/found.md. Each run is
+// stored as soon as it has ended, and is not repeated, so an invocation resumes where an earlier
+// one stopped. Invocations for different rows may run concurrently. NAME selects rows, `--part`
+// some of bug, control and defaults, and `--again` first deletes all stored runs of these rows.
+// Needs `npm run build`, `npm run redis`, Docker, micromamba, Go, Maven, pip, Cargo and Chromium.
+// Exits with 1 if a bug is not found, if a control is missing or not valid, or if default runs find
+// too few of all rows.
 //
 //   node bench/found/run.mjs [--runs 3] [--controls 2] [--part PART]... [--again] [--page-only] [--results FOLDER] [--page FILE] [--runs-dir FOLDER] [NAME...]
 import { spawnSync } from 'node:child_process';
@@ -18,7 +20,10 @@ import { rows } from './rows.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const parts = { bug: measureBug, control: measureControl, defaults: measureDefaults };
-/** The minimum number of rows that default runs must find. It is a few less than they usually find, because a race may be missed by chance. */
+/**
+ * The minimum number of rows that default runs must find. It is a few less than they usually find,
+ * because a race may be missed by chance.
+ */
 const leastByDefault = 20;
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -55,7 +60,8 @@ for (const row of rows.filter(({ name }) => positionals.length === 0 || position
       await parts[part](row);
     }
   } catch (error) {
-    // A failure of the harness says nothing about the row. It is not stored, so the next invocation repeats that run.
+    // A failure of the harness says nothing about the row. It is not stored, so the next invocation
+    // repeats that run.
     problems.push(`${row.name}: ${error.message}`);
   }
   problems.push(...problemsOf(row));
@@ -111,7 +117,8 @@ function problemsOf(row) {
   const { bug, control, defaultControl } = measuredOf(row, storedOf(row));
   const isMissed = bug.length > 0 && !bug.some((run) => isFind(row, run));
   const lacksControl = bug.length > 0 && control.length === 0 && values.part.includes('control');
-  // A profile may leave a slow control too few operations to check. The row then gets no credit for that profile.
+  // A profile may leave a slow control too few operations to check. The row then gets no credit for
+  // that profile.
   const alarms = defaultControl.filter(({ valid }) => valid === false);
   const notValid = [...control.filter(({ valid }) => valid !== true), ...alarms];
   return [
@@ -167,7 +174,10 @@ function execute(command, seed, runsDirectory) {
   };
 }
 
-/** The time at which a run's cluster was ready, in milliseconds since the epoch. Building an image may take minutes before that, but only once. */
+/**
+ * The time at which a run's cluster was ready, in milliseconds since the epoch. Building an image
+ * may take minutes before that, but only once.
+ */
 function clusterStartMs({ folder }) {
   return Date.parse(JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8')).startedAt);
 }

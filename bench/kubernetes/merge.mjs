@@ -1,5 +1,5 @@
-// Measures `raft-chaos nightly merge` on 1,000 generated shards with a million runs. It must take less than a minute and 1 GB.
-// Usage: npm run build && node bench/kubernetes/merge.mjs
+// Measures `raft-chaos nightly merge` on 1,000 generated shards with a million runs. It must take
+// less than a minute and 1 GB. Usage: npm run build && node bench/kubernetes/merge.mjs
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { linkSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';

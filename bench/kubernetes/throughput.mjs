@@ -1,6 +1,7 @@
-// Compares two shards of a Job with a local swarm on two cores, on the same seeds. They must reach 0.8 of its runs per second.
-// It needs an idle machine with two cores, and the cluster of test/kubernetes/cluster.sh.
-// Usage: npm run build && node bench/kubernetes/throughput.mjs [SEEDS]. A multiple of 400 gives both shards equal work.
+// Compares two shards of a Job with a local swarm on two cores, on the same seeds. They must reach
+// 0.8 of its runs per second. It needs an idle machine with two cores, and the cluster of
+// test/kubernetes/cluster.sh. Usage: npm run build && node bench/kubernetes/throughput.mjs [SEEDS].
+// A multiple of 400 gives both shards equal work.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,9 +1,10 @@
-// Compares our model checker with raft-lite's (Rust, Stateright) in alternating runs on the same machine: states per second, and time to
-// reach the same depth. Needs cargo, and `npm run build`. Both may use all cores.
+// Compares our model checker with raft-lite's (Rust, Stateright) in alternating runs on the same
+// machine: states per second, and time to reach the same depth. Needs cargo, and `npm run build`.
+// Both may use all cores.
 //
-// States are those generated: the initial one, and one for each step, whether or not it was known already. Ours does not count
-// steps that change nothing, such as an old vote that is received. raft-lite's model does not recognize them, and counts a state
-// without the message.
+// States are those generated: the initial one, and one for each step, whether or not it was known
+// already. Ours does not count steps that change nothing, such as an old vote that is received.
+// raft-lite's model does not recognize them, and counts a state without the message.
 //
 //   node bench/model/compare.mjs [--depth 10] [--rounds 5] [--json]
 import { execFileSync } from 'node:child_process';
@@ -72,7 +73,10 @@ function report() {
   print(`the same without symmetry: ${ratio(plain.seconds, rust.seconds)}`);
 }
 
-/** Returns a command's output, its wall-clock time, and its CPU time according to the shell's `times`. */
+/**
+ * Returns a command's output, its wall-clock time, and its CPU time according to the shell's
+ * `times`.
+ */
 function measure(command) {
   const started = process.hrtime.bigint();
   const output = execFileSync('sh', ['-c', '"$@"; echo; times', 'sh', ...command], {

@@ -7,7 +7,8 @@ import { join } from 'node:path';
  *
  * - `kinds`: the anomalies that show this bug, and no other.
  * - `control`: the value of `lib` that has the fix or a workaround.
- * - `secondBug`: why the control may be invalid, with the script in services/real/ that confirms it without the simulator.
+ * - `secondBug`: why the control may be invalid, with the script in services/real/ that confirms it
+ *   without the simulator.
  * - `correct`: the value of `lib` that has neither bug, for the accuracy suite.
  */
 export const cases = [
@@ -51,11 +52,15 @@ export const cases = [
 
 export const moduleOf = (name) => `bench/npm-bugs/${name}.mjs`;
 
-/** Installs the packages of the services, unless they are there. They are old and many, so `npm ci` of the repository leaves them out. */
+/**
+ * Installs the packages of the services, unless they are there. They are old and many, so `npm ci`
+ * of the repository leaves them out.
+ */
 export function installServices(cwd = join(import.meta.dirname, 'services')) {
   if (existsSync(join(cwd, 'node_modules'))) {
     return;
   }
-  // `npm run` passes the repository's `engine-strict` on, and one package asks for a newer Node.js than it needs.
+  // `npm run` passes the repository's `engine-strict` on, and one package asks for a newer Node.js
+  // than it needs.
   execFileSync('npm', ['ci', '--no-engine-strict'], { cwd, stdio: ['ignore', 'ignore', 'inherit'] });
 }

@@ -1,4 +1,5 @@
-// What the modules of this folder share: the option that chooses a package's version, and the clients.
+// What the modules of this folder share: the option that chooses a package's version, and the
+// clients.
 
 export const environment = (_node, { options }) => ({ LIB: options.lib });
 

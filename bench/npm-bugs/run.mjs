@@ -1,6 +1,8 @@
-// Measures how many of the bugs in cases.mjs a default swarm finds. Each NAME selects a case. A swarm ends at its find, and nothing is shrunk.
-// A find counts only if no other failure came before it, because that would have ended a user's swarm. `--controls` runs the controls instead.
-// Needs `npm run build`, `npm run redis` and Linux. Exits with 1 if a first seed misses more than one bug, or a control without a second bug fails.
+// Measures how many of the bugs in cases.mjs a default swarm finds. Each NAME selects a case. A
+// swarm ends at its find, and nothing is shrunk. A find counts only if no other failure came before
+// it, because that would have ended a user's swarm. `--controls` runs the controls instead. Needs
+// `npm run build`, `npm run redis` and Linux. Exits with 1 if a first seed misses more than one
+// bug, or a control without a second bug fails.
 //
 //   node bench/npm-bugs/run.mjs [--seed FIRST]... [--seeds 60] [--controls] [NAME...]
 import { readFileSync } from 'node:fs';
@@ -40,7 +42,10 @@ for (const seed of values.seed) {
   }
 }
 
-/** Runs one swarm and prints its result. Returns whether the bug was found, or the control has passed. */
+/**
+ * Runs one swarm and prints its result. Returns whether the bug was found, or the control has
+ * passed.
+ */
 async function measure({ name, workload, kinds, control, secondBug }, seed) {
   const interrupt = new Interrupt();
   const startS = cpuSeconds();

@@ -1,12 +1,14 @@
 /**
- * Runs programs that use popular packages: on Node.js itself, and twice in a simulation. The simulated ones must print what the real one prints, and
- * both must have the same trace. Programs with a database get a real server on Node.js (servers.mjs), and `postgres()` or `redis()` in the simulation.
- * After `npm run build && npm run redis`:
+ * Runs programs that use popular packages: on Node.js itself, and twice in a simulation. The
+ * simulated ones must print what the real one prints, and both must have the same trace. Programs
+ * with a database get a real server on Node.js (servers.mjs), and `postgres()` or `redis()` in the
+ * simulation. After `npm run build && npm run redis`:
  *
  *   node bench/packages/run.mjs             all programs of this folder
  *   node bench/packages/run.mjs express pg  some of them
  *
- * The packages are installed in a temporary folder, or in FOLDER if that variable is set, which can be reused for other Node.js versions.
+ * The packages are installed in a temporary folder, or in FOLDER if that variable is set, which can
+ * be reused for other Node.js versions.
  */
 import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -66,7 +68,10 @@ async function runReally(file, server) {
   return printed;
 }
 
-/** Resolves to the lines that the program prints in a simulation, and to the trace: lines, messages and file operations, with their virtual times. */
+/**
+ * Resolves to the lines that the program prints in a simulation, and to the trace: lines, messages
+ * and file operations, with their virtual times.
+ */
 async function runSimulated(file, server) {
   const world = memoryWorld(7);
   const lines = [];

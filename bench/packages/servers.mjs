@@ -1,4 +1,7 @@
-/** Real servers, which the programs use when they run on Node.js itself. On Debian: `apt-get install postgresql redis-server`. */
+/**
+ * Real servers, which the programs use when they run on Node.js itself. On Debian:
+ * `apt-get install postgresql redis-server`.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
@@ -17,7 +20,10 @@ async function freePort() {
   return String(port);
 }
 
-/** Starts a server in an empty folder. `prepare` gets its port and folder, and returns its command. Resolves to the port, and a function to stop it. */
+/**
+ * Starts a server in an empty folder. `prepare` gets its port and folder, and returns its command.
+ * Resolves to the port, and a function to stop it.
+ */
 async function start(prepare) {
   const port = await freePort();
   const folder = mkdtempSync(join(tmpdir(), 'server-'));

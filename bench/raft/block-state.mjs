@@ -1,9 +1,10 @@
 const pageBytes = 4096;
 
 /**
- * A `StreamedStateMachine` of a given size, divided into pages like a database. Each message changes one page. Snapshots are
- * copy-on-write: a page that changes before the snapshot has read it is copied first. Pages are small and pooled, so that the copies
- * do not load the garbage collector.
+ * A `StreamedStateMachine` of a given size, divided into pages like a database. Each message
+ * changes one page. Snapshots are copy-on-write: a page that changes before the snapshot has read
+ * it is copied first. Pages are small and pooled, so that the copies do not load the garbage
+ * collector.
  */
 export function blockState(megabytes) {
   const pageCount = megabytes * 256;

@@ -54,7 +54,10 @@ export async function startEtcd(directory) {
   }
 }
 
-/** Compacts as often as etcd does by default (`--snapshot-count` 100000, of which 5000 entries are kept). */
+/**
+ * Compacts as often as etcd does by default (`--snapshot-count` 100000, of which 5000 entries are
+ * kept).
+ */
 export async function startRaft(directory) {
   const members = await startMembers(directory, ['n1', 'n2', 'n3'], { snapshotEvery: 100_000, keptEntries: 5000 });
   const leaderIndex = await leaderOf(members);
@@ -94,7 +97,10 @@ async function startMember(settings) {
     clientPort: settings.clientPort,
     process: child,
     startMs: ready.startMs,
-    /** `collected`: also report memory usage after a garbage collection. `measures`: reset the event loop delay measurement. */
+    /**
+     * `collected`: also report memory usage after a garbage collection. `measures`: reset the event
+     * loop delay measurement.
+     */
     status: async ({ collected = false, measures = false } = {}) => {
       child.send({ collected, measures });
       const [response] = await once(child, 'message');
@@ -113,7 +119,10 @@ export function leaderOf(members) {
   });
 }
 
-/** `spread`: clients are assigned round-robin, starting at a follower, so that a single client connects to a follower. */
+/**
+ * `spread`: clients are assigned round-robin, starting at a follower, so that a single client
+ * connects to a follower.
+ */
 function cluster(members, processes, leaderIndex, term) {
   const addresses = members.map(({ clientPort }) => ({ host, port: clientPort }));
   const followers = addresses.filter((_, at) => at !== leaderIndex);

@@ -1,18 +1,21 @@
 /**
- * Compares our Raft library with etcd 3.4 in alternating runs on the same machine and disk: three processes each, and every message is
- * durable on a majority (real fdatasync) before it is acknowledged.
+ * Compares our Raft library with etcd 3.4 in alternating runs on the same machine and disk: three
+ * processes each, and every message is durable on a majority (real fdatasync) before it is
+ * acknowledged.
  *
  *   apt-get install --no-install-recommends etcd-server
  *   npm run build && node bench/raft/compare.mjs [--rounds 3] [--seconds 5] [--clients 1,64]
  *     [--bytes 100,10000,100000] [--placements leader,spread] [--warm-up 4] [--json]
  *
- * Both are reached over sockets, by a load generator in a separate process, whose CPU usage is reported: etcd by gRPC
- * (Put of a value, etcd-client.mjs), ours by a length-prefixed protocol (broadcast of as many bytes, server.mjs). Each
- * client has one connection and one request in flight. All clients are at the leader, or they are spread over the nodes.
- * etcd also keeps its keys in a B+ tree on the disk, which it syncs ten times a second; our state machine counts and hashes.
- * On a busy machine the warm-up must be longer, because JIT compilation is slower too.
- * Only one of the two runs at a time, on new data in each round; a figure is the median of the rounds. The bare disk is
- * measured in every round too: one small write with its fdatasync. Elections count from the first to the last message of a case.
+ * Both are reached over sockets, by a load generator in a separate process, whose CPU usage is
+ * reported: etcd by gRPC (Put of a value, etcd-client.mjs), ours by a length-prefixed protocol
+ * (broadcast of as many bytes, server.mjs). Each client has one connection and one request in
+ * flight. All clients are at the leader, or they are spread over the nodes. etcd also keeps its
+ * keys in a B+ tree on the disk, which it syncs ten times a second; our state machine counts and
+ * hashes. On a busy machine the warm-up must be longer, because JIT compilation is slower too. Only
+ * one of the two runs at a time, on new data in each round; a figure is the median of the rounds.
+ * The bare disk is measured in every round too: one small write with its fdatasync. Elections count
+ * from the first to the last message of a case.
  */
 import { fork } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -93,7 +96,10 @@ async function measureSystem({ name, start }, round) {
   }
 }
 
-/** Runs the load generator once, and measures the CPU time of the generator, the servers and the rest of the machine. */
+/**
+ * Runs the load generator once, and measures the CPU time of the generator, the servers and the
+ * rest of the machine.
+ */
 async function measure(system, { pids, placements, term }, { bytes, clients, placement }, durationSeconds) {
   const settings = { system, addresses: placements[placement], clients, bytes, ...durationSeconds };
   const firstTerm = await term();

@@ -1,12 +1,13 @@
 import { connect } from 'node:net';
 
 /**
- * A client of etcd with one connection and one Put in flight: etcdserverpb.KV/Put by gRPC, on HTTP/2 frames (RFC 9113) that
- * are written here, and headers (RFC 7541) as every gRPC client sends them: whole the first time, by their index afterwards.
- * A client library would cost more of the CPUs than the servers can spare: with @grpc/grpc-js etcd shows less than a
- * third of these operations at 64 clients on two CPUs. This one costs about 60 µs a Put where ours costs 30 a message:
- * etcd sends a ping before each response (grpc-go, to learn the bandwidth), which is one read more. Its acknowledgement leaves
- * with the next Put.
+ * A client of etcd with one connection and one Put in flight: etcdserverpb.KV/Put by gRPC, on
+ * HTTP/2 frames (RFC 9113) that are written here, and headers (RFC 7541) as every gRPC client sends
+ * them: whole the first time, by their index afterwards. A client library would cost more of the
+ * CPUs than the servers can spare: with @grpc/grpc-js etcd shows less than a third of these
+ * operations at 64 clients on two CPUs. This one costs about 60 µs a Put where ours costs 30 a
+ * message: etcd sends a ping before each response (grpc-go, to learn the bandwidth), which is one
+ * read more. Its acknowledgement leaves with the next Put.
  */
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 const frameTypes = { data: 0, headers: 1, resetStream: 3, settings: 4, ping: 6, goAway: 7, windowUpdate: 8 };
@@ -22,7 +23,10 @@ export function etcdClient({ host, port }, name, value, { opened, onResponse, br
   const put = putRequest(name, value);
   const shortHeaders = Buffer.from([0x83, 0x86, 0xc1, 0xc0, 0xbf, 0xbe]);
   let headers = firstHeaders(`${host}:${port}`);
-  /** The server's flow-control windows: for the connection, for each new stream, and for the current stream. */
+  /**
+   * The server's flow-control windows: for the connection, for each new stream, and for the current
+   * stream.
+   */
   let connectionWindow = firstWindowBytes;
   let streamWindow = firstWindowBytes;
   let window = 0;
@@ -57,7 +61,8 @@ export function etcdClient({ host, port }, name, value, { opened, onResponse, br
     frameReader((type, flag, onStream, body) => {
       switch (type) {
         case frameTypes.data:
-          // A server responds to a unary call with a message only on success (gRPC over HTTP/2, "Responses").
+          // A server responds to a unary call with a message only on success (gRPC over HTTP/2,
+          // "Responses").
           succeeded = true;
           return;
         case frameTypes.headers:
@@ -118,7 +123,10 @@ export function etcdClient({ host, port }, name, value, { opened, onResponse, br
   };
 }
 
-/** Each of the last four goes into the dynamic table, where the first of them then has index 65 and the last 62. */
+/**
+ * Each of the last four goes into the dynamic table, where the first of them then has index 65 and
+ * the last 62.
+ */
 function firstHeaders(authority) {
   const literal = (start, text) => [...start, text.length, ...Buffer.from(text)];
   return Buffer.from([

@@ -1,6 +1,6 @@
 /**
- * The load generator for one measurement, which compare.mjs starts as a child process. Notifies its parent when the measurement begins and
- * ends, and then sends the result.
+ * The load generator for one measurement, which compare.mjs starts as a child process. Notifies its
+ * parent when the measurement begins and ends, and then sends the result.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdClient } from './etcd-client.mjs';

@@ -1,6 +1,6 @@
 /**
- * Clients in a closed loop: each sends its next request when the previous one completes. Operations between `begin` and `end`
- * are measured.
+ * Clients in a closed loop: each sends its next request when the previous one completes. Operations
+ * between `begin` and `end` are measured.
  */
 export async function startLoad(connect, addresses, clientCount, payload) {
   const leaving = [];

@@ -20,8 +20,8 @@ export function systemCpuSeconds() {
 }
 
 /**
- * Measures a small write and its fdatasync on an idle disk: at the end of a growing file, whose new size must
- * become durable too, and inside a preallocated one.
+ * Measures a small write and its fdatasync on an idle disk: at the end of a growing file, whose new
+ * size must become durable too, and inside a preallocated one.
  */
 export function measureRawDisk(directory, times) {
   const path = join(directory, 'bare-disk');

@@ -36,7 +36,8 @@ export function raftClient({ host, port }, _name, payload, { opened, onResponse,
     send: () => {
       number += 1;
       request.writeUInt32BE(number, 0);
-      // Nobody reads the bytes after the write: with one request in flight they have left before the response comes.
+      // Nobody reads the bytes after the write: with one request in flight they have left before
+      // the response comes.
       socket.write(request);
     },
     close: () => {

@@ -1,6 +1,7 @@
 /**
- * The node that compare.mjs and long-run.mjs measure: the library's public API behind a minimal client protocol (raft-client.mjs). It is
- * forked with its settings, reports its status to its parent on request, and exits with the parent.
+ * The node that compare.mjs and long-run.mjs measure: the library's public API behind a minimal
+ * client protocol (raft-client.mjs). It is forked with its settings, reports its status to its
+ * parent on request, and exits with the parent.
  */
 import { createServer } from 'node:net';
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
@@ -36,7 +37,10 @@ const counter = {
 const stateMachine = stateMegabytes === 0 ? counter : blockState(stateMegabytes);
 /** Measures event loop delay. */
 const delay = monitorEventLoopDelay({ resolution: 5 });
-/** The longest pause of the garbage collector, which is part of that. Its length follows from the objects that the state machine has. */
+/**
+ * The longest pause of the garbage collector, which is part of that. Its length follows from the
+ * objects that the state machine has.
+ */
 let maxGcPauseMs = 0;
 new PerformanceObserver((list) => {
   for (const { duration } of list.getEntries()) {

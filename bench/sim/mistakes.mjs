@@ -1,8 +1,9 @@
-// Plants realistic mistakes in copies of the compiled Raft library, one at a time, and writes docs/mistakes.md: in which run the default
-// swarm finds each, how the verdict begins, and how small the run gets. If the default swarm
-// does not find one, a swarm with harsher faults looks for it. With names, only their rows are regenerated. `--from NAME` resumes where an earlier
-// invocation stopped. `--keep-shrunk` does not shrink, which takes most of the time, and keeps that column of the page.
-// Needs `npm run build`; exits with 1 if neither swarm finds one.
+// Plants realistic mistakes in copies of the compiled Raft library, one at a time, and writes
+// docs/mistakes.md: in which run the default swarm finds each, how the verdict begins, and how
+// small the run gets. If the default swarm does not find one, a swarm with harsher faults looks for
+// it. With names, only their rows are regenerated. `--from NAME` resumes where an earlier
+// invocation stopped. `--keep-shrunk` does not shrink, which takes most of the time, and keeps that
+// column of the page. Needs `npm run build`; exits with 1 if neither swarm finds one.
 //
 //   node bench/sim/mistakes.mjs [--runs 300] [--control 100] [--shrink 2m] [--keep-shrunk] [--seed 1] [--page FILE] [--from NAME] [NAME...]
 import { spawnSync } from 'node:child_process';

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 
 export const root = join(import.meta.dirname, '../..');
 
-/** Copies the build to a subfolder of `folder`, plants the mistake there, and returns the copy's `dist`. */
+/**
+ * Copies the build to a subfolder of `folder`, plants the mistake there, and returns the copy's
+ * `dist`.
+ */
 export function plant({ name, also, ...change }, folder) {
   const copy = join(folder, name);
   for (const part of ['dist', 'package.json']) {
@@ -35,8 +38,8 @@ export function edit(path, { from, to, occurrences = 1 }) {
 }
 
 /**
- * A mistake replaces one string, which must occur once, or `occurrences` times. `also` is a second replacement. `like` is a public report
- * of such a mistake.
+ * A mistake replaces one string, which must occur once, or `occurrences` times. `also` is a second
+ * replacement. `like` is a public report of such a mistake.
  */
 export const mistakes = [
   {

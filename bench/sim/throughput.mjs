@@ -1,12 +1,15 @@
 /**
- * Benchmarks the simulator's speed and memory usage: five nodes, 200 operations a second, eleven kinds of faults.
+ * Benchmarks the simulator's speed and memory usage: five nodes, 200 operations a second, eleven
+ * kinds of faults.
  *
  *   npm run build && node bench/sim/throughput.mjs [--json]
  *
- * Prints the ratio of simulated to real time for one-minute runs, the first of which includes JIT compilation; the CPU time per event, which
- * is more reliable on a busy machine; events per second, compared with the bare event queue; and the memory usage of a ten-minute run in a
- * separate process. Histories are serialized and discarded, and tracing is off. `--json` prints only the simulated and real seconds of three
- * runs of 20 seconds. `npm run bench` also reads that from older commits, so keep its format.
+ * Prints the ratio of simulated to real time for one-minute runs, the first of which includes JIT
+ * compilation; the CPU time per event, which is more reliable on a busy machine; events per second,
+ * compared with the bare event queue; and the memory usage of a ten-minute run in a separate
+ * process. Histories are serialized and discarded, and tracing is off. `--json` prints only the
+ * simulated and real seconds of three runs of 20 seconds. `npm run bench` also reads that from
+ * older commits, so keep its format.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -55,7 +58,9 @@ async function simulate(seed, minutes) {
   return { ...run, cluster, invocations, eventUs, realS, simulatedS: cluster.clock.nowNs() / 1e9 };
 }
 
-/** Measures the queue's events per second, with as many pending no-op events as a simulation has. */
+/**
+ * Measures the queue's events per second, with as many pending no-op events as a simulation has.
+ */
 function bareQueueRate() {
   const queue = new EventQueue();
   const random = seededRandom(1);
@@ -87,7 +92,10 @@ async function printSpeed() {
   }
 }
 
-/** In a process with `--expose-gc`: what is left in the heap is what the run holds, not what has not been collected. */
+/**
+ * In a process with `--expose-gc`: what is left in the heap is what the run holds, not what has not
+ * been collected.
+ */
 async function printMemory() {
   globalThis.gc();
   const heapBefore = process.memoryUsage().heapUsed;

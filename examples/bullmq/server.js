@@ -7,10 +7,14 @@ const redis = new Redis(connection);
 const queue = new Queue('mails', { connection });
 const events = new QueueEvents('mails', { connection });
 
-/** Writes a mail, which takes a second, and sends it. The list in Redis stands for the mailbox of the receiver. */
+/**
+ * Writes a mail, which takes a second, and sends it. The list in Redis stands for the mailbox of
+ * the receiver.
+ */
 async function sendMail({ name }) {
   await new Promise((written) => setTimeout(written, 1000));
-  // The mail marks the end of the job, so nothing is awaited after it. The worker reports the end on the same connection, so the mail arrives first.
+  // The mail marks the end of the job, so nothing is awaited after it. The worker reports the end
+  // on the same connection, so the mail arrives first.
   redis.rpush('mailbox', name).catch((error) => console.error(error.message));
 }
 

@@ -1,7 +1,10 @@
 import { clientProgram, defineSystem } from 'raft-chaos';
 import etcd from '../../systems/etcd.ts';
 
-/** etcd with clients written in Go. Build their program first, in this directory: `go build -o etcd-client etcd.go`. */
+/**
+ * etcd with clients written in Go. Build their program first, in this directory:
+ * `go build -o etcd-client etcd.go`.
+ */
 export default defineSystem({
   ...etcd,
   clients: {

@@ -1,11 +1,13 @@
 /**
- * Converts OpenTelemetry spans to a history in JSON lines. The input is OTLP with one JSON document per line, as the collector's file
- * exporter writes it. The arguments map span attributes to history fields:
+ * Converts OpenTelemetry spans to a history in JSON lines. The input is OTLP with one JSON document
+ * per line, as the collector's file exporter writes it. The arguments map span attributes to
+ * history fields:
  *
  *   node otlp.js db.key=key db.value=value db.result=result thread.id=process < spans.json > history.jsonl
  *
- * Each span becomes a call, and the span's name becomes `f`. Spans with no key, value or result are skipped. A span with an error status
- * completes as `info`, because the call may still have taken effect.
+ * Each span becomes a call, and the span's name becomes `f`. Spans with no key, value or result are
+ * skipped. A span with an error status completes as `info`, because the call may still have taken
+ * effect.
  */
 import { createInterface } from 'node:readline';
 
@@ -54,7 +56,9 @@ function decode(value: AnyValue): unknown {
   return value.boolValue ?? value.doubleValue ?? value.bytesValue ?? null;
 }
 
-/** Most SDKs can put a nested list, such as a transaction, in an attribute only as a string of JSON. */
+/**
+ * Most SDKs can put a nested list, such as a transaction, in an attribute only as a string of JSON.
+ */
 function decodeString(string: string): unknown {
   try {
     return /^[[{]/.test(string) ? JSON.parse(string) : string;

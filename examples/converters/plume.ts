@@ -1,10 +1,12 @@
 /**
- * Converts the text format of research on isolation levels (Plume, PolySI, AWDIT) to a history in JSON lines:
+ * Converts the text format of research on isolation levels (Plume, PolySI, AWDIT) to a history in
+ * JSON lines:
  *
  *   node plume.js < history.txt > history.jsonl
  *
- * Each line is `r(key,value,session,transaction)` or `w(...)`. Transaction -1 holds the writes of all aborted transactions. In a variant of
- * the format, lines are `r key value`, `---` separates transactions and `===` separates sessions. Every key has the initial value 0.
+ * Each line is `r(key,value,session,transaction)` or `w(...)`. Transaction -1 holds the writes of
+ * all aborted transactions. In a variant of the format, lines are `r key value`, `---` separates
+ * transactions and `===` separates sessions. Every key has the initial value 0.
  */
 import { createInterface } from 'node:readline';
 

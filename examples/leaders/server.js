@@ -9,7 +9,10 @@ const redis = new Redis({ host: 'cache', maxRetriesPerRequest: null }).on('error
 const isLeader = ELECTION === 'lease' ? await leadByLease() : await leadByPackage();
 createServer((_, response) => response.end(JSON.stringify(isLeader()))).listen(PORT);
 
-/** Acts as leader between the `elected` and `demoted` events, as safe-redis-leader's README describes. */
+/**
+ * Acts as leader between the `elected` and `demoted` events, as safe-redis-leader's README
+ * describes.
+ */
 async function leadByPackage() {
   let isElected = false;
   const leader = await createSafeRedisLeader({ asyncRedis: redis, ttl, wait: 500, key: 'job' });
@@ -24,7 +27,10 @@ async function leadByPackage() {
   return () => isElected;
 }
 
-/** Acts as leader until the lease expires on the local clock, counted from before the request was sent. */
+/**
+ * Acts as leader until the lease expires on the local clock, counted from before the request was
+ * sent.
+ */
 async function leadByLease() {
   let expiresMs = 0;
   const renew = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end

@@ -2,7 +2,10 @@ import LifeRaft from '@markwylde/liferaft';
 import Log from '@markwylde/liferaft/log.js';
 import memdown from 'memdown';
 
-/** The log of the package @markwylde/liferaft, in memory. `onCommit` gets each entry once a majority has it. */
+/**
+ * The log of the package @markwylde/liferaft, in memory. `onCommit` gets each entry once a majority
+ * has it.
+ */
 export function startLog({ name, names, post, onCommit }) {
   class HttpRaft extends LifeRaft {
     write(packet, done) {

@@ -1,6 +1,9 @@
 import { Raft } from '../../dist/raft/index.js';
 
-/** The log of this project's own library, on the disk. `onCommit` gets each entry once a majority has it. */
+/**
+ * The log of this project's own library, on the disk. `onCommit` gets each entry once a majority
+ * has it.
+ */
 export async function startLog({ name, names, onCommit }) {
   const peers = Object.fromEntries(names.map((member) => [member, `${member}:7000`]));
   const raft = new Raft({ self: name, peers, path: '/data/log' });

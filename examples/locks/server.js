@@ -1,4 +1,5 @@
-// A service that keeps lists in Redis. It reads a list, changes it and writes it back, all under a lock.
+// A service that keeps lists in Redis. It reads a list, changes it and writes it back, all under a
+// lock.
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';

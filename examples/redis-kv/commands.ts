@@ -85,8 +85,8 @@ const definitions: Readonly<Record<string, Definition>> = {
     parse: (args) => reply(requireInteger(first(args)) === 0n ? ok : failure('ERR DB index is out of range')),
   },
   quit: { arguments: [0, maxArgs], parse: () => ({ kind: 'quit', reply: ok }) },
-  // A web page can make a browser send HTTP requests to this port, with commands in the body. As in Redis, the connection is closed when
-  // the first line looks like HTTP.
+  // A web page can make a browser send HTTP requests to this port, with commands in the body. As in
+  // Redis, the connection is closed when the first line looks like HTTP.
   post: { arguments: [0, maxArgs], parse: () => ({ kind: 'quit', reply: '' }) },
   'host:': { arguments: [0, maxArgs], parse: () => ({ kind: 'quit', reply: '' }) },
   // Requests that redis-cli, redis-benchmark and client libraries send when they connect.

@@ -13,15 +13,15 @@ export interface Service {
 /** The maximum size of the changes in one log message. */
 const batchBytes = 256 * 1024;
 /**
- * Limits for a client that sends commands faster than they are executed, or does not read the replies. The node stops reading from it for
- * a while.
+ * Limits for a client that sends commands faster than they are executed, or does not read the
+ * replies. The node stops reading from it for a while.
  */
 const maxQueuedCommands = 10_000;
 const maxUnsentBytes = 16 * 1024 * 1024;
 
 /**
- * Serves one client. Its commands are executed in order. Successive writes are combined into one log message, and successive reads
- * share one check that the node is up to date.
+ * Serves one client. Its commands are executed in order. Successive writes are combined into one
+ * log message, and successive reads share one check that the node is up to date.
  */
 export function serveClient(socket: Socket, service: Service): void {
   const parser = new RequestParser();
@@ -69,7 +69,10 @@ export function serveClient(socket: Socket, service: Service): void {
   socket.on('error', () => {});
 }
 
-/** Removes the commands that can be executed as one batch from the queue, and resolves to their replies. */
+/**
+ * Removes the commands that can be executed as one batch from the queue, and resolves to their
+ * replies.
+ */
 async function replyToNext(queue: Command[], service: Service): Promise<string> {
   const [next] = queue;
   switch (next?.kind) {

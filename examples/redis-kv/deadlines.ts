@@ -3,7 +3,10 @@ interface Deadline {
   readonly key: string;
 }
 
-/** Keys sorted by expiry time, in a binary heap. When a key gets a new deadline, the old one stays in the heap and is ignored later. */
+/**
+ * Keys sorted by expiry time, in a binary heap. When a key gets a new deadline, the old one stays
+ * in the heap and is ignored later.
+ */
 export class Deadlines {
   #heap: Deadline[] = [];
 

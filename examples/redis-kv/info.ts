@@ -2,7 +2,9 @@ import type { RaftStatus } from 'raft-chaos/raft';
 import { bulk } from './resp.ts';
 import type { Store } from './store.ts';
 
-/** The reply to INFO, in the same format as Redis. The section `raft` is specific to this program. */
+/**
+ * The reply to INFO, in the same format as Redis. The section `raft` is specific to this program.
+ */
 export function infoReply(status: RaftStatus, store: Store, section: string | null): string {
   const isLeader = status.role === 'leader';
   const sections: Readonly<Record<string, Readonly<Record<string, string | number>>>> = {

@@ -1,8 +1,8 @@
 import { RequestParser, request } from './resp.ts';
 
 /**
- * One message of the log: commands that one node received at about the same time. A message without commands only updates the store's
- * clock.
+ * One message of the log: commands that one node received at about the same time. A message without
+ * commands only updates the store's clock.
  */
 export interface Message {
   /** The wall clock of the node that received the commands, in milliseconds since 1970. */

@@ -5,12 +5,13 @@ import { encodeMessage } from './message.ts';
 import { failure } from './resp.ts';
 
 /**
- * The store as seen by the clients of one node. A write is acknowledged once this node has applied it. A read is served once the node has
- * everything that was committed before the request.
+ * The store as seen by the clients of one node. A write is acknowledged once this node has applied
+ * it. A read is served once the node has everything that was committed before the request.
  *
- * All nodes share a clock, so that they agree on when a key expires. It shows the latest wall clock time in any message of the log.
- * Without messages it would stand still, so the leader sends the time every `tickMs` while there are keys that can expire. If a node's
- * own clock says that a requested key has expired, it sends the time before it replies, and the key expires on all nodes.
+ * All nodes share a clock, so that they agree on when a key expires. It shows the latest wall clock
+ * time in any message of the log. Without messages it would stand still, so the leader sends the
+ * time every `tickMs` while there are keys that can expire. If a node's own clock says that a
+ * requested key has expired, it sends the time before it replies, and the key expires on all nodes.
  */
 export class Replica {
   readonly #raft: Raft<string>;
@@ -30,7 +31,10 @@ export class Replica {
     clearInterval(this.#timer);
   }
 
-  /** Executes writes in this order, with no other commands between them. Resolves to the concatenated replies. */
+  /**
+   * Executes writes in this order, with no other commands between them. Resolves to the
+   * concatenated replies.
+   */
   async write(commands: readonly (readonly string[])[]): Promise<string> {
     try {
       return await this.#apply(commands);
@@ -79,8 +83,8 @@ export class Replica {
 }
 
 /**
- * The reply to a failed write. `-CLUSTERDOWN` means that it was not executed and never will be. `-UNKNOWN` means that it may have been
- * executed, or may be later.
+ * The reply to a failed write. `-CLUSTERDOWN` means that it was not executed and never will be.
+ * `-UNKNOWN` means that it may have been executed, or may be later.
  */
 function errorReply(error: unknown): string {
   if (!(error instanceof RaftError)) {

@@ -1,9 +1,12 @@
 /**
- * The Redis serialization protocol, version 2. Keys and values are bytes, stored in strings with one character per byte (`latin1`), so
- * that they can be compared and used as keys of a map.
+ * The Redis serialization protocol, version 2. Keys and values are bytes, stored in strings with
+ * one character per byte (`latin1`), so that they can be compared and used as keys of a map.
  */
 export const limits = {
-  /** Limits for one key or value, and for a whole command. A message of the Raft library can have up to 4 MiB. */
+  /**
+   * Limits for one key or value, and for a whole command. A message of the Raft library can have up
+   * to 4 MiB.
+   */
   argumentBytes: 1024 * 1024,
   commandBytes: 3 * 1024 * 1024,
   arguments: 64 * 1024,
@@ -14,24 +17,32 @@ export const limits = {
 export interface ParseResult {
   /** Each command is a list with its name and arguments. */
   readonly commands: readonly (readonly string[])[];
-  /** An error in the remaining bytes, after which nothing more can be parsed. Null if there is none. */
+  /**
+   * An error in the remaining bytes, after which nothing more can be parsed. Null if there is none.
+   */
   readonly error: string | null;
 }
 
 class ProtocolError extends Error {}
 
-/** Parses commands from a stream. The chunks of the stream may contain several commands or only a part of one. */
+/**
+ * Parses commands from a stream. The chunks of the stream may contain several commands or only a
+ * part of one.
+ */
 export class RequestParser {
   #input = Buffer.alloc(0);
   #offset = 0;
   /**
-   * Received chunks that are not in `#input` yet. They are only joined when there are enough bytes for the next step, because large
-   * values arrive in many chunks.
+   * Received chunks that are not in `#input` yet. They are only joined when there are enough bytes
+   * for the next step, because large values arrive in many chunks.
    */
   #chunks: Buffer[] = [];
   #unreadBytes = 0;
   #neededBytes = 1;
-  /** The command that is being parsed: its arguments so far, the number of missing ones, and the length of the next one if known. */
+  /**
+   * The command that is being parsed: its arguments so far, the number of missing ones, and the
+   * length of the next one if known.
+   */
   #arguments: string[] = [];
   #remainingArguments = 0;
   #nextLength: number | null = null;

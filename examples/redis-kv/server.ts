@@ -1,6 +1,7 @@
 /**
- * One node of a replicated store that speaks the protocol of Redis. Build the package with `npm run build`, start three nodes with
- * different names, directories and client addresses, and connect to any of them with redis-cli:
+ * One node of a replicated store that speaks the protocol of Redis. Build the package with
+ * `npm run build`, start three nodes with different names, directories and client addresses, and
+ * connect to any of them with redis-cli:
  *
  *   node dist/examples/redis-kv/server.js --id n1 --data /tmp/kv/n1 --listen 127.0.0.1:6381 \
  *     --peers n1=127.0.0.1:7381,n2=127.0.0.1:7382,n3=127.0.0.1:7383

@@ -9,7 +9,10 @@ export function invalidExpireError(command: string): CommandError {
 
 const maxInt64 = 2n ** 63n - 1n;
 
-/** Parses a 64-bit integer like Redis: without spaces, plus sign or leading zeros. Null for anything else. */
+/**
+ * Parses a 64-bit integer like Redis: without spaces, plus sign or leading zeros. Null for anything
+ * else.
+ */
 export function parseInteger(text: string): bigint | null {
   if (text.length > 20 || !/^(0|-?[1-9]\d*)$/.test(text)) {
     return null;
@@ -31,8 +34,9 @@ export function requireInteger(text: string): bigint {
 }
 
 /**
- * SET key value [NX | XX | IFEQ value] [GET] [EX seconds | PX milliseconds | EXAT second | PXAT millisecond | KEEPTTL], in any
- * order. IFEQ comes from Valkey 8.1 and is a compare-and-set: it only sets the key if it currently has this value.
+ * SET key value [NX | XX | IFEQ value] [GET] [EX seconds | PX milliseconds | EXAT second | PXAT
+ * millisecond | KEEPTTL], in any order. IFEQ comes from Valkey 8.1 and is a compare-and-set: it
+ * only sets the key if it currently has this value.
  */
 export function setCommand([key = '', value = '', ...options]: readonly string[]): Write {
   let condition: Condition = { type: 'none' };

@@ -1,8 +1,9 @@
 import type { Store } from './store.ts';
 
 /**
- * Writes a snapshot in little-endian format: a magic string, the store's time (f64) and the number of entries (u32). Each entry has the lengths
- * of its key and value (u32), the deadline (f64, 0 for none), the key and the value.
+ * Writes a snapshot in little-endian format: a magic string, the store's time (f64) and the number
+ * of entries (u32). Each entry has the lengths of its key and value (u32), the deadline (f64, 0 for
+ * none), the key and the value.
  */
 export function writeSnapshot(store: Store): Uint8Array {
   const bytes = Buffer.allocUnsafe(sizeOf(store));

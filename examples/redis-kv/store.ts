@@ -12,8 +12,8 @@ interface Entry {
 const never = Number.POSITIVE_INFINITY;
 
 /**
- * Keys and values, which may expire. The store has a logical clock that only `advance` moves. So all nodes that
- * execute the same commands have the same content.
+ * Keys and values, which may expire. The store has a logical clock that only `advance` moves. So
+ * all nodes that execute the same commands have the same content.
  */
 export class Store {
   #entries = new Map<string, Entry>();
@@ -227,7 +227,10 @@ export class Store {
     return true;
   }
 
-  /** Removes outdated deadlines. This happens when there are about as many of them as current ones, so that it rarely costs time. */
+  /**
+   * Removes outdated deadlines. This happens when there are about as many of them as current ones,
+   * so that it rarely costs time.
+   */
   #rebuildDeadlines(): void {
     this.#deadlines.clear();
     for (const [key, { deadlineMs }] of this.#entries) {

@@ -2,7 +2,8 @@ import { Redis } from 'ioredis';
 import { defineSystem, Refused, type TestedNode } from 'raft-chaos';
 
 /**
- * The store in this folder as a system for `raft-chaos run --system ./examples/redis-kv/system.ts`. Build it first with `npm run build`.
+ * The store in this folder as a system for `raft-chaos run --system ./examples/redis-kv/system.ts`.
+ * Build it first with `npm run build`.
  */
 export default defineSystem({
   name: 'redis-kv',
@@ -39,7 +40,8 @@ export default defineSystem({
 });
 
 async function connect({ host, port }: TestedNode): Promise<Redis> {
-  // Retries are switched off, because a command must not be sent twice. The harness opens a new client after a lost connection.
+  // Retries are switched off, because a command must not be sent twice. The harness opens a new
+  // client after a lost connection.
   const redis = new Redis({ host, port, lazyConnect: true, retryStrategy: () => null, maxRetriesPerRequest: 0 });
   redis.on('error', () => undefined);
   await redis.connect();
@@ -61,7 +63,10 @@ async function registerClient(node: TestedNode) {
   };
 }
 
-/** Rejects with `Refused` if the error is CLUSTERDOWN. Only then is it certain that the command was not and will not be executed. */
+/**
+ * Rejects with `Refused` if the error is CLUSTERDOWN. Only then is it certain that the command was
+ * not and will not be executed.
+ */
 async function classifyError<T>(reply: Promise<T>): Promise<T> {
   try {
     return await reply;

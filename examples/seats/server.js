@@ -8,7 +8,10 @@ const pool = new pg.Pool({ connectionString: DATABASE_URL, connectionTimeoutMill
 // A broken connection also fails the next query on it, which is where it is handled.
 pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined));
 
-/** Two buyers can both pass the check, and a crash can come between the two writes. Resolves to the free seats, or undefined if there was none. */
+/**
+ * Two buyers can both pass the check, and a crash can come between the two writes. Resolves to the
+ * free seats, or undefined if there was none.
+ */
 async function bookInSteps(show, buyer) {
   const available = await pool.query('SELECT FROM shows WHERE name = $1 AND free > 0', [show]);
   if (available.rowCount === 0) {

@@ -17,7 +17,10 @@ interface BatchProcess {
   readonly distFolder?: string;
 }
 
-/** Executes runs in another process, without shrinking. Never rejects: a failure is part of the result. */
+/**
+ * Executes runs in another process, without shrinking. Never rejects: a failure is part of the
+ * result.
+ */
 export function executeBatch(options: BatchOptions, process: BatchProcess): Promise<BatchResult> {
   return callInSubprocess<BatchResult>({ name: 'batch', options: { ...options, keepGoing: true, shrink: 0 } }, process);
 }
@@ -27,7 +30,8 @@ export async function callInSubprocess<Result>(
   call: ApiCall,
   { interrupt: outer, timeoutMs, cwd, distFolder = builtFolder }: BatchProcess,
 ): Promise<Result | { readonly error: ErrorJson }> {
-  // The subprocess has its own process group, so that Ctrl-C reaches only this process, which then forwards it.
+  // The subprocess has its own process group, so that Ctrl-C reaches only this process, which then
+  // forwards it.
   const subprocess = new Subprocess({ detached: true, silent: true, cwd });
   const interrupt = new Interrupt();
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => interrupt.request(), timeoutMs);

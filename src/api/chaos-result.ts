@@ -4,7 +4,10 @@ import type { RunsResult } from './run.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';
 import { exitStatus } from './status.ts';
 
-/** The result of `runChaos`. If there were several runs, the anomalies, the report and the seed are those of the worst. */
+/**
+ * The result of `runChaos`. If there were several runs, the anomalies, the report and the seed are
+ * those of the worst.
+ */
 export interface ChaosResult {
   /** Whether the system kept its guarantees, or `unknown` if that could not be determined. */
   readonly valid: Validity;
@@ -15,11 +18,17 @@ export interface ChaosResult {
   /** The path of the HTML report. Null for a swarm that stored no run. */
   readonly report: string | null;
   readonly seed: number;
-  /** The smallest run that a swarm found with the same failure, or null. Pass its `folder` to `replay`. */
+  /**
+   * The smallest run that a swarm found with the same failure, or null. Pass its `folder` to
+   * `replay`.
+   */
   readonly shrunk: CheckedRun | null;
   /** Everything that `raft-chaos run --json` prints. */
   readonly details: RunsResult;
-  /** Throws a ChaosError unless the verdict is valid. Its message explains the failure and names the reports. It also has the property `shrunk`. */
+  /**
+   * Throws a ChaosError unless the verdict is valid. Its message explains the failure and names the
+   * reports. It also has the property `shrunk`.
+   */
   assertValid(): void;
 }
 

@@ -2,15 +2,19 @@ import type { CheckOptions } from './check/options.ts';
 import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
 
 /**
- * A project's default options. Those at the top apply to every command that has the option, and those under a command's name only to that command.
- * The command line and environment variables such as `RAFT_CHAOS_TIME_LIMIT` override both.
+ * A project's default options. Those at the top apply to every command that has the option, and
+ * those under a command's name only to that command. The command line and environment variables
+ * such as `RAFT_CHAOS_TIME_LIMIT` override both.
  */
 export interface Config extends Omit<ChaosOptions, 'shrink'>, Pick<NightlyOptions, 'knownFailures' | 'nightlyDir'> {
   readonly run?: ChaosOptions;
   readonly nightly?: NightlyOptions;
   readonly check?: CheckOptions;
   readonly replay?: ReplayOptions;
-  /** Either the options of `raft-chaos shrink`, or the value of the `--shrink` option of `raft-chaos run`. */
+  /**
+   * Either the options of `raft-chaos shrink`, or the value of the `--shrink` option of
+   * `raft-chaos run`.
+   */
   readonly shrink?: ShrinkOptions | ChaosOptions['shrink'];
 }
 

@@ -12,13 +12,17 @@ import type { ReplayResult } from './replay.ts';
 import type { RunsResult } from './run.ts';
 import type { ShrinkResult } from './shrink/shrink.ts';
 
-/* The public functions. They load the harness only when called, because files that merely define a system do not need it. */
+/*
+ * The public functions. They load the harness only when called, because files that merely define a
+ * system do not need it.
+ */
 
 /** The options that every function of the API takes. */
 export interface CallOptions {
   /**
-   * Stops the call like the first Ctrl-C: a run heals its faults and checks the history so far, and is never valid. The promise resolves to what
-   * was done until then. `check` has no partial result, and rejects.
+   * Stops the call like the first Ctrl-C: a run heals its faults and checks the history so far, and
+   * is never valid. The promise resolves to what was done until then. `check` has no partial
+   * result, and rejects.
    */
   readonly signal?: AbortSignal | undefined;
   /** If it throws, the call stops and rejects with that error. */
@@ -26,9 +30,10 @@ export interface CallOptions {
 }
 
 /**
- * Starts a cluster, runs clients while injecting faults, and checks the history, like `raft-chaos run`. With `seeds` above 1 it runs a swarm and
- * shrinks the first failure, unless `backend` names Docker or the system cannot be simulated. Rejects with a ChaosError if an option is invalid, or
- * if the harness fails before an anomaly is found.
+ * Starts a cluster, runs clients while injecting faults, and checks the history, like
+ * `raft-chaos run`. With `seeds` above 1 it runs a swarm and shrinks the first failure, unless
+ * `backend` names Docker or the system cannot be simulated. Rejects with a ChaosError if an option
+ * is invalid, or if the harness fails before an anomaly is found.
  */
 export async function runChaos({
   signal,
@@ -52,7 +57,10 @@ export async function runChaos({
   return { ...summary, details, assertValid };
 }
 
-/** Replays a run from its folder or its `report.html`, like `raft-chaos replay`. Rejects with a ChaosError if `path` holds no run, or its code is not given. */
+/**
+ * Replays a run from its folder or its `report.html`, like `raft-chaos replay`. Rejects with a
+ * ChaosError if `path` holds no run, or its code is not given.
+ */
 export function replay(
   path: string,
   { signal, onProgress, ...options }: ReplayOptions & CallOptions = {},
@@ -60,7 +68,10 @@ export function replay(
   return call({ name: 'replay', path, options }, { signal, onProgress }, captureCallerStack(replay));
 }
 
-/** Shrinks a stored run or a history file, like `raft-chaos shrink`. Rejects with a ChaosError unless it is invalid. */
+/**
+ * Shrinks a stored run or a history file, like `raft-chaos shrink`. Rejects with a ChaosError
+ * unless it is invalid.
+ */
 export function shrink(
   path: string,
   { signal, onProgress, ...options }: ShrinkOptions & CallOptions = {},
@@ -68,7 +79,10 @@ export function shrink(
   return call({ name: 'shrink', path, options }, { signal, onProgress }, captureCallerStack(shrink));
 }
 
-/** Checks a stored run or a history file, like `raft-chaos check`. Rejects with a ChaosError if it cannot be read. */
+/**
+ * Checks a stored run or a history file, like `raft-chaos check`. Rejects with a ChaosError if it
+ * cannot be read.
+ */
 export function check(
   path: string,
   { signal, onProgress, ...options }: CheckOptions & CallOptions = {},
@@ -76,7 +90,10 @@ export function check(
   return call({ name: 'check', path, options }, { signal, onProgress }, captureCallerStack(check));
 }
 
-/** Runs tests until the time budget ends and groups their failures, like `raft-chaos nightly`. Definitions must be given as paths of modules. */
+/**
+ * Runs tests until the time budget ends and groups their failures, like `raft-chaos nightly`.
+ * Definitions must be given as paths of modules.
+ */
 export function nightly({ signal, onProgress, ...options }: NightlyOptions & CallOptions = {}): Promise<NightlyResult> {
   return call({ name: 'nightly', options }, { signal, onProgress }, captureCallerStack(nightly));
 }
@@ -127,7 +144,10 @@ async function callInSubprocess(task: ApiCall, context: Context): Promise<unknow
 
 let lastModuleCall: Promise<unknown> = Promise.resolve();
 
-/** Calls that load a system's module or a stored run execute one after another, because a process has one `process.env` to record or restore for it. */
+/**
+ * Calls that load a system's module or a stored run execute one after another, because a process
+ * has one `process.env` to record or restore for it.
+ */
 async function callInProcess(task: ApiCall, context: Context): Promise<unknown> {
   const { default: execute } = await import('./worker.ts');
   const { restoreEnvironment } = await import('../system/module-environment.ts');
@@ -139,7 +159,10 @@ async function callInProcess(task: ApiCall, context: Context): Promise<unknown> 
   return result;
 }
 
-/** Whether an API call can be sent to another process. It cannot if it contains functions, as an inline system definition does. */
+/**
+ * Whether an API call can be sent to another process. It cannot if it contains functions, as an
+ * inline system definition does.
+ */
 function isCloneable(task: ApiCall): boolean {
   try {
     structuredClone(task);
@@ -149,7 +172,10 @@ function isCloneable(task: ApiCall): boolean {
   }
 }
 
-/** Test runners show only an error's message and the first line of its stack. This appends the remedy, and makes the stack start in the test. */
+/**
+ * Test runners show only an error's message and the first line of its stack. This appends the
+ * remedy, and makes the stack start in the test.
+ */
 function adaptForTestRunner(error: ChaosError, callerStack: string): ChaosError {
   const { message, remedy } = error;
   error.message = escapeControlLines(remedy === undefined ? message : `${message}\n${remedy}`);

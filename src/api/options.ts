@@ -52,10 +52,16 @@ export const seriesOptions = {
 
 export const runCommandOptions = { ...runOptions, ...inGroup('Runs', seriesOptions) };
 
-/** The options of `raft-chaos run`, in camel case, such as `timeLimit: '10s'`. Numeric durations are in seconds. */
+/**
+ * The options of `raft-chaos run`, in camel case, such as `timeLimit: '10s'`. Numeric durations are
+ * in seconds.
+ */
 export type ChaosOptions = InputOf<typeof runCommandOptions>;
 
-/** The code of a stored run. It is loaded only if the user names it, because the run's folder may be untrusted. */
+/**
+ * The code of a stored run. It is loaded only if the user names it, because the run's folder may be
+ * untrusted.
+ */
 export const storedCodeOptions = {
   system: { name: 'system', type: codeOptions.system.type, description: "the run's system, if it is user-defined" },
   workload: {
@@ -88,7 +94,10 @@ export const shrinkOptions = {
 
 export type ShrinkOptions = InputOf<typeof shrinkOptions>;
 
-/** The options of a nightly run's tests. An array holds alternatives, and each combination of them is one test. */
+/**
+ * The options of a nightly run's tests. An array holds alternatives, and each combination of them
+ * is one test.
+ */
 export type Matrix = { readonly [Name in keyof RunOptions]?: RunOptions[Name] | readonly RunOptions[Name][] };
 
 const testsType: OptionType<string | readonly Matrix[], readonly Matrix[]> = {
@@ -204,7 +213,10 @@ export const nightlyOptions = { ...inGroup('Nightly run', nightlyOnlyOptions), .
 
 export type NightlyOptions = InputOf<typeof nightlyOptions>;
 
-/** The option names allowed at the top level of the configuration file. `configSections` lists those allowed under each command. */
+/**
+ * The option names allowed at the top level of the configuration file. `configSections` lists those
+ * allowed under each command.
+ */
 export const configNames = optionNames({ ...runCommandOptions, ...nightlyOutputOptions });
 export const configSections: Readonly<Record<string, readonly string[]>> = {
   run: optionNames(runCommandOptions),

@@ -16,7 +16,10 @@ interface RepeatTask
 /** Tracing a run and writing its report take longer than simulating it. */
 const storedRunCostFactor = 5;
 
-/** Repeats a simulated run in the pool, stores it with its report, and emits its result. Never rejects. */
+/**
+ * Repeats a simulated run in the pool, stores it with its report, and emits its result. Never
+ * rejects.
+ */
 export async function repeatRunIn(pool: SimulationPool, task: RepeatTask, context: Context): Promise<RunResult> {
   const options = { timeLimitMs: storedRunCostFactor * task.options.timeLimitMs, context };
   try {

@@ -41,7 +41,10 @@ interface ExactReplays {
   readonly historySha256: string | null;
   /** Whether the code may have changed since the original run. */
   readonly codeChanged: boolean;
-  /** Whether the failure or the verdict recurred. Present only if changed code produced another history. */
+  /**
+   * Whether the failure or the verdict recurred. Present only if changed code produced another
+   * history.
+   */
   readonly reproduced?: boolean;
 }
 
@@ -51,7 +54,10 @@ interface ReplayMethod {
   readonly compare: (replays: readonly ReportedRun[]) => Comparison;
 }
 
-/** Replays a stored run: exactly if it was simulated, otherwise with the same faults at the same times. */
+/**
+ * Replays a stored run: exactly if it was simulated, otherwise with the same faults at the same
+ * times.
+ */
 export async function replayRun(path: string, options: ReplayOptions, context: Context): Promise<ReplayResult> {
   const values = withDefaults(replayOptions, parseOptions(replayOptions, options));
   const { times, runsDir: runsDirectory } = values;

@@ -19,9 +19,15 @@ export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | '
   readonly command?: string;
   /** The options in the current folder's configuration file, if it has been read. */
   readonly configured?: Fields | undefined;
-  /** Whether to delete a valid run's traces once its report is written. Traces account for 90% of a run folder's size. */
+  /**
+   * Whether to delete a valid run's traces once its report is written. Traces account for 90% of a
+   * run folder's size.
+   */
   readonly discardTraces?: boolean;
-  /** Compares a repeated run with the original. Returns an error if they differ. Not called if the harness failed during the run. */
+  /**
+   * Compares a repeated run with the original. Returns an error if they differ. Not called if the
+   * harness failed during the run.
+   */
   readonly compare?: (run: StoredRun) => ChaosError | null;
 }
 
@@ -31,7 +37,10 @@ export interface ReportedRun {
   readonly run: StoredRun | null;
 }
 
-/** Executes a run, writes its report, and emits its result. Never rejects, so that one failed run does not abort the remaining ones. */
+/**
+ * Executes a run, writes its report, and emits its result. Never rejects, so that one failed run
+ * does not abort the remaining ones.
+ */
 export async function runAndReport(request: ReportedRunRequest, context: Context): Promise<ReportedRun> {
   const { options, runsDirectory, configured, command = shortCommandOf(options, request, configured) } = request;
   const { backend, timeLimitMs, seed } = options;
@@ -57,7 +66,10 @@ export function failedResult(error: ChaosError, seed: number): RunResult {
   return { status: statusOfError(error), seed, valid: 'unknown', error: errorToJson(error) };
 }
 
-/** Writes a run's report. If a file cannot be written, the failure is recorded in the run's other files and reflected in the status. */
+/**
+ * Writes a run's report. If a file cannot be written, the failure is recorded in the run's other
+ * files and reflected in the status.
+ */
 async function writeRunReport(
   stored: StoredRun,
   { compare, discardTraces = false }: ReportedRunRequest,

@@ -20,7 +20,9 @@ export interface CheckedRun extends Results {
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
   readonly interrupted: boolean;
-  /** The step that led to the first finding, as the report shows it. Absent if the traces show none. */
+  /**
+   * The step that led to the first finding, as the report shows it. Absent if the traces show none.
+   */
   readonly cause?: string;
   /** The failure of the harness, or the interruption, that ended the run. */
   readonly error?: ErrorJson;
@@ -28,7 +30,9 @@ export interface CheckedRun extends Results {
   readonly detached?: readonly DetachedNode[];
 }
 
-/** A run that failed before recording any history, for example because the cluster did not start. */
+/**
+ * A run that failed before recording any history, for example because the cluster did not start.
+ */
 export interface FailedRun {
   readonly status: number;
   readonly seed: number;

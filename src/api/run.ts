@@ -25,7 +25,10 @@ export type RunsResult = RunResult | SeriesResult | SwarmResult;
 
 type Caller = Pick<ReportedRunRequest, 'discardTraces' | 'configured'>;
 
-/** Executes one run, a series in Docker, or a swarm. Throws a UsageError, before anything is started, if the options are invalid. */
+/**
+ * Executes one run, a series in Docker, or a swarm. Throws a UsageError, before anything is
+ * started, if the options are invalid.
+ */
 export async function executeRuns(options: ChaosOptions, context: Context, caller: Caller = {}): Promise<RunsResult> {
   const values = parseOptions(runCommandOptions, options);
   const { seeds, keepGoing, shrinkMs, keepCluster, runsDir: runsDirectory } = withDefaults(seriesOptions, values);
@@ -62,7 +65,8 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   const runs: RunResult[] = [];
   do {
     const spec = resolveSpec(request, (firstSeed + runs.length) % 2 ** 32);
-    // In a series, this line would come before the verdict of the previous run. Each verdict names its profile.
+    // In a series, this line would come before the verdict of the previous run. Each verdict names
+    // its profile.
     if (seeds === 1 && spec.profile !== undefined) {
       log(`profile ${describeProfile(spec.profile)}. --seeds ${profileCount} runs all profiles`);
     }
@@ -81,7 +85,10 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   return { status: mergeStatuses(runs.map(({ status }) => status)), runs };
 }
 
-/** Builds a run request from parsed options, loading the system, workload and nemesis modules that they refer to. */
+/**
+ * Builds a run request from parsed options, loading the system, workload and nemesis modules that
+ * they refer to.
+ */
 export async function loadRequest(values: ValuesOf<typeof runOptions>): Promise<Omit<RunRequest, 'backend'>> {
   const { system: _system, workload: _workload, nemeses: _nemeses, ...others } = values;
   return { ...others, ...(await loadCode(values)) };
@@ -89,7 +96,10 @@ export async function loadRequest(values: ValuesOf<typeof runOptions>): Promise<
 
 type Backend = RunSpec['backend'];
 
-/** Returns the backends that match `choice` and pass `validate`. If there are none, throws the most helpful validation error. */
+/**
+ * Returns the backends that match `choice` and pass `validate`. If there are none, throws the most
+ * helpful validation error.
+ */
 export function possibleBackends(
   choice: Backend | 'auto' = 'auto',
   validate: (backend: Backend) => void,

@@ -3,7 +3,10 @@ import type { Validity } from '../checker/verdict.ts';
 import { isInterruptedError } from '../controller/harness-failure.ts';
 import type { ErrorJson } from '../nightly/outcome.ts';
 
-/** The exit statuses of the command line, which match Jepsen's. Every result of the API has one as its `status`. */
+/**
+ * The exit statuses of the command line, which match Jepsen's. Every result of the API has one as
+ * its `status`.
+ */
 export const exitStatus = { valid: 0, invalid: 1, unknown: 2, usage: 254, failure: 255 } as const;
 
 export function exitStatusOf(valid: Validity): number {
@@ -13,7 +16,10 @@ export function exitStatusOf(valid: Validity): number {
   return valid ? exitStatus.valid : exitStatus.invalid;
 }
 
-/** A run that was stopped by the user, or aborted, has an unknown verdict. It is not a harness failure. */
+/**
+ * A run that was stopped by the user, or aborted, has an unknown verdict. It is not a harness
+ * failure.
+ */
 export function statusOfError(error: ChaosError): number {
   if (error instanceof UsageError) {
     return exitStatus.usage;
@@ -21,7 +27,10 @@ export function statusOfError(error: ChaosError): number {
   return isInterruptedError(error) || error instanceof AbortedError ? exitStatus.unknown : exitStatus.failure;
 }
 
-/** Merges the exit statuses of several runs. Invalid takes precedence, then harness failures, then unknown. */
+/**
+ * Merges the exit statuses of several runs. Invalid takes precedence, then harness failures, then
+ * unknown.
+ */
 export function mergeStatuses(statuses: readonly number[]): number {
   const order = [exitStatus.invalid, exitStatus.failure, exitStatus.usage, exitStatus.unknown];
   return order.find((status) => statuses.includes(status)) ?? exitStatus.valid;

@@ -20,7 +20,10 @@ export function resolveSymlinks(path: string): string {
   return existsSync(path) ? relative(process.cwd(), realpathSync(path)) || '.' : path;
 }
 
-/** Loads the code that repeats a stored run, in that run's environment. Throws a UsageError if it is missing or does not support the stored spec. */
+/**
+ * Loads the code that repeats a stored run, in that run's environment. Throws a UsageError if it is
+ * missing or does not support the stored spec.
+ */
 export async function loadStoredCode(
   { options: stored, environment = {} }: TestRecord,
   values: ValuesOf<typeof storedCodeOptions>,

@@ -3,7 +3,9 @@ import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 import { exitStatus, exitStatusOf, mergeStatuses } from './status.ts';
 
-/** A caveat on a swarm's verdict, with the number of runs that it applies to and the seed of one. */
+/**
+ * A caveat on a swarm's verdict, with the number of runs that it applies to and the seed of one.
+ */
 export interface SwarmWarning {
   readonly sentence: string;
   readonly runs: number;
@@ -23,12 +25,18 @@ export interface SwarmCounts {
   readonly failed: number;
   /** The number of runs that were repeated to confirm that they are deterministic. */
   readonly verified: number;
-  /** The number of runs that tested availability, because their faults left the system able to make progress. */
+  /**
+   * The number of runs that tested availability, because their faults left the system able to make
+   * progress.
+   */
   readonly livenessChecked: number;
   readonly simulatedSeconds: number;
   readonly seconds: number;
   readonly events: number;
-  /** The number of runs that reached each coverage target: a block of the program's code, or a rare state. */
+  /**
+   * The number of runs that reached each coverage target: a block of the program's code, or a rare
+   * state.
+   */
   readonly coverage: Readonly<Record<string, number>>;
 }
 
@@ -95,20 +103,29 @@ export class SwarmTally {
     }
   }
 
-  /** Counts a passed determinism check: a run that was executed a second time and gave the same result. */
+  /**
+   * Counts a passed determinism check: a run that was executed a second time and gave the same
+   * result.
+   */
   addVerified(): void {
     this.#endMs = Date.now();
     this.#verified++;
   }
 
-  /** Returns the swarm's exit status. An interrupted swarm is not valid, because it completed fewer runs than requested. */
+  /**
+   * Returns the swarm's exit status. An interrupted swarm is not valid, because it completed fewer
+   * runs than requested.
+   */
   status(interrupted: boolean): number {
     const isUnknown = interrupted || this.#statuses.length === 0 || this.unknownReason() !== null;
     const failureStatuses = this.notValid.filter(({ valid }) => valid !== 'unknown').map(statusOf);
     return mergeStatuses([...failureStatuses, isUnknown ? exitStatus.unknown : exitStatus.valid]);
   }
 
-  /** Explains why the unknown runs determine the swarm's status. Returns null if they are few, and spread over the workloads. */
+  /**
+   * Explains why the unknown runs determine the swarm's status. Returns null if they are few, and
+   * spread over the workloads.
+   */
   unknownReason(): string | null {
     const unknown = this.notValid
       .filter(({ valid }) => valid === 'unknown')
@@ -120,7 +137,10 @@ export class SwarmTally {
     return unchecked === undefined ? null : `no run of the workload ${unchecked} could be checked`;
   }
 
-  /** The warnings of the runs. A kind of fault without an effect is listed only if it had none in any run. */
+  /**
+   * The warnings of the runs. A kind of fault without an effect is listed only if it had none in
+   * any run.
+   */
   warnings(): readonly SwarmWarning[] {
     return [...this.#warnings.values()].filter(
       ({ ineffectiveFault = '' }) => !this.#effectiveFaults.has(ineffectiveFault),

@@ -31,7 +31,10 @@ export interface SwarmResult extends SwarmCounts {
   readonly status: number;
   readonly firstSeed: number;
   readonly interrupted: boolean;
-  /** Why the unknown runs make the swarm unknown. Null if they are few, and spread over the workloads. */
+  /**
+   * Why the unknown runs make the swarm unknown. Null if they are few, and spread over the
+   * workloads.
+   */
   readonly unknownReason: string | null;
   readonly warnings: readonly SwarmWarning[];
   /** The kind of server that simulated each dependency with a choice, such as `db: pglite`. */
@@ -44,11 +47,17 @@ export interface SwarmResult extends SwarmCounts {
   readonly shrunk: RunShrinkResult | null;
 }
 
-/** How many runs without a valid verdict are stored with a report: in total, and among those with the same kinds of anomalies. */
+/**
+ * How many runs without a valid verdict are stored with a report: in total, and among those with
+ * the same kinds of anomalies.
+ */
 const maxStored = 10;
 const maxStoredPerKind = 3;
 
-/** Simulates many runs without storing them. Afterwards, some of those without a valid verdict are repeated and stored, and the first is shrunk. */
+/**
+ * Simulates many runs without storing them. Afterwards, some of those without a valid verdict are
+ * repeated and stored, and the first is shrunk.
+ */
 export async function runSwarm(options: SwarmOptions, context: Context): Promise<SwarmResult> {
   const { request, pool, firstSeed, count, keepGoing } = options;
   const { interrupt, emit } = context;
@@ -73,7 +82,8 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   const runs = await storeExamples(options, tally.notValid, context);
   const invalid = runs.find((run): run is CheckedRun => run.valid === false);
   const shrunk = invalid && !interrupt.requested ? await shrinkExample(options, invalid, context) : null;
-  // Ignore runs with an unknown verdict here, because `tally.status` already decides whether there are too many of them.
+  // Ignore runs with an unknown verdict here, because `tally.status` already decides whether there
+  // are too many of them.
   const statuses = runs.map(({ status }) => status).filter((status) => status !== exitStatus.unknown);
   return {
     status: mergeStatuses([tally.status(interrupted), ...statuses]),
@@ -114,7 +124,8 @@ async function shrinkExample(
 }
 
 /**
- * Repeats some of the runs without a valid verdict, and stores them. If the swarm was interrupted, only one is repeated, and only `force` stops it.
+ * Repeats some of the runs without a valid verdict, and stores them. If the swarm was interrupted,
+ * only one is repeated, and only `force` stops it.
  */
 async function storeExamples(
   { pool, runsDirectory, configured }: SwarmOptions,
@@ -140,7 +151,10 @@ async function storeExamples(
   return stored;
 }
 
-/** Picks a few runs for each kind of failure, because further runs of the same kind add no information. */
+/**
+ * Picks a few runs for each kind of failure, because further runs of the same kind add no
+ * information.
+ */
 function pickExamples(runs: readonly SwarmRun[]): readonly SwarmRun[] {
   const counts = new Map<string, number>();
   const chosen = runs.filter(({ valid, anomalies }) => {

@@ -3,14 +3,20 @@ export class AssertionError extends Error {
   override readonly name = 'AssertionError';
 }
 
-/** Throws unless `condition` holds. `message` states the invariant; pass a function if the message is expensive to build. */
+/**
+ * Throws unless `condition` holds. `message` states the invariant; pass a function if the message
+ * is expensive to build.
+ */
 export function assert(condition: unknown, message: string | (() => string)): asserts condition {
   if (!condition) {
     throw new AssertionError(typeof message === 'string' ? message : message());
   }
 }
 
-/** Marks a switch as exhaustive. A missing case is a compile error, and reaching this call at run time throws. */
+/**
+ * Marks a switch as exhaustive. A missing case is a compile error, and reaching this call at run
+ * time throws.
+ */
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable: ${JSON.stringify(value)}`);
 }

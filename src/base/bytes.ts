@@ -4,15 +4,16 @@ import { ChaosError } from './errors.ts';
 /**
  * Encodes wire frames and log records. Integers are fixed-width and little-endian.
  *
- * To encode many small messages, reuse one writer with a large capacity. Each call to `finish` then returns a view into the same buffer. This is
- * faster because allocating a buffer costs more than writing a frame.
+ * To encode many small messages, reuse one writer with a large capacity. Each call to `finish` then
+ * returns a view into the same buffer. This is faster because allocating a buffer costs more than
+ * writing a frame.
  */
 export class ByteWriter {
   readonly #capacity: number;
   #buffer: Uint8Array;
   /**
-   * The bytes written since the last `finish` occupy [`#start`, `#end`) in the buffer. Earlier bytes have been returned to the caller and never
-   * change.
+   * The bytes written since the last `finish` occupy [`#start`, `#end`) in the buffer. Earlier
+   * bytes have been returned to the caller and never change.
    */
   #start = 0;
   #end = 0;
@@ -22,7 +23,10 @@ export class ByteWriter {
     this.#buffer = new Uint8Array(capacity);
   }
 
-  /** The number of bytes written since the last `finish`, which is also the offset of the next byte in the result. */
+  /**
+   * The number of bytes written since the last `finish`, which is also the offset of the next byte
+   * in the result.
+   */
   get length(): number {
     return this.#end - this.#start;
   }
@@ -68,7 +72,10 @@ export class ByteWriter {
     return this.u32(bytes.length).raw(bytes);
   }
 
-  /** Writes a string as UTF-8, without a length prefix. Throws `malformed` on a lone surrogate, which UTF-8 cannot encode. */
+  /**
+   * Writes a string as UTF-8, without a length prefix. Throws `malformed` on a lone surrogate,
+   * which UTF-8 cannot encode.
+   */
   text(text: string): this {
     if (!text.isWellFormed()) {
       throw malformed('cannot encode a string with a lone surrogate as UTF-8');
@@ -86,14 +93,20 @@ export class ByteWriter {
     return this;
   }
 
-  /** Returns the bytes written since the last `finish`, without copying them. The writer never modifies them again, so the caller may keep them. */
+  /**
+   * Returns the bytes written since the last `finish`, without copying them. The writer never
+   * modifies them again, so the caller may keep them.
+   */
   finish(): Uint8Array {
     const bytes = this.#buffer.subarray(this.#start, this.#end);
     this.#start = this.#end;
     return bytes;
   }
 
-  /** Reserves `count` bytes and returns their offset. This may reallocate the buffer, so read `#buffer` only after the call. */
+  /**
+   * Reserves `count` bytes and returns their offset. This may reallocate the buffer, so read
+   * `#buffer` only after the call.
+   */
   #reserve(count: number): number {
     if (this.#end + count > this.#buffer.length) {
       this.#grow(count);
@@ -113,8 +126,8 @@ export class ByteWriter {
 }
 
 /**
- * Decodes the output of a ByteWriter. The input is untrusted: a read past the end, an out-of-range integer or invalid UTF-8 throws a ChaosError with
- * code `malformed`.
+ * Decodes the output of a ByteWriter. The input is untrusted: a read past the end, an out-of-range
+ * integer or invalid UTF-8 throws a ChaosError with code `malformed`.
  */
 export class ByteReader {
   readonly #source: Uint8Array;
@@ -148,12 +161,15 @@ export class ByteReader {
       throw malformed(`integer exceeds 2^53 at byte ${offset}`);
     }
     const low = readU32(this.#source, offset);
-    // Skip the multiplication for values below 2^32. It would yield a floating-point number, and V8 would then heap-allocate every Raft term and log
-    // index derived from that number.
+    // Skip the multiplication for values below 2^32. It would yield a floating-point number, and V8
+    // would then heap-allocate every Raft term and log index derived from that number.
     return high === 0 ? low : high * u32Range + low;
   }
 
-  /** Reads a length (u32), then that many bytes. Returns a view, so the source must not change afterwards. */
+  /**
+   * Reads a length (u32), then that many bytes. Returns a view, so the source must not change
+   * afterwards.
+   */
   bytes(): Uint8Array {
     const count = this.u32();
     const offset = this.#advance(count);
@@ -208,8 +224,8 @@ function byteAt(bytes: Uint8Array, offset: number): number {
 }
 
 /**
- * Decodes a short ASCII string, or returns null for any other input. For short strings, the overhead of calling TextDecoder exceeds the cost of
- * decoding.
+ * Decodes a short ASCII string, or returns null for any other input. For short strings, the
+ * overhead of calling TextDecoder exceeds the cost of decoding.
  */
 function decodeShortAscii(bytes: Uint8Array, start: number, end: number): string | null {
   if (end - start > maxShortStringBytes) {
@@ -240,7 +256,10 @@ export function readU32(bytes: Uint8Array, offset: number): number {
   return (low | (byteAt(bytes, offset + 3) << 24)) >>> 0;
 }
 
-/** Overwrites four bytes with the low 32 bits of `value`. Used to fill in a length prefix after the content has been written. */
+/**
+ * Overwrites four bytes with the low 32 bits of `value`. Used to fill in a length prefix after the
+ * content has been written.
+ */
 export function writeU32(bytes: Uint8Array, offset: number, value: number): void {
   bytes[offset] = value;
   bytes[offset + 1] = value >>> 8;
@@ -261,7 +280,8 @@ function checkUnsigned(value: number, max: number): void {
 /** Copies all parts into one new array. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   const [only] = parts;
-  // Call `Uint8Array`'s `slice` explicitly to get a copy. The part may be a `Buffer`, whose own `slice` returns a view.
+  // Call `Uint8Array`'s `slice` explicitly to get a copy. The part may be a `Buffer`, whose own
+  // `slice` returns a view.
   if (only !== undefined && parts.length === 1) {
     return Uint8Array.prototype.slice.call(only);
   }

@@ -5,8 +5,8 @@ const unitsUs: Readonly<Record<string, number>> = { us: 1, ms: 1e3, s: 1e6, m: 6
 const maxDurationUs = 1000 * 3600e6;
 
 /**
- * Parses a duration such as `500ms`, `5s`, `2m` or `1h`, and returns it in milliseconds. A number without a unit is in seconds. `label` names the
- * duration in error messages.
+ * Parses a duration such as `500ms`, `5s`, `2m` or `1h`, and returns it in milliseconds. A number
+ * without a unit is in seconds. `label` names the duration in error messages.
  */
 export function parseDurationMs(text: string, label: string): number {
   return Math.round(parseDurationUs(text, label) / 1e3);
@@ -27,7 +27,10 @@ function parseDurationUs(text: string, label: string): number {
 
 export type Range = readonly [low: number, high: number];
 
-/** Parses a range such as `50us..2ms` and returns its bounds in microseconds. A single duration is used for both bounds. */
+/**
+ * Parses a range such as `50us..2ms` and returns its bounds in microseconds. A single duration is
+ * used for both bounds.
+ */
 export function parseDurationRangeUs(text: string, label: string): Range {
   const [lowText = '', highText = lowText, ...rest] = text.split('..');
   const range = [parseDurationUs(lowText, label), parseDurationUs(highText, label)] as const;

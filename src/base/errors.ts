@@ -1,6 +1,6 @@
 /**
- * Makes `instanceof` recognize errors created by another copy of the same class. Each of the project's npm packages bundles its own copy, and errors
- * can cross package boundaries.
+ * Makes `instanceof` recognize errors created by another copy of the same class. Each of the
+ * project's npm packages bundles its own copy, and errors can cross package boundaries.
  */
 export function brandErrorClass(errorClass: abstract new (...parameters: never) => Error, name: string): void {
   const brand = Symbol.for(`raft-chaos.${name}`);
@@ -17,11 +17,12 @@ export function brandErrorClass(errorClass: abstract new (...parameters: never) 
 }
 
 /**
- * An external failure or an invalid request. `code` is stable and machine-readable, `message` says what failed and where, and `remedy` says what to
- * do about it.
+ * An external failure or an invalid request. `code` is stable and machine-readable, `message` says
+ * what failed and where, and `remedy` says what to do about it.
  *
- * These errors have no stack trace of their own, although their `cause` keeps its trace. Capturing a stack trace takes ten times as long as the rest
- * of the constructor, and simulated nodes create thousands of these errors.
+ * These errors have no stack trace of their own, although their `cause` keeps its trace. Capturing
+ * a stack trace takes ten times as long as the rest of the constructor, and simulated nodes create
+ * thousands of these errors.
  */
 export class ChaosError extends Error {
   override readonly name: string = 'ChaosError';
@@ -51,7 +52,10 @@ export class UsageError extends ChaosError {
   }
 }
 
-/** The run was ended without a verdict, because the tested code did not yield, ran out of memory or exited. The exit status is 2. */
+/**
+ * The run was ended without a verdict, because the tested code did not yield, ran out of memory or
+ * exited. The exit status is 2.
+ */
 export class AbortedError extends ChaosError {
   override readonly name = 'AbortedError';
 }
@@ -71,7 +75,10 @@ export function asChaosError(thrown: unknown, context: string): ChaosError {
   return new ChaosError(errorCode(thrown) ?? 'internal', `${context}: ${text}`, { cause: thrown });
 }
 
-/** Creates the error for a failed write to `path`. `flag` is the command-line option that selects a different path, or null if there is none. */
+/**
+ * Creates the error for a failed write to `path`. `flag` is the command-line option that selects a
+ * different path, or null if there is none.
+ */
 export function writeError(thrown: unknown, path: string, flag: string | null = '--runs-dir'): ChaosError {
   if (thrown instanceof ChaosError) {
     return thrown;
@@ -89,8 +96,9 @@ export function writeError(thrown: unknown, path: string, flag: string | null = 
 export type Outcome<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ChaosError };
 
 /**
- * Receives the result of an asynchronous call. It is invoked exactly once, and never before the call returns. The disk and network interfaces use
- * callbacks because promises would make simulated events slower and their order harder to control.
+ * Receives the result of an asynchronous call. It is invoked exactly once, and never before the
+ * call returns. The disk and network interfaces use callbacks because promises would make simulated
+ * events slower and their order harder to control.
  */
 export type Callback<T> = (outcome: Outcome<T>) => void;
 
@@ -102,7 +110,10 @@ export function failure<T>(error: ChaosError): Outcome<T> {
   return { ok: false, error };
 }
 
-/** Creates the error for an unknown name. `kind` is the kind of thing being looked up, such as `model`. `hint` says where to find the valid names. */
+/**
+ * Creates the error for an unknown name. `kind` is the kind of thing being looked up, such as
+ * `model`. `hint` says where to find the valid names.
+ */
 export function unknownNameError(
   code: string,
   kind: string,
@@ -116,13 +127,19 @@ export function unknownNameError(
   });
 }
 
-/** Returns a suggestion such as `Did you mean partition? `, or an empty string if no known name is similar. */
+/**
+ * Returns a suggestion such as `Did you mean partition? `, or an empty string if no known name is
+ * similar.
+ */
 export function didYouMean(name: string, known: readonly string[]): string {
   const nearest = closestMatch(name, known);
   return nearest === null || nearest === name ? '' : `Did you mean ${nearest}? `;
 }
 
-/** Returns the known word closest to `word`, or null if all of them differ from it in more than a third of the letters. */
+/**
+ * Returns the known word closest to `word`, or null if all of them differ from it in more than a
+ * third of the letters.
+ */
 export function closestMatch(word: string, known: readonly string[]): string | null {
   let nearest: string | null = null;
   let minDistance = Number.POSITIVE_INFINITY;

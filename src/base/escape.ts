@@ -1,6 +1,7 @@
 /**
- * Escapes control characters, line breaks and invisible characters for display in a terminal or report. Left unescaped, they could move the cursor,
- * change colours, reverse the text or forge another line. JSON escape sequences are used, so a JSON string keeps its meaning.
+ * Escapes control characters, line breaks and invisible characters for display in a terminal or
+ * report. Left unescaped, they could move the cursor, change colours, reverse the text or forge
+ * another line. JSON escape sequences are used, so a JSON string keeps its meaning.
  */
 export function escapeControl(text: string): string {
   return text.replace(controlCharacters, (characters) => {
@@ -17,7 +18,10 @@ export function escapeControlLines(text: string): string {
   return text.split('\n').map(escapeControl).join('\n');
 }
 
-/** Matches control characters other than tab, format characters such as bidirectional overrides, and Unicode line and paragraph separators. */
+/**
+ * Matches control characters other than tab, format characters such as bidirectional overrides, and
+ * Unicode line and paragraph separators.
+ */
 const controlCharacters = /[^\P{Cc}\t]|[\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** Quotes a word for a POSIX shell, if necessary. */

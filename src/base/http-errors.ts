@@ -1,4 +1,6 @@
-/** Makes a share of the requests to a stub fail, `before` they reach it or `after` it has responded. */
+/**
+ * Makes a share of the requests to a stub fail, `before` they reach it or `after` it has responded.
+ */
 export interface HttpError {
   readonly status: number;
   readonly when: 'before' | 'after';

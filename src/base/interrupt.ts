@@ -1,4 +1,7 @@
-/** A request to stop early. The first request lets the current work finish gracefully; `force` stops it immediately. */
+/**
+ * A request to stop early. The first request lets the current work finish gracefully; `force` stops
+ * it immediately.
+ */
 export class Interrupt {
   readonly #stop = new Signal();
   readonly #force = new Signal();
@@ -22,7 +25,10 @@ export class Interrupt {
     this.#force.fire();
   }
 
-  /** Calls `listener` once when a graceful stop is requested, or immediately if one already has been. Returns an unsubscribe function. */
+  /**
+   * Calls `listener` once when a graceful stop is requested, or immediately if one already has
+   * been. Returns an unsubscribe function.
+   */
   onRequest(listener: () => void): () => void {
     return this.#stop.listen(listener);
   }

@@ -1,4 +1,7 @@
-/** The MurmurHash3 finalizer. Mixes the bits of a 32-bit integer so that similar inputs produce unrelated outputs. Distinct inputs never collide. */
+/**
+ * The MurmurHash3 finalizer. Mixes the bits of a 32-bit integer so that similar inputs produce
+ * unrelated outputs. Distinct inputs never collide.
+ */
 export function mixBits(value: number): number {
   let mixed = value;
   mixed ^= mixed >>> 16;

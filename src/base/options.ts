@@ -3,14 +3,20 @@ import { parseDurationMs, parseDurationRangeUs, type Range } from './duration.ts
 import { UsageError, unknownNameError } from './errors.ts';
 import { foundText, isRecord } from './value-checks.ts';
 
-/** The type of an option. Users give an `Input`, which on the command line is a string. The rest of the program sees only the `Value`. */
+/**
+ * The type of an option. Users give an `Input`, which on the command line is a string. The rest of
+ * the program sees only the `Value`.
+ */
 export interface OptionType<Input, Value> {
   /** The argument's name in the help, such as `duration`. Null for a flag without an argument. */
   readonly placeholder: string | null;
   /** Describes the valid values. Follows the word "expected" in error messages. */
   readonly expected: string;
   readonly input: v.GenericSchema<Input>;
-  /** The schema of a parsed value. Validates the result of `parse`, and values that are read back from a file. */
+  /**
+   * The schema of a parsed value. Validates the result of `parse`, and values that are read back
+   * from a file.
+   */
   readonly value: v.GenericSchema<Value>;
   /** Whether the flag may be repeated. Its arguments are then passed to `parse` as an array. */
   readonly isRepeatable?: true;
@@ -21,7 +27,10 @@ export interface OptionType<Input, Value> {
 }
 
 export interface OptionDefinition {
-  /** The option's key in the API and the configuration file, such as `timeLimit`. The flag, `--time-limit`, follows from it. */
+  /**
+   * The option's key in the API and the configuration file, such as `timeLimit`. The flag,
+   * `--time-limit`, follows from it.
+   */
   readonly name: string;
   readonly type: OptionType<unknown, unknown>;
   readonly description: string;
@@ -54,7 +63,10 @@ export type WithDefaults<Table extends OptionTable> = ValuesOf<Table> & {
   >;
 };
 
-/** Parses options. Those that are undefined count as absent. Throws a UsageError for an unknown name or an invalid value. */
+/**
+ * Parses options. Those that are undefined count as absent. Throws a UsageError for an unknown name
+ * or an invalid value.
+ */
 export function parseOptions<Table extends OptionTable>(table: Table, input: InputOf<Table>): ValuesOf<Table> {
   const entries = Object.entries<unknown>(input).flatMap(([name, value]) => {
     const found = Object.entries(table).find(([, option]) => option.name === name);
@@ -77,7 +89,10 @@ export function parseOption<Input, Value>(flag: string, type: OptionType<Input, 
   throw badOption(flag, input, type.expected);
 }
 
-/** Picks the values of the options that the table defines, and fills in defaults for the missing ones. */
+/**
+ * Picks the values of the options that the table defines, and fills in defaults for the missing
+ * ones.
+ */
 export function withDefaults<Table extends OptionTable>(
   table: Table,
   values: NoInfer<ValuesOf<Table>>,
@@ -122,7 +137,10 @@ export function flagOf(name: string): string {
 
 export const configFiles = ['ts', 'mts', 'js', 'mjs', 'json'].map((extension) => `raft-chaos.config.${extension}`);
 
-/** Converts an option's name to its environment variable, such as `timeLimit` to `RAFT_CHAOS_TIME_LIMIT`. */
+/**
+ * Converts an option's name to its environment variable, such as `timeLimit` to
+ * `RAFT_CHAOS_TIME_LIMIT`.
+ */
 export function envNameOf(name: string): string {
   return `RAFT_CHAOS_${flagOf(name).slice(2).replaceAll('-', '_').toUpperCase()}`;
 }
@@ -149,7 +167,10 @@ export function givenTwice(flag: string, first: unknown, second: unknown): Usage
   });
 }
 
-/** Parses pairs such as `keys=6`. Throws a UsageError if one is malformed, or if a name has two different values. */
+/**
+ * Parses pairs such as `keys=6`. Throws a UsageError if one is malformed, or if a name has two
+ * different values.
+ */
 export function parsePairs(flag: string, pairs: readonly string[]): Record<string, string> {
   const values = new Map<string, string>();
   for (const pair of pairs) {

@@ -4,7 +4,10 @@ export class PairTable {
   #mask: number;
   #size = 0;
 
-  /** `slots` is the initial number of slots and must be a power of two. The table grows when it is half full. */
+  /**
+   * `slots` is the initial number of slots and must be a power of two. The table grows when it is
+   * half full.
+   */
   constructor(slots = 1 << 15) {
     this.#table = new Int32Array(entryWords * slots);
     this.#mask = slots - 1;

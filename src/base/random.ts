@@ -14,7 +14,9 @@ export interface Random {
   pick<T>(items: readonly T[]): T;
   /** A new array of the same items in random order. */
   shuffle<T>(items: readonly T[]): T[];
-  /** Returns an independent stream that depends only on the seed and `label`, not on earlier draws. */
+  /**
+   * Returns an independent stream that depends only on the seed and `label`, not on earlier draws.
+   */
   fork(label: string): Random;
 }
 
@@ -25,14 +27,20 @@ export interface SeekableRandom extends Random {
   fork(label: string): SeekableRandom;
 }
 
-/** A random stream that can be reseeded during a run. After reseeding, the stream and all its forks produce different numbers. */
+/**
+ * A random stream that can be reseeded during a run. After reseeding, the stream and all its forks
+ * produce different numbers.
+ */
 export interface ReseedableRandom extends SeekableRandom {
   /**
-   * Returns a stream that is reseeded from the current time every 5 ms. In an ordinary stream, one extra draw shifts all later numbers; here it
-   * affects only the rest of that interval. Two runs that differ slightly therefore still draw the same latencies and timeouts at the same times.
+   * Returns a stream that is reseeded from the current time every 5 ms. In an ordinary stream, one
+   * extra draw shifts all later numbers; here it affects only the rest of that interval. Two runs
+   * that differ slightly therefore still draw the same latencies and timeouts at the same times.
    */
   timeSeeded(nowNs: () => number): Random;
-  /** Reseeds this stream and all its forks. Each new seed is derived from the old seed and `label`. */
+  /**
+   * Reseeds this stream and all its forks. Each new seed is derived from the old seed and `label`.
+   */
   reseed(label: string): void;
 }
 
@@ -49,8 +57,9 @@ export function seekableRandom(seed: number): SeekableRandom {
 }
 
 /**
- * Creates a random stream that can be reseeded with `reseed`. Until then, it produces the same numbers as `seekableRandom`. It keeps all its forks in
- * memory in order to reseed them, so create a new one for each run.
+ * Creates a random stream that can be reseeded with `reseed`. Until then, it produces the same
+ * numbers as `seekableRandom`. It keeps all its forks in memory in order to reseed them, so create
+ * a new one for each run.
  */
 export function reseedableRandom(seed: number): ReseedableRandom {
   const reseeders: Reseeder[] = [];
@@ -68,8 +77,8 @@ export function reseedableRandom(seed: number): ReseedableRandom {
 type Reseeder = (label: string) => void;
 
 /**
- * Creates a random stream. To make it reseedable, pass an array as `reseeders`: the stream and each of its forks append a function that reseeds them.
- * Pass null for a fixed seed.
+ * Creates a random stream. To make it reseedable, pass an array as `reseeders`: the stream and each
+ * of its forks append a function that reseeds them. Pass null for a fixed seed.
  */
 function createStream(
   initialSeed: number,
@@ -115,14 +124,15 @@ function createStream(
 }
 
 /**
- * How often a time-based random stream is reseeded from the clock, in nanoseconds. An extra draw shifts the numbers only until the next reseeding, so
- * a short interval keeps two similar runs in step.
+ * How often a time-based random stream is reseeded from the clock, in nanoseconds. An extra draw
+ * shifts the numbers only until the next reseeding, so a short interval keeps two similar runs in
+ * step.
  */
 const reseedIntervalNs = 5e6;
 
 /**
- * Creates a time-based generator. Time is divided into 5 ms intervals. Each output is a hash of the seed, the current interval and the number of
- * earlier draws in that interval.
+ * Creates a time-based generator. Time is divided into 5 ms intervals. Each output is a hash of the
+ * seed, the current interval and the number of earlier draws in that interval.
  */
 function timeSeededGenerator(seed: number, nowNs: () => number): RandomGenerator {
   const key = mixBits(seed);
@@ -143,7 +153,10 @@ function timeSeededGenerator(seed: number, nowNs: () => number): RandomGenerator
   };
 }
 
-/** Hashes a label with seeded FNV-1a to derive a separate seed for each random stream. Not cryptographically secure. */
+/**
+ * Hashes a label with seeded FNV-1a to derive a separate seed for each random stream. Not
+ * cryptographically secure.
+ */
 function hashLabel(seed: number, label: string): number {
   let hash = (0x811c9dc5 ^ seed) >>> 0;
   for (let i = 0; i < label.length; i++) {

@@ -1,4 +1,7 @@
-/** Checks whether an external value, such as a document, an option or a user module, has the expected type. */
+/**
+ * Checks whether an external value, such as a document, an option or a user module, has the
+ * expected type.
+ */
 export type ValueCheck = (value: unknown) => boolean;
 
 /** A JSON value that is neither an object nor an array. */
@@ -16,7 +19,10 @@ export function recordOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {};
 }
 
-/** Looks up a name that users choose, which may be one that every object inherits, such as `constructor`. */
+/**
+ * Looks up a name that users choose, which may be one that every object inherits, such as
+ * `constructor`.
+ */
 export function ownValue<Value>(record: Readonly<Record<string, Value>>, name: string): Value | undefined {
   return Object.hasOwn(record, name) ? record[name] : undefined;
 }
@@ -89,7 +95,10 @@ export function foundText(value: unknown): string {
   return (JSON.stringify(value) ?? String(value)).slice(0, 80);
 }
 
-/** Unwraps a module's default export, also from `module.exports = value` and `exports.default = value`. */
+/**
+ * Unwraps a module's default export, also from `module.exports = value` and
+ * `exports.default = value`.
+ */
 export function defaultExportOf(exports: unknown): unknown {
   const inner = isRecord(exports) && Object.hasOwn(exports, 'default') ? exports['default'] : exports;
   return inner === exports ? exports : defaultExportOf(inner);

@@ -5,7 +5,10 @@ import { build } from 'rolldown';
 const source = import.meta.dirname;
 const target = join(source, '../../dist/browser');
 
-/** Each folder with a `main.ts` has the script of one kind of page. It is bundled into a single file, which `readBrowserAsset` reads. */
+/**
+ * Each folder with a `main.ts` has the script of one kind of page. It is bundled into a single
+ * file, which `readBrowserAsset` reads.
+ */
 const pages = readdirSync(source).filter((name) => existsSync(join(source, name, 'main.ts')));
 
 await build(

@@ -77,7 +77,10 @@ export function drawChart(id: string, spec: ChartSpec): void {
   });
 }
 
-/** Redraws the charts when the page switches between light and dark mode, crosses the width breakpoint or is printed. */
+/**
+ * Redraws the charts when the page switches between light and dark mode, crosses the width
+ * breakpoint or is printed.
+ */
 export function enableRedraw(): void {
   for (const query of ['(prefers-color-scheme: dark)', '(max-width: 640px)']) {
     matchMedia(query).addEventListener('change', redraw);
@@ -105,13 +108,17 @@ function applyColours(series: Series): void {
   }
 }
 
-/** Gives a chart's vertical axis a fixed width, so that its time axis lines up with the per-node timelines on the same page. */
+/**
+ * Gives a chart's vertical axis a fixed width, so that its time axis lines up with the per-node
+ * timelines on the same page.
+ */
 function fillGutter(scale: Scale): void {
   scale.width = cssPixels('gutter');
 }
 
 /**
- * Returns a logarithmic axis for durations in milliseconds. Its range fits all of `values` and stays fixed when the user zooms in on part of the run.
+ * Returns a logarithmic axis for durations in milliseconds. Its range fits all of `values` and
+ * stays fixed when the user zooms in on part of the run.
  */
 export function logarithmicAxis(values: readonly (number | null)[]): Axis {
   const [min, max] = logarithmicRange(values);

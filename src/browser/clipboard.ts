@@ -1,6 +1,9 @@
 import { byId, onClick } from './dom.ts';
 
-/** Enables the buttons that copy a command. The element after each button shows whether the copy succeeded. */
+/**
+ * Enables the buttons that copy a command. The element after each button shows whether the copy
+ * succeeded.
+ */
 export function enableCopying(): void {
   onClick('data-copies', (id, button) => {
     void copyToClipboard(byId(id)).then((status) => button.nextElementSibling?.replaceChildren(status));
@@ -8,8 +11,8 @@ export function enableCopying(): void {
 }
 
 /**
- * Copies an element's text to the clipboard. If the browser denies access, for example because the page was opened from a file, selects the text
- * instead.
+ * Copies an element's text to the clipboard. If the browser denies access, for example because the
+ * page was opened from a file, selects the text instead.
  */
 async function copyToClipboard(source: HTMLElement): Promise<string> {
   try {

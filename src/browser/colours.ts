@@ -1,6 +1,8 @@
 import { color } from 'chart.js/helpers';
 
-/** Returns the current value of a CSS custom property, which differs between light and dark mode. */
+/**
+ * Returns the current value of a CSS custom property, which differs between light and dark mode.
+ */
 export function cssVariable(name: string): string {
   return getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 }
@@ -9,7 +11,10 @@ export function cssPixels(name: string): number {
   return Number.parseFloat(cssVariable(name));
 }
 
-/** Mixes a colour with the background. The result is opaque, because overlapping transparent bars would show seams. */
+/**
+ * Mixes a colour with the background. The result is opaque, because overlapping transparent bars
+ * would show seams.
+ */
 export function lighten(name: string): string {
   return color(cssVariable(name))
     .mix(color(cssVariable('page')), 2 / 3)

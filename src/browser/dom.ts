@@ -1,4 +1,7 @@
-/** Returns the element with this id. Throws if it is missing or has the wrong type, which means that the page and the script are out of sync. */
+/**
+ * Returns the element with this id. Throws if it is missing or has the wrong type, which means that
+ * the page and the script are out of sync.
+ */
 export function byId(id: string): HTMLElement;
 export function byId<Type extends HTMLElement>(id: string, type: abstract new () => Type): Type;
 export function byId(id: string, type: abstract new () => HTMLElement = HTMLElement): HTMLElement {
@@ -26,7 +29,10 @@ export function unpack<Data>(base64: string): Promise<Data> {
   return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream('gzip'))).json();
 }
 
-/** Calls `listener` when an element with this attribute is clicked, and passes the attribute's value. */
+/**
+ * Calls `listener` when an element with this attribute is clicked, and passes the attribute's
+ * value.
+ */
 export function onClick(attribute: string, listener: (value: string, element: HTMLElement) => void): void {
   for (const element of document.querySelectorAll<HTMLElement>(`[${attribute}]`)) {
     element.addEventListener('click', () => listener(element.getAttribute(attribute) ?? '', element));

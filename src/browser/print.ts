@@ -1,4 +1,7 @@
-/** Expands all collapsed sections and switches to the light theme while printing. `repaint` is called after each theme change. */
+/**
+ * Expands all collapsed sections and switches to the light theme while printing. `repaint` is
+ * called after each theme change.
+ */
 export function enablePrintMode(repaint: () => void = () => {}): void {
   let closed: readonly HTMLDetailsElement[] = [];
   addEventListener('beforeprint', () => {

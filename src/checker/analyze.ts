@@ -22,8 +22,9 @@ import {
 } from './verdict.ts';
 
 /**
- * Runs several checkers on a history, plus the `guards` checker, which flags histories that test nothing. A checker that throws yields `unknown`.
- * `machine` describes the load on the host, which may explain an unknown verdict.
+ * Runs several checkers on a history, plus the `guards` checker, which flags histories that test
+ * nothing. A checker that throws yields `unknown`. `machine` describes the load on the host, which
+ * may explain an unknown verdict.
  */
 export function analyzeHistory(
   history: readonly Operation[],
@@ -40,7 +41,10 @@ export function analyzeHistory(
 /** A checker that reads the operations once, in order. */
 export type StreamChecker = (history: Iterable<Operation>) => CheckerResult;
 
-/** Like `analyzeHistory`, but runs a single one-pass checker, so the history does not have to be kept in memory. */
+/**
+ * Like `analyzeHistory`, but runs a single one-pass checker, so the history does not have to be
+ * kept in memory.
+ */
 export function analyzeStream(history: Iterable<Operation>, name: string, checker: StreamChecker): Results {
   const overview = new Overview();
   const source = history[Symbol.iterator]();
@@ -53,7 +57,8 @@ export function analyzeStream(history: Iterable<Operation>, name: string, checke
   };
   // The iterator has no `return` method, so a loop that exits early does not close the source.
   const result = checkSafely(() => checker({ [Symbol.iterator]: () => ({ next }) }));
-  // If the checker failed early, read the rest of the history anyway to collect its faults and statistics.
+  // If the checker failed early, read the rest of the history anyway to collect its faults and
+  // statistics.
   while (!next().done) {}
   return buildResults({ [name]: result }, overview);
 }
@@ -65,7 +70,8 @@ function buildResults(
 ): Results {
   const faults = withPauses(overview.faults(), overview.requests);
   const baseResult = checkSafely(() => evaluateSanity(overview, faults, checked['progress']));
-  // Require a minimum number of successful operations, unless the `progress` checker ran, which enforces that minimum itself.
+  // Require a minimum number of successful operations, unless the `progress` checker ran, which
+  // enforces that minimum itself.
   const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, overview);
   const allResults = { ...checked, guards: sanityResult };
   const valid = mergeValidity(Object.values(allResults).map((result) => result.valid));
@@ -98,8 +104,9 @@ function buildResults(
 }
 
 /**
- * Appends the client's error to each anomaly that involves an operation reported as refused. The checkers assume that a refused operation had no
- * effect. If the client misclassified the error, the anomaly may be a bug in the client rather than in the system under test.
+ * Appends the client's error to each anomaly that involves an operation reported as refused. The
+ * checkers assume that a refused operation had no effect. If the client misclassified the error,
+ * the anomaly may be a bug in the client rather than in the system under test.
  */
 function withRefusals({ marks: _, ...result }: CheckerResult, overview: Overview): CheckerResult {
   const anomalies = result.anomalies.map((anomaly) => {
@@ -111,7 +118,9 @@ function withRefusals({ marks: _, ...result }: CheckerResult, overview: Overview
 
 const maxErrorLength = 160;
 
-/** Describes the first refused operation in an anomaly. Returns an empty string if there is none. */
+/**
+ * Describes the first refused operation in an anomaly. Returns an empty string if there is none.
+ */
 function describeRefusal({ operations }: Anomaly, { refusals }: Overview): string {
   const refused = operations.find((index) => refusals.has(index));
   const refusal = refused === undefined ? undefined : refusals.get(refused);
@@ -126,7 +135,10 @@ function describeRefusal({ operations }: Anomaly, { refusals }: Overview): strin
   return `${name} was refused${by} with ${quoted}, or the client wrongly reported a definite failure.${retryHint}`;
 }
 
-/** Returns the reasons for a valid verdict, one sentence per checker. Client-facing guarantees are listed before protocol rules. */
+/**
+ * Returns the reasons for a valid verdict, one sentence per checker. Client-facing guarantees are
+ * listed before protocol rules.
+ */
 function validReasons({ protocol, ...others }: Readonly<Record<string, CheckerResult>>): readonly string[] {
   const inOrder = [...Object.values(others), ...(protocol === undefined ? [] : [protocol])];
   return inOrder.map(({ reason }) => asSentence(reason));
@@ -164,20 +176,27 @@ function summarizeFindings(findings: readonly Finding[], anomalies: readonly Ano
   return parts.filter((part) => part !== '').join(' ');
 }
 
-/** Returns the first sentence of an anomaly's description, for use in the summary. The anomaly list has the full description. */
+/**
+ * Returns the first sentence of an anomaly's description, for use in the summary. The anomaly list
+ * has the full description.
+ */
 function firstSentence(sentences: string): string {
   return sentences.split(/(?<=\.) (?=[A-Z])/)[0] ?? '';
 }
 
 /**
- * Guards against histories that test nothing. The verdict is `unknown` if no operation succeeded before all faults were healed, or if no fault took
- * effect. Otherwise, ineffective faults are mentioned but do not change the verdict.
+ * Guards against histories that test nothing. The verdict is `unknown` if no operation succeeded
+ * before all faults were healed, or if no fault took effect. Otherwise, ineffective faults are
+ * mentioned but do not change the verdict.
  */
 export function checkRunSanity(history: readonly Operation[], faults: readonly FaultRecord[]): CheckerResult {
   return evaluateSanity(buildOverview(history), faults);
 }
 
-/** Like `checkRunSanity`, but for a history that has already been read. Only a valid `progress` has confirmed the minimum of successes. */
+/**
+ * Like `checkRunSanity`, but for a history that has already been read. Only a valid `progress` has
+ * confirmed the minimum of successes.
+ */
 function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], progress?: CheckerResult): CheckerResult {
   const effective = faults.filter((fault) => fault.effective);
   const ineffective = faults
@@ -195,7 +214,8 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   if (!overview.hasSucceededBeforeHeal) {
     return result('unknown', 'no operation succeeded before the faults were healed, except reads of deliveries');
   }
-  // A swarm adds these without knowing whether the workload writes with SQL or reaches a stub. The results warn if it does not.
+  // A swarm adds these without knowing whether the workload writes with SQL or reaches a stub. The
+  // results warn if it does not.
   const needsEffect = faults.some(({ nemesis }) => nemesis !== lateWritesName && nemesis !== httpErrorsName);
   if (ineffective.length > 0 && effective.length === 0 && needsEffect) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);
@@ -210,7 +230,10 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   return result(true, `enough operations succeeded for a meaningful verdict: ${count}`);
 }
 
-/** Whether the history says if this fault took effect. Histories from other tools do not: they only record that a fault was injected. */
+/**
+ * Whether the history says if this fault took effect. Histories from other tools do not: they only
+ * record that a fault was injected.
+ */
 function recordsEffect({ operations }: FaultRecord, { nemesis }: Overview): boolean {
   return 'fault' in recordOf(nemesis.get(operations[0] ?? 0)?.value);
 }

@@ -1,21 +1,21 @@
 /** Resource limits for a search. If any is reached, the verdict is `unknown`. */
 export interface Budget {
   /**
-   * Whether the time limit has been reached. A search calls this each time it applies an operation to the model, so that even a slow model cannot
-   * overrun the limit.
+   * Whether the time limit has been reached. A search calls this each time it applies an operation
+   * to the model, so that even a slow model cannot overrun the limit.
    */
   deadlineReached(): boolean;
   /** The time limit in milliseconds, used only in messages. `deadlineReached` enforces it. */
   readonly timeMs?: number | undefined;
   readonly memoryBytes: number;
   /**
-   * The memory limit for JavaScript objects, in bytes. Defaults to `memoryBytes`. It is a separate setting because the JavaScript heap has its own
-   * limit.
+   * The memory limit for JavaScript objects, in bytes. Defaults to `memoryBytes`. It is a separate
+   * setting because the JavaScript heap has its own limit.
    */
   readonly heapBytes?: number;
   /**
-   * Whether the search has used up its work allowance and must give up. Unlike a time limit, this gives the same result on slow and fast machines.
-   * Called every few hundred search steps.
+   * Whether the search has used up its work allowance and must give up. Unlike a time limit, this
+   * gives the same result on slow and fast machines. Called every few hundred search steps.
    */
   workLimitReached?(): boolean;
 }
@@ -24,7 +24,9 @@ export const unlimited: Budget = { deadlineReached: () => false, memoryBytes: Nu
 
 export type BudgetLimit = 'time' | 'memory';
 
-/** Thrown inside a search when a limit is reached. The search catches it and reports how far it got. */
+/**
+ * Thrown inside a search when a limit is reached. The search catches it and reports how far it got.
+ */
 export class BudgetExceeded extends Error {
   override readonly name = 'BudgetExceeded';
   readonly reason: BudgetLimit;
@@ -68,13 +70,19 @@ export function withDeadline<Args extends readonly unknown[], Result>(
   };
 }
 
-/** Adds a work limit to `budget`: a search gives up after polling the budget `maxPolls` times. Searches poll their budget every few hundred steps. */
+/**
+ * Adds a work limit to `budget`: a search gives up after polling the budget `maxPolls` times.
+ * Searches poll their budget every few hundred steps.
+ */
 export function withPollLimit(budget: Budget, maxPolls: number): Budget {
   let remaining = maxPolls;
   return { ...budget, workLimitReached: () => --remaining < 0 || budget.workLimitReached?.() === true };
 }
 
-/** Whether a search has reached its time or work limit and must give up. Called every few hundred steps. */
+/**
+ * Whether a search has reached its time or work limit and must give up. Called every few hundred
+ * steps.
+ */
 export function isBudgetExhausted(budget: Budget): boolean {
   return budget.workLimitReached?.() === true || budget.deadlineReached();
 }

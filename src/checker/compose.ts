@@ -15,8 +15,9 @@ import {
 export type Checker = (history: readonly Operation[]) => CheckerResult;
 
 /**
- * Combines several checkers into one. The verdict is false if any checker's verdict is false, and otherwise unknown if any is unknown. `stats` holds
- * each checker's result by name. A checker that throws counts as `unknown`.
+ * Combines several checkers into one. The verdict is false if any checker's verdict is false, and
+ * otherwise unknown if any is unknown. `stats` holds each checker's result by name. A checker that
+ * throws counts as `unknown`.
  */
 export function compose(checkers: Readonly<Record<string, Checker>>): Checker {
   return (history) => {
@@ -45,12 +46,14 @@ function withoutAnomalies({ valid, reason, stats }: CheckerResult): Readonly<Rec
 }
 
 /**
- * Runs a checker and returns its result, or `unknown` if it throws. Only a UsageError is rethrown, because malformed input has its own exit status.
+ * Runs a checker and returns its result, or `unknown` if it throws. Only a UsageError is rethrown,
+ * because malformed input has its own exit status.
  */
 export function checkSafely(check: () => CheckerResult): CheckerResult {
   try {
     const result = check();
-    // A user's checker may be written in untyped JavaScript and accidentally return something other than a result, such as a promise.
+    // A user's checker may be written in untyped JavaScript and accidentally return something other
+    // than a result, such as a promise.
     const problem = validateResult(result);
     if (problem !== null) {
       throw new ChaosError('no-verdict', `the checker returned no verdict: ${problem}`);
@@ -65,7 +68,10 @@ export function checkSafely(check: () => CheckerResult): CheckerResult {
   }
 }
 
-/** Returns the source location where an error was thrown, such as ` at once.ts:31:20`, or an empty string if it is unknown. */
+/**
+ * Returns the source location where an error was thrown, such as ` at once.ts:31:20`, or an empty
+ * string if it is unknown.
+ */
 function errorLocation(thrown: unknown): string {
   const stack = thrown instanceof Error ? (thrown.stack ?? '') : '';
   const location = /^ +at .*?([^\s/\\()]+:\d+:\d+)\)?$/m.exec(stack)?.[1];
@@ -76,12 +82,14 @@ function errorLocation(thrown: unknown): string {
 const maxListedKeys = 10;
 
 /**
- * Creates a checker that runs `checker` on each key's operations separately. Operations without a key, such as nemesis operations, are included in
- * every key's history. A history without keys is checked as a whole. Anomalies name their key, and operations keep their original indices.
+ * Creates a checker that runs `checker` on each key's operations separately. Operations without a
+ * key, such as nemesis operations, are included in every key's history. A history without keys is
+ * checked as a whole. Anomalies name their key, and operations keep their original indices.
  *
- * The verdict is false if it is false for any key, and otherwise unknown if it is unknown for any key. There is one exception: an `unknown` verdict
- * is ignored for a key with no acknowledged writes, because such a key cannot have lost anything. If all keys are like that, the verdict stays
- * unknown.
+ * The verdict is false if it is false for any key, and otherwise unknown if it is unknown for any
+ * key. There is one exception: an `unknown` verdict is ignored for a key with no acknowledged
+ * writes, because such a key cannot have lost anything. If all keys are like that, the verdict
+ * stays unknown.
  */
 export function independently(checker: Checker): Checker {
   return (history) => {
@@ -135,7 +143,8 @@ function mergeKeyResults(all: readonly KeyResult[], idleKeys: ReadonlySet<Key>):
   const withValidity = (validity: Validity) => all.filter(([, result]) => result.valid === validity);
   const valid = mergeValidity((ignoredCount === 0 ? all : relevant).map(([, result]) => result.valid));
   const statOf = ([, { stats }]: KeyResult, name: string): number => Number(stats?.[name] ?? 0);
-  // The summary quotes the key whose replicas converged last, because the whole history has converged only once that key has.
+  // The summary quotes the key whose replicas converged last, because the whole history has
+  // converged only once that key has.
   const [first] = withValidity(valid).sort((a, b) => statOf(b, 'convergedAfterNs') - statOf(a, 'convergedAfterNs'));
   const missing = all.reduce((sum, entry) => sum + statOf(entry, 'missing'), 0);
   const findings = new AnomalyCollector();

@@ -10,13 +10,22 @@ export interface ClientCall {
   readonly key: string | number | undefined;
   /** The argument that the workload passed to the call. */
   readonly input: unknown;
-  /** The value returned by the client's method. Undefined if the method returned nothing or did not succeed. */
+  /**
+   * The value returned by the client's method. Undefined if the method returned nothing or did not
+   * succeed.
+   */
   readonly output: unknown;
-  /** `failed` means that the call definitely had no effect. `unknown` means that it may have taken effect, or may still do so. */
+  /**
+   * `failed` means that the call definitely had no effect. `unknown` means that it may have taken
+   * effect, or may still do so.
+   */
   readonly outcome: 'ok' | 'failed' | 'unknown';
   readonly client: number | string;
   readonly node: string | undefined;
-  /** The call's start and end times, in milliseconds since the start of the run. `endMs` is Infinity if the call never completed. */
+  /**
+   * The call's start and end times, in milliseconds since the start of the run. `endMs` is Infinity
+   * if the call never completed.
+   */
   readonly startMs: number;
   readonly endMs: number;
 }
@@ -31,8 +40,9 @@ export interface InvariantViolation {
 }
 
 /**
- * Creates a checker from a function that expresses one of the tested system's guarantees. `findViolations` receives all client calls, sorted by start time,
- * and returns any violations. The verdict is `unknown` if no call succeeded.
+ * Creates a checker from a function that expresses one of the tested system's guarantees.
+ * `findViolations` receives all client calls, sorted by start time, and returns any violations. The
+ * verdict is `unknown` if no call succeeded.
  */
 export function defineInvariant(
   findViolations: (calls: readonly ClientCall[]) => readonly InvariantViolation[],

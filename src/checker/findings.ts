@@ -7,8 +7,9 @@ import type { Anomaly, AnomalyCollector, FaultRecord, Finding } from './verdict.
 const livenessRules = ['stalled', 'stuck-request', 'spurious-election', 'spurious-error'];
 
 /**
- * Kinds of anomalies that are views of one defect, each list beginning with the kind that best explains the rest. A kind that is not listed, such as that
- * of a user's invariant, is a family of its own.
+ * Kinds of anomalies that are views of one defect, each list beginning with the kind that best
+ * explains the rest. A kind that is not listed, such as that of a user's invariant, is a family of
+ * its own.
  */
 const families: Readonly<Record<string, readonly string[]>> = {
   loss: ['not-resumed', 'lost', 'vanished'],
@@ -48,7 +49,10 @@ const consequences: Readonly<Record<string, readonly string[]>> = {
   crash: ['liveness'],
 };
 
-/** A consequence may be marked this long before its cause, because the operations that show the two are concurrent. */
+/**
+ * A consequence may be marked this long before its cause, because the operations that show the two
+ * are concurrent.
+ */
 const concurrencyNs = 1e9;
 
 /** The rest of a title after its count, for one anomaly and for several. */
@@ -83,8 +87,9 @@ const titles: Readonly<Record<string, readonly [one: string, several: string]>> 
 };
 
 /**
- * Groups a run's anomalies by cause. `listed` is `Results.anomalies`, and `all` also knows the unlisted ones. A history cannot prove that two
- * anomalies have one cause, so only kinds that are known to go together are grouped, and `related` keeps their counts.
+ * Groups a run's anomalies by cause. `listed` is `Results.anomalies`, and `all` also knows the
+ * unlisted ones. A history cannot prove that two anomalies have one cause, so only kinds that are
+ * known to go together are grouped, and `related` keeps their counts.
  */
 export function groupFindings(
   listed: readonly Anomaly[],
@@ -103,11 +108,13 @@ export function groupFindings(
       ? [...operations, overview.times.length - 1]
       : operations;
   return groupKinds(all.kinds, timesOf).map(([kind = '', ...others]) => {
-    // Each transaction anomaly is a wrong result of its own, rather than another view of the same one.
+    // Each transaction anomaly is a wrong result of its own, rather than another view of the same
+    // one.
     const counted = [kind, ...others.filter((other) => isIsolation(kind) && isIsolation(other))];
     const count = counted.reduce((sum, each) => sum + all.count(each), 0);
     const total = counted.length === 1 ? '' : `, among ${formatCount(count)} transaction anomalies`;
-    // A later fault can lose or repeat an earlier write, so the whole proof must precede the faults. That of a stale read ends with its mark.
+    // A later fault can lose or repeat an earlier write, so the whole proof must precede the
+    // faults. That of a stale read ends with its mark.
     const proofs = indicesOf(counted).map((index) => proofOf(listed[index]!));
     if (kind === 'stale-read') {
       proofs.push(...all.marks(kind).map((mark) => [mark]));
@@ -130,7 +137,10 @@ export function groupFindings(
   });
 }
 
-/** Returns the kinds of each finding, with the kind that names it first. Findings keep the order of their checkers, but liveness is last. */
+/**
+ * Returns the kinds of each finding, with the kind that names it first. Findings keep the order of
+ * their checkers, but liveness is last.
+ */
 function groupKinds(kinds: readonly string[], timesOf: (kind: string) => readonly number[]): string[][] {
   const groups = new Map<string, string[]>();
   for (const kind of kinds) {
@@ -200,7 +210,10 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
   return plural(count, ...(title ?? ([`${kind} anomaly`, `${kind} anomalies`] as const)));
 }
 
-/** Names the other kinds of anomalies in a finding, such as `6 split-brain, 390 realtime`. Returns null if there are none. */
+/**
+ * Names the other kinds of anomalies in a finding, such as `6 split-brain, 390 realtime`. Returns
+ * null if there are none.
+ */
 export function describeRelated({ related }: Finding): string | null {
   if (related === undefined) {
     return null;

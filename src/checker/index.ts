@@ -1,6 +1,7 @@
 /**
- * `raft-chaos/checker` checks histories from any source. A history is an array of operations, such as the one `JsonlParser` reads from a
- * `history.jsonl` file. A checker is a pure function of a history.
+ * `raft-chaos/checker` checks histories from any source. A history is an array of operations, such
+ * as the one `JsonlParser` reads from a `history.jsonl` file. A checker is a pure function of a
+ * history.
  */
 export { ChaosError, UsageError } from '../base/errors.ts';
 export { EdnHistoryParser, JsonHistoryParser } from '../history/formats/edn-history.ts';

@@ -7,23 +7,30 @@ import { longWaitNs, type RequestTimes } from './health/outages.ts';
 import { isUnsent } from './health/unsent.ts';
 import type { FaultRecord, HistoryStats, OutcomeCounts } from './verdict.ts';
 
-/** The names of operations that a node serves locally, without contacting other nodes. Their success says nothing about the system as a whole. */
+/**
+ * The names of operations that a node serves locally, without contacting other nodes. Their success
+ * says nothing about the system as a whole.
+ */
 const localOperations: ReadonlySet<string> = new Set(['deliveries']);
 
 /**
- * The names of operations that add something durable, such as an element or a message. An acknowledged addition that later goes missing is `lost`.
+ * The names of operations that add something durable, such as an element or a message. An
+ * acknowledged addition that later goes missing is `lost`.
  */
 const additiveOperations: readonly unknown[] = ['add', 'enqueue', 'broadcast', 'request', 'send', 'write'];
 
 /**
- * Error codes that a working system uses to report a normal result, such as an empty queue. An operation that fails with any other error counts as
- * refused.
+ * Error codes that a working system uses to report a normal result, such as an empty queue. An
+ * operation that fails with any other error counts as refused.
  */
 const normalResultCodes: readonly string[] = ['cas-mismatch', 'held', 'empty'];
 
 /** An operation that had no effect, according to its client. */
 interface Refusal {
-  /** The operation's name in messages, based on its history index: for example, `T417` for a transaction and `Operation #417` for anything else. */
+  /**
+   * The operation's name in messages, based on its history index: for example, `T417` for a
+   * transaction and `Operation #417` for anything else.
+   */
   readonly name: string;
   readonly node: string | undefined;
   readonly error: OperationError;
@@ -34,7 +41,10 @@ export function isLocal({ f }: Pick<Operation, 'f'>): boolean {
   return localOperations.has(f);
 }
 
-/** Whether a failure is the answer of a working system. Other tools record a held lock or an empty queue as a failure without an error. */
+/**
+ * Whether a failure is the answer of a working system. Other tools record a held lock or an empty
+ * queue as a failure without an error.
+ */
 function isNormalResult({ f, error }: Operation): boolean {
   return error ? [...normalResultCodes, 'declined'].includes(error.code) : ['acquire', 'dequeue', 'cas'].includes(f);
 }
@@ -56,23 +66,30 @@ interface SuccessTally {
 }
 
 /**
- * A summary of a history that is needed whichever checkers run: its faults, its operation counts, and whether operations succeeded before the faults
- * were healed. Consumes the history one operation at a time, and retains only the nemesis operations and timestamps.
+ * A summary of a history that is needed whichever checkers run: its faults, its operation counts,
+ * and whether operations succeeded before the faults were healed. Consumes the history one
+ * operation at a time, and retains only the nemesis operations and timestamps.
  */
 export class Overview {
   /**
-   * The number of operations that put the system to the test: those sent before the final healing of all faults. Operations that a node serves
-   * without contacting other nodes are not counted.
+   * The number of operations that put the system to the test: those sent before the final healing
+   * of all faults. Operations that a node serves without contacting other nodes are not counted.
    */
   attempted = 0;
   /**
-   * How many of the `attempted` operations succeeded. This includes operations that completed only after all faults were healed, for example after
-   * waiting for a lock.
+   * How many of the `attempted` operations succeeded. This includes operations that completed only
+   * after all faults were healed, for example after waiting for a lock.
    */
   succeeded = 0;
-  /** How many operations a working system declined, such as failed compare-and-sets, by operation name. */
+  /**
+   * How many operations a working system declined, such as failed compare-and-sets, by operation
+   * name.
+   */
   readonly declined = new Map<string, number>();
-  /** Whether any operation that involves several nodes completed successfully before the final healing of all faults. */
+  /**
+   * Whether any operation that involves several nodes completed successfully before the final
+   * healing of all faults.
+   */
   hasSucceededBeforeHeal = false;
   /** See `HistoryStats.acknowledged`. */
   acknowledged = 0;
@@ -80,7 +97,10 @@ export class Overview {
   readonly times: number[] = [];
   readonly requests: RequestTimes = { began: [], ended: [], served: [], unserved: [] };
   readonly #latenciesNs: number[] = [];
-  /** The timestamps of the first and the last client event before the final recovery, and the successes between them. */
+  /**
+   * The timestamps of the first and the last client event before the final recovery, and the
+   * successes between them.
+   */
   #clientsFromNs: number | undefined;
   #clientsToNs: number | undefined;
   #okUnderLoad = 0;
@@ -94,16 +114,21 @@ export class Overview {
   /** The kinds of all active faults. A kind may appear more than once. */
   readonly #activeFaults: string[] = [];
   /**
-   * For each process, the success counters of the fault kinds that were active when its current operation began. They are updated when the operation
-   * completes.
+   * For each process, the success counters of the fault kinds that were active when its current
+   * operation began. They are updated when the operation completes.
    */
   readonly #pendingTallies = new Map<Operation['process'], readonly SuccessTally[]>();
   #completed = 0;
-  /** The index of the operation that marks all faults as healed. Infinity until that operation has been read. */
+  /**
+   * The index of the operation that marks all faults as healed. Infinity until that operation has
+   * been read.
+   */
   #healedIndex = Number.POSITIVE_INFINITY;
   /** Whether the final restart has begun. Every system is down then, so that is no outage. */
   #hasRestarted = false;
-  /** The last timestamp in the history, in nanoseconds, or null if the history has no timestamps. */
+  /**
+   * The last timestamp in the history, in nanoseconds, or null if the history has no timestamps.
+   */
   endTime: number | null = null;
   /** The first timestamp in the history, in nanoseconds. */
   startTime: number | undefined;
@@ -256,13 +281,19 @@ export class Overview {
     };
   }
 
-  /** Says which operations `attempted` counts, as a phrase to follow their number. Empty if it counts all. */
+  /**
+   * Says which operations `attempted` counts, as a phrase to follow their number. Empty if it
+   * counts all.
+   */
   describeAttempted(): string {
     const isAll = [...this.byFunction.values()].reduce((sum, n) => sum + n.ok + n.fail + n.info, 0) === this.attempted;
     return isAll ? '' : ' sent under load';
   }
 
-  /** Explains why the history cannot be checked. Returns null if at least one client operation completed. */
+  /**
+   * Explains why the history cannot be checked. Returns null if at least one client operation
+   * completed.
+   */
   emptyReason(): string | null {
     if (this.#completed > 0) {
       return null;

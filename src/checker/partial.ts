@@ -4,11 +4,12 @@ import { wasRejected } from './linearizability/model.ts';
 import { stringify, swapNumericType } from './linearizability/values.ts';
 
 /**
- * Prepares a history excerpt for checking when its beginning is missing. Removes results that contain values not written within the excerpt. There is
- * no way to tell whether such values are wrong or simply predate the excerpt.
+ * Prepares a history excerpt for checking when its beginning is missing. Removes results that
+ * contain values not written within the excerpt. There is no way to tell whether such values are
+ * wrong or simply predate the excerpt.
  *
- * This only weakens the checks, so it never makes a correct system look invalid. In the result, `changedCount` is the number of operations that were
- * changed.
+ * This only weakens the checks, so it never makes a correct system look invalid. In the result,
+ * `changedCount` is the number of operations that were changed.
  */
 export function dropPreexistingValues(history: readonly Operation[]): {
   readonly operations: readonly Operation[];
@@ -34,9 +35,10 @@ export function dropPreexistingValues(history: readonly Operation[]): {
 const preexistingHint = 'If the value predates the history, use --initial, or --partial if the file is an excerpt.';
 
 /**
- * Returns a hint for an anomaly in which a read returned a value that was never written. The hint suggests one of two causes: the value was written
- * with another type (5 versus "5"), or it was already there before the history began. `indices` are the anomaly's operations. Returns an empty string
- * if every value that they read was written.
+ * Returns a hint for an anomaly in which a read returned a value that was never written. The hint
+ * suggests one of two causes: the value was written with another type (5 versus "5"), or it was
+ * already there before the history began. `indices` are the anomaly's operations. Returns an empty
+ * string if every value that they read was written.
  */
 export function describeValueOrigin(history: readonly Operation[], indices: readonly number[]): string {
   const written = writtenValueIds(clientPairs(history));
@@ -91,8 +93,9 @@ function microOps(value: unknown): readonly MicroOp[] {
 }
 
 /**
- * Rewrites a call so that it no longer depends on a value written before the history began. For example, such a value is removed from a read's
- * result, and a successful cas that expected it becomes a plain write. Returns the replacement operations, or an empty list if the call needs no
+ * Rewrites a call so that it no longer depends on a value written before the history began. For
+ * example, such a value is removed from a read's result, and a successful cas that expected it
+ * becomes a plain write. Returns the replacement operations, or an empty list if the call needs no
  * change.
  */
 function rewriteCall(
@@ -112,8 +115,8 @@ function rewriteCall(
   } as const;
   if (f === 'cas') {
     const [from, to] = invocation.value as readonly unknown[];
-    // The excerpt does not show the initial value. A failed cas that expected nil, or a value from before the excerpt, therefore proves nothing and
-    // is ignored.
+    // The excerpt does not show the initial value. A failed cas that expected nil, or a value from
+    // before the excerpt, therefore proves nothing and is ignored.
     if (completion.type === 'fail' || wasRejected(pair)) {
       return isMissing(from) || isPreexisting(key, from) ? [ignored] : [];
     }

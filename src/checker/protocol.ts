@@ -6,39 +6,49 @@ import { type Anomaly, type CheckerResult, formatList, pluralize } from './verdi
  * A Raft invariant that spans several nodes, or one node across a restart:
  * - `election-safety`: each term has at most one leader.
  * - `one-vote`: a node votes for at most one candidate per term.
- * - `election-restriction`: a node never votes for a candidate whose log is less up-to-date than its own.
+ * - `election-restriction`: a node never votes for a candidate whose log is less up-to-date than
+ *   its own.
  * - `vote-majority`: a majority of nodes have persisted their votes for a leader.
  * - `leader-append-only`: a leader never removes entries from its own log.
  * - `leader-completeness`: a leader has every entry that was committed in earlier terms.
- * - `log-matching`: logs that share an entry are identical up to that entry, and a follower only removes entries that conflict with its leader's.
+ * - `log-matching`: logs that share an entry are identical up to that entry, and a follower only
+ *   removes entries that conflict with its leader's.
  * - `commit-majority`: every committed entry is stored on a majority.
  * - `commit-term`: a leader counts replicas only for entries from its own term.
  * - `state-machine-safety`: all nodes commit the same entry at each index, and never lose it.
  * - `follower-progress`: a follower has stored every entry that its leader believes it has.
  * - `durable-vote` and `durable-log`: a node's persisted state survives a restart.
- * - `snapshot`: a snapshot records the term and the members as of its last entry, and all its pieces come from one node.
- * - `current-term`: a node adopts a later term when it sees one, and a message from an earlier term changes nothing.
- * - `election-timer`: a leader's message restarts the timer, a refused vote does not, and a voter stands for election when it fires.
+ * - `snapshot`: a snapshot records the term and the members as of its last entry, and all its
+ *   pieces come from one node.
+ * - `current-term`: a node adopts a later term when it sees one, and a message from an earlier term
+ *   changes nothing.
+ * - `election-timer`: a leader's message restarts the timer, a refused vote does not, and a voter
+ *   stands for election when it fires.
  * - `one-change`: a leader appends a configuration only after the previous one is committed.
  * - `spurious-rejection`: a node never rejects a vote request or entries without cause.
  *
  * Or an invariant about what the nodes' callers observe:
  * - `fresh-read`: a read observes everything that was committed on any node when the read began.
- * - `current-leader`: a leader serves a read only if it was still leader when the read began, and two leaders never hold leases at the same time.
+ * - `current-leader`: a leader serves a read only if it was still leader when the read began, and
+ *   two leaders never hold leases at the same time.
  * - `same-delivery`: all nodes deliver the same number of messages up to any given entry.
  * - `delivered-once`: a message sent in a session is delivered only once.
- * - `premature-ack`: an acknowledged message is delivered, and a message whose broadcast definitely failed is not.
- * - `application`: a node only discards messages that its application has saved, and stops if saving fails.
+ * - `premature-ack`: an acknowledged message is delivered, and a message whose broadcast definitely
+ *   failed is not.
+ * - `application`: a node only discards messages that its application has saved, and stops if
+ *   saving fails.
  * - `stuck-request`: no caller waits for a response that will never arrive.
- * - `spurious-election`: no leader is deposed, and no follower times out, while a majority is healthy and connected.
- * - `spurious-error`: a call fails or ends with an unknown outcome only if a fault or the request itself explains it.
+ * - `spurious-election`: no leader is deposed, and no follower times out, while a majority is
+ *   healthy and connected.
+ * - `spurious-error`: a call fails or ends with an unknown outcome only if a fault or the request
+ *   itself explains it.
  * - `stalled`: a node takes the steps that it can take, and healthy nodes make progress promptly.
  */
 export type ProtocolRule = (typeof protocolRules)[number];
 
 /**
- * The Raft invariants about the nodes' internal state, as opposed to what their callers observe. A violation of one may be the root cause of a run's
- * other anomalies.
+ * The Raft invariants about the nodes' internal state, as opposed to what their callers observe. A
+ * violation of one may be the root cause of a run's other anomalies.
  */
 export const nodeRules = [
   'election-safety',
@@ -82,9 +92,11 @@ export function isProtocolRule(kind: string): kind is ProtocolRule {
 
 /**
  * Sorts anomalies so that the most informative one comes first:
- * 1. Violations of Raft's internal invariants, such as `election-safety`, because they cause the other anomalies.
+ * 1. Violations of Raft's internal invariants, such as `election-safety`, because they cause the
+ *    other anomalies.
  * 2. Anomalies found in the clients' history, such as `lost`.
- * 3. Violations of invariants about the Raft library's API, such as `fresh-read`, which are harder to follow than the clients' history.
+ * 3. Violations of invariants about the Raft library's API, such as `fresh-read`, which are harder
+ *    to follow than the clients' history.
  */
 export function sortRootCausesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
   const rank = ({ kind }: Anomaly): number => {
@@ -96,7 +108,10 @@ export function sortRootCausesFirst(anomalies: readonly Anomaly[]): readonly Ano
   return anomalies.toSorted((a, b) => rank(a) - rank(b));
 }
 
-/** The value of the `broken-rule` nemesis operation, which records the first step in which a node violated an invariant. */
+/**
+ * The value of the `broken-rule` nemesis operation, which records the first step in which a node
+ * violated an invariant.
+ */
 export interface RuleViolation {
   readonly rule: ProtocolRule;
   /** The nodes involved, beginning with the one that took the step. */
@@ -105,17 +120,29 @@ export interface RuleViolation {
   /** The index and term of the relevant log entry, if any. */
   readonly entry?: number;
   readonly term?: number;
-  /** The time of the step, in nanoseconds since the start of the run. Only set if the violation was found after the run. */
+  /**
+   * The time of the step, in nanoseconds since the start of the run. Only set if the violation was
+   * found after the run.
+   */
   readonly timeNs?: number;
 }
 
-/** The value of the `node-traces` nemesis operation, which lists the nodes whose traces were checked for invariant violations after the run. */
+/**
+ * The value of the `node-traces` nemesis operation, which lists the nodes whose traces were checked
+ * for invariant violations after the run.
+ */
 export interface CheckedTraces {
   readonly nodes: readonly string[];
   readonly lines: number;
-  /** The nodes whose traces have missing parts. Such a node's steps are not checked from the missing part until its next restart. */
+  /**
+   * The nodes whose traces have missing parts. Such a node's steps are not checked from the missing
+   * part until its next restart.
+   */
   readonly incomplete: readonly string[];
-  /** Only for traces that may be partial: the events that each rule lacked, and why traces were unusable. */
+  /**
+   * Only for traces that may be partial: the events that each rule lacked, and why traces were
+   * unusable.
+   */
   readonly missingEvents?: Readonly<Record<string, readonly string[]>>;
   readonly problems?: readonly string[];
 }
@@ -147,7 +174,10 @@ function describeTraces({ nodes, incomplete, missingEvents }: CheckedTraces): st
   return `the traces of ${pluralize(nodes.length, 'node')} show no violation of ${rules}${incomplete.length === 0 ? '' : gaps}`;
 }
 
-/** Says which invariants held in the nodes' responses to status requests. Returns null if none were checked. */
+/**
+ * Says which invariants held in the nodes' responses to status requests. Returns null if none were
+ * checked.
+ */
 export function describeStatusRules(history: readonly Operation[]): string | null {
   const checked = reportedRoles(history).filter(({ term, commitIndex }) => term !== null && commitIndex !== undefined);
   if (checked.length === 0) {
@@ -177,14 +207,17 @@ function reportedRoles(history: readonly Operation[]): NodeRole[] {
   return nemesisEvents(history, 'node-role').map(({ value }) => value as NodeRole);
 }
 
-/** Returns the record of which nodes' traces were checked for Raft invariant violations, or undefined if none were. */
+/**
+ * Returns the record of which nodes' traces were checked for Raft invariant violations, or
+ * undefined if none were.
+ */
 export function checkedTraces(history: readonly Operation[]): CheckedTraces | undefined {
   return nemesisEvents(history, 'node-traces').at(-1)?.value as CheckedTraces | undefined;
 }
 
 /**
- * Checks that each term has at most one leader, and that this leader is elected only once. `earlier` is the node already elected in this term, if
- * any.
+ * Checks that each term has at most one leader, and that this leader is elected only once.
+ * `earlier` is the node already elected in this term, if any.
  */
 export function checkElectionSafety(node: string, term: number, earlier: string | undefined): RuleViolation | null {
   if (earlier === undefined) {

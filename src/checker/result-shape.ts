@@ -45,7 +45,10 @@ export function validateResult(result: unknown): string | null {
   return null;
 }
 
-/** Describes the first structural error in an anomaly, or returns null if there is none. `path` identifies the anomaly's location in the result. */
+/**
+ * Describes the first structural error in an anomaly, or returns null if there is none. `path`
+ * identifies the anomaly's location in the result.
+ */
 export function validateAnomaly(anomaly: unknown, path = 'the anomaly'): string | null {
   return validateShape(anomaly, anomalyShape, path);
 }

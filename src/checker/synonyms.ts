@@ -1,7 +1,10 @@
 import { closestMatch } from '../base/errors.ts';
 import { ownValue } from '../base/value-checks.ts';
 
-/** Maps operation names that are common in other programs to their equivalents in this package, most likely first. */
+/**
+ * Maps operation names that are common in other programs to their equivalents in this package, most
+ * likely first.
+ */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   lock: ['acquire'],
   unlock: ['release'],
@@ -44,7 +47,10 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   'compare-and-swap': ['cas'],
 };
 
-/** Returns the name in `known` that the user probably meant by `f`, or null if there is no likely match. */
+/**
+ * Returns the name in `known` that the user probably meant by `f`, or null if there is no likely
+ * match.
+ */
 function suggestName(f: string, known: readonly string[]): string | null {
   const name = f.replace(/(?<=[a-z])(?=[A-Z])|_/g, '-').toLowerCase();
   if (known.includes(name)) {
@@ -53,7 +59,10 @@ function suggestName(f: string, known: readonly string[]): string | null {
   return ownValue(synonyms, name)?.find((other) => known.includes(other)) ?? closestMatch(name, known);
 }
 
-/** Returns a "Did you mean" hint with a renaming that would make every operation recognized, or an empty string if there is no such renaming. */
+/**
+ * Returns a "Did you mean" hint with a renaming that would make every operation recognized, or an
+ * empty string if there is no such renaming.
+ */
 export function suggestRenaming(functions: readonly string[], known: readonly string[]): string {
   const unknownNames = functions.filter((f) => !known.includes(f));
   const renamed = unknownNames.map((f) => ({ f, suggestion: suggestName(f, known) }));

@@ -18,27 +18,35 @@ import {
 import { validatedCalls } from './vocabulary.ts';
 
 /**
- * Checks total-order broadcast, based on the acknowledgements that clients received and the messages that nodes delivered. The guarantees are listed
- * below, each with the anomaly that is reported if it is violated:
- * - Total order: no two nodes, or two boots of one node, deliver different messages at the same position (`split-brain`) or deliver two messages in
- *   different orders (`reordered`). Each node delivers a message at most once (`duplicated`) and leaves no gaps (`gap`).
- * - Integrity: nodes only deliver messages that were previously broadcast (`phantom`) and whose broadcast did not fail (`failed-but-delivered`). An
- *   acknowledgement names the correct message and the position at which it is delivered (`wrong-ack`).
+ * Checks total-order broadcast, based on the acknowledgements that clients received and the
+ * messages that nodes delivered. The guarantees are listed below, each with the anomaly that is
+ * reported if it is violated:
+ * - Total order: no two nodes, or two boots of one node, deliver different messages at the same
+ *   position (`split-brain`) or deliver two messages in different orders (`reordered`). Each node
+ *   delivers a message at most once (`duplicated`) and leaves no gaps (`gap`).
+ * - Integrity: nodes only deliver messages that were previously broadcast (`phantom`) and whose
+ *   broadcast did not fail (`failed-but-delivered`). An acknowledgement names the correct message
+ *   and the position at which it is delivered (`wrong-ack`).
  * - Durability: every node delivers every acknowledged message (`lost`).
- * - Real-time order: a message that was acknowledged or delivered before another broadcast began is ordered before that broadcast (`realtime`).
+ * - Real-time order: a message that was acknowledged or delivered before another broadcast began is
+ *   ordered before that broadcast (`realtime`).
  *
- * Clients learn what a node has delivered by reading its log. A client marks a read as *final* to guarantee that the node had time to catch up and
- * that the response is complete. An acknowledged message is lost on a node in two cases:
+ * Clients learn what a node has delivered by reading its log. A client marks a read as *final* to
+ * guarantee that the node had time to catch up and that the response is complete. An acknowledged
+ * message is lost on a node in two cases:
  * - The node delivered a different message at its position.
- * - A final read began after the acknowledgement, but the log that it returned ends before that position.
+ * - A final read began after the acknowledgement, but the log that it returned ends before that
+ *   position.
  *
- * If only non-final reads end before that position, the node may just be lagging. The message cannot be checked, so the verdict is `unknown` unless
- * there is an anomaly.
+ * If only non-final reads end before that position, the node may just be lagging. The message
+ * cannot be checked, so the verdict is `unknown` unless there is an anomaly.
  *
- * Nodes are not required to deliver messages that they received in a snapshot, and nodes that have left the cluster are not required to deliver
- * anything (see `observe`). A message that clients retry until it is acknowledged counts as a single broadcast (see `checkWithRetries`).
+ * Nodes are not required to deliver messages that they received in a snapshot, and nodes that have
+ * left the cluster are not required to deliver anything (see `observe`). A message that clients
+ * retry until it is acknowledged counts as a single broadcast (see `checkWithRetries`).
  *
- * Runs in linear time. Throws a `bad-history` UsageError if the operations are malformed for this workload.
+ * Runs in linear time. Throws a `bad-history` UsageError if the operations are malformed for this
+ * workload.
  */
 export function checkTotalOrder(history: readonly Operation[]): CheckerResult {
   return history.some(({ f }) => f === 'send') ? checkWithRetries(history) : checkBroadcasts(history);
@@ -105,8 +113,9 @@ function computeStats({ broadcasts, acks, reads, nodes }: Observations, acknowle
 }
 
 /**
- * Checks a history in which clients retry each message until it is acknowledged. Each attempt is a `send` operation with the value `{message}`. A
- * message's attempts are merged into one broadcast that lasts from the first attempt to the successful one. The merged history is then checked as
+ * Checks a history in which clients retry each message until it is acknowledged. Each attempt is a
+ * `send` operation with the value `{message}`. A message's attempts are merged into one broadcast
+ * that lasts from the first attempt to the successful one. The merged history is then checked as
  * usual. An anomaly about a message cites all of its attempts.
  */
 function checkWithRetries(history: readonly Operation[]): CheckerResult {
@@ -157,8 +166,8 @@ function mergeAttempts(
 }
 
 /**
- * Returns a single completion that represents all attempts to send a message. It is a failure only if every attempt definitely failed. Returns null
- * if the outcome is unknown.
+ * Returns a single completion that represents all attempts to send a message. It is a failure only
+ * if every attempt definitely failed. Returns null if the outcome is unknown.
  */
 function outcomeOf(attempts: readonly Pair[]): Operation | null {
   const ends = attempts.map(({ completion }) => completion);

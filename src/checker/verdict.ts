@@ -1,6 +1,9 @@
 import { addToList } from '../base/multimap.ts';
 
-/** A verdict: true if everything was checked and found valid, false if there is an anomaly, and `unknown` otherwise. */
+/**
+ * A verdict: true if everything was checked and found valid, false if there is an anomaly, and
+ * `unknown` otherwise.
+ */
 export type Validity = true | false | 'unknown';
 
 /** A violation of a guarantee made by the system under test. */
@@ -10,11 +13,14 @@ export interface Anomaly {
   /** A one-sentence description for readers who know the system but not the checker. */
   readonly sentence: string;
   /**
-   * The history indices of the operations that prove the anomaly. The `fail` completion of an operation is listed only if the anomaly is that the
-   * operation took effect despite failing.
+   * The history indices of the operations that prove the anomaly. The `fail` completion of an
+   * operation is listed only if the anomaly is that the operation took effect despite failing.
    */
   readonly operations: readonly number[];
-  /** The line numbers of `operations` in the history file. Absent if the history was not read from a file. */
+  /**
+   * The line numbers of `operations` in the history file. Absent if the history was not read from a
+   * file.
+   */
   readonly lines?: readonly number[];
   /** The nodes that exhibit the anomaly, if it is specific to certain nodes. */
   readonly nodes?: readonly string[];
@@ -24,16 +30,23 @@ export interface Anomaly {
 
 export interface CheckerResult {
   readonly valid: Validity;
-  /** One sentence that explains why the verdict is invalid or unknown, or what a valid verdict proves. */
+  /**
+   * One sentence that explains why the verdict is invalid or unknown, or what a valid verdict
+   * proves.
+   */
   readonly reason: string;
   readonly anomalies: readonly Anomaly[];
-  /** Set if the run gave the check nothing to test. The verdict stays valid, but the check does not count as passed. */
+  /**
+   * Set if the run gave the check nothing to test. The verdict stays valid, but the check does not
+   * count as passed.
+   */
   readonly untested?: boolean;
   /** The number of additional anomalies omitted from the list, by kind. */
   readonly unlisted?: Readonly<Record<string, number>>;
   /**
-   * For each kind, the operation at which each of its anomalies is marked on a timeline, the listed ones first. By default, a listed anomaly is marked
-   * at its last operation. `results.json` has these in `findings` only.
+   * For each kind, the operation at which each of its anomalies is marked on a timeline, the listed
+   * ones first. By default, a listed anomaly is marked at its last operation. `results.json` has
+   * these in `findings` only.
    */
   readonly marks?: Readonly<Record<string, readonly number[]>>;
   /** Counts and other facts for the report. */
@@ -56,25 +69,34 @@ export interface FaultRecord {
   /** A human-readable description of the fault, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
   /**
-   * The start and end of injection, followed by the start and end of healing, in nanoseconds since the start of the run. The last two are absent if
-   * the fault was never healed.
+   * The start and end of injection, followed by the start and end of healing, in nanoseconds since
+   * the start of the run. The last two are absent if the fault was never healed.
    */
   readonly startTime: number;
   readonly injectedTime?: number;
   readonly stopTime?: number;
   readonly endTime?: number;
   readonly effective: boolean;
-  /** Whether a majority of nodes remained functional throughout the fault. If so, the system is expected to make progress. */
+  /**
+   * Whether a majority of nodes remained functional throughout the fault. If so, the system is
+   * expected to make progress.
+   */
   readonly leavesQuorum: boolean;
   /** The nodes that the fault stopped or cut off from the largest group; absent if unknown. */
   readonly hit?: readonly string[];
-  /** The node that acted as the only bridge between the other nodes during the fault. Absent if there was no such node. */
+  /**
+   * The node that acted as the only bridge between the other nodes during the fault. Absent if
+   * there was no such node.
+   */
   readonly hub?: string;
   /** The leader when the fault began. Null if there was no leader, and absent if unknown. */
   readonly leader?: string | null;
   /** Number of nodes that served clients. */
   readonly nodeCount?: number;
-  /** The longest time between two results for clients that overlaps the fault. Absent if the history does not show one. */
+  /**
+   * The longest time between two results for clients that overlaps the fault. Absent if the history
+   * does not show one.
+   */
   readonly longestPauseNs?: number;
   /** Observations that prove the fault took effect, one sentence each. */
   readonly evidence: readonly string[];
@@ -86,28 +108,48 @@ export interface FaultRecord {
 export interface Finding {
   /** The kind of the anomaly that users notice, such as `lost`. */
   readonly kind: string;
-  /** A statement of what broke and how often, such as `196 of 2,595 acknowledged writes were lost`. */
+  /**
+   * A statement of what broke and how often, such as `196 of 2,595 acknowledged writes were lost`.
+   */
   readonly title: string;
-  /** The number of anomalies of that kind, listed or not. Of the related kinds, only transaction anomalies are counted too. */
+  /**
+   * The number of anomalies of that kind, listed or not. Of the related kinds, only transaction
+   * anomalies are counted too.
+   */
   readonly count: number;
-  /** The counts of the other kinds of anomalies that go with them: their consequences, and the violated invariant behind them. */
+  /**
+   * The counts of the other kinds of anomalies that go with them: their consequences, and the
+   * violated invariant behind them.
+   */
   readonly related?: Readonly<Record<string, number>>;
-  /** Indices into `Results.anomalies`: those of that kind, and then the related ones. The first is the best example. */
+  /**
+   * Indices into `Results.anomalies`: those of that kind, and then the related ones. The first is
+   * the best example.
+   */
   readonly anomalies: readonly number[];
   /**
-   * One history index for each of the `count` anomalies, the listed ones first: the operation at which a timeline marks it. An anomaly without
-   * operations, such as a line in a log, has none.
+   * One history index for each of the `count` anomalies, the listed ones first: the operation at
+   * which a timeline marks it. An anomaly without operations, such as a line in a log, has none.
    */
   readonly operations: readonly number[];
-  /** Indices into `Results.faults`: the effective faults that were active at any of those operations, or else just before. */
+  /**
+   * Indices into `Results.faults`: the effective faults that were active at any of those
+   * operations, or else just before.
+   */
   readonly faults: readonly number[];
-  /** If `faults` is empty: the effective faults between the first and the last operation of the best example, or else the last one before it. */
+  /**
+   * If `faults` is empty: the effective faults between the first and the last operation of the best
+   * example, or else the last one before it.
+   */
   readonly nearby?: { readonly when: 'between' | 'before'; readonly faults: readonly number[] } | undefined;
   /** Set if the run has faults, but one of the anomalies occurred before the first. */
   readonly precedesFaults?: boolean | undefined;
 }
 
-/** A period in which clients sent requests and almost none succeeded. Times are in nanoseconds since the start of the run. */
+/**
+ * A period in which clients sent requests and almost none succeeded. Times are in nanoseconds since
+ * the start of the run.
+ */
 export interface Outage {
   readonly fromNs: number;
   readonly toNs: number;
@@ -115,31 +157,48 @@ export interface Outage {
   readonly served: number;
   /** Whether service resumed at `toNs`. If not, the clients stopped sending requests. */
   readonly hasEnded: boolean;
-  /** Indices into `Results.faults`: the faults that overlap the period, or else those that ended just before it. */
+  /**
+   * Indices into `Results.faults`: the faults that overlap the period, or else those that ended
+   * just before it.
+   */
   readonly faults: readonly number[];
 }
 
-/** The numbers of operations by outcome. `info` means that the outcome is unknown, and includes operations that never completed. */
+/**
+ * The numbers of operations by outcome. `info` means that the outcome is unknown, and includes
+ * operations that never completed.
+ */
 export interface OutcomeCounts {
   ok: number;
   fail: number;
   info: number;
 }
 
-/** The figures of a history, which all outputs quote. An operation is a client's invocation together with its completion. */
+/**
+ * The figures of a history, which all outputs quote. An operation is a client's invocation together
+ * with its completion.
+ */
 export interface HistoryStats extends Readonly<OutcomeCounts> {
   /** All operations, including final reads: `ok + fail + info`. */
   readonly operations: number;
-  /** The writes, elements and messages in `ok` operations. A transaction counts once for each of its writes. */
+  /**
+   * The writes, elements and messages in `ok` operations. A transaction counts once for each of its
+   * writes.
+   */
   readonly acknowledged: number;
   /** `ok / operations`, or null without operations. */
   readonly okRate: number | null;
-  /** `ok` operations per second of load: from the first client event to the last before the final recovery. Null without timestamps. */
+  /**
+   * `ok` operations per second of load: from the first client event to the last before the final
+   * recovery. Null without timestamps.
+   */
   readonly throughput: number | null;
   /** The latencies of `ok` operations, by nearest rank. Null without timestamps. */
   readonly latencyNs: Readonly<Record<'p50' | 'p95' | 'p99' | 'max', number>> | null;
   readonly byFunction: Readonly<Record<string, Readonly<OutcomeCounts>>>;
-  /** For each kind of fault, how many requests were sent during it, and how many of them succeeded. */
+  /**
+   * For each kind of fault, how many requests were sent during it, and how many of them succeeded.
+   */
   readonly duringFaults: Readonly<Record<string, { readonly ok: number; readonly all: number }>>;
   /** The last timestamp of the history, or null if it has none. */
   readonly durationNs: number | null;
@@ -159,16 +218,23 @@ export interface Results {
   readonly findings: readonly Finding[];
   readonly faults: readonly FaultRecord[];
   readonly outages: readonly Outage[];
-  /** Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the cluster lacks. Absent for imported histories. */
+  /**
+   * Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the
+   * cluster lacks. Absent for imported histories.
+   */
   readonly warnings?: readonly string[];
   /** The kind of server that simulated each dependency with a choice, such as `db: pglite`. */
   readonly servers?: readonly string[];
-  /** The situations that the run did not reach, such as a snapshot, each with the way to reach it. */
+  /**
+   * The situations that the run did not reach, such as a snapshot, each with the way to reach it.
+   */
   readonly notTried?: readonly string[];
   readonly stats: HistoryStats;
 }
 
-/** Combines verdicts: false if any is false, otherwise unknown if any is unknown, otherwise true. */
+/**
+ * Combines verdicts: false if any is false, otherwise unknown if any is unknown, otherwise true.
+ */
 export function mergeValidity(parts: Iterable<Validity>): Validity {
   const all = new Set(parts);
   if (all.has(false)) {
@@ -210,7 +276,10 @@ export function asSentence(text: string): string {
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
 }
 
-/** Returns the last non-blank line of a node's output, without its timestamp or trailing period. Returns null if there is none. */
+/**
+ * Returns the last non-blank line of a node's output, without its timestamp or trailing period.
+ * Returns null if there is none.
+ */
 export function lastOutputLine(output: string): string | null {
   const line = output.split('\n').findLast((candidate) => candidate.trim() !== '');
   return line === undefined ? null : line.trim().replace(/^\d{4}-\d\d-\d\d[T ]\S+ |\.$/g, '');
@@ -225,8 +294,9 @@ export class AnomalyCollector {
   readonly #marks = new Map<string, number[]>();
 
   /**
-   * Adds an anomaly. `mark` is the index of the operation that went wrong, such as the acknowledgement of a lost write rather than the read that
-   * missed it much later. `describe` is called only if the anomaly is listed; without it, the anomaly is only counted.
+   * Adds an anomaly. `mark` is the index of the operation that went wrong, such as the
+   * acknowledgement of a lost write rather than the read that missed it much later. `describe` is
+   * called only if the anomaly is listed; without it, the anomaly is only counted.
    */
   add(kind: string, mark: number | undefined, describe?: () => Omit<Anomaly, 'kind'>): void {
     const count = this.count(kind) + 1;
@@ -239,7 +309,10 @@ export class AnomalyCollector {
     }
   }
 
-  /** Adds all anomalies from another checker's result, including those that it only counted and did not describe. */
+  /**
+   * Adds all anomalies from another checker's result, including those that it only counted and did
+   * not describe.
+   */
   addAll({ anomalies, unlisted = {}, marks }: Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks'>): void {
     for (const anomaly of anomalies) {
       this.add(anomaly.kind, marks ? undefined : anomaly.operations.at(-1), () => anomaly);
@@ -280,7 +353,10 @@ export class AnomalyCollector {
     return Object.fromEntries(this.#counts);
   }
 
-  /** Returns the listed anomalies and the per-kind counts of unlisted ones, in the shape that `CheckerResult` uses. */
+  /**
+   * Returns the listed anomalies and the per-kind counts of unlisted ones, in the shape that
+   * `CheckerResult` uses.
+   */
   result(): Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks'> {
     const unlisted = new Map<string, number>();
     for (const [kind, count] of this.#counts) {
@@ -296,7 +372,10 @@ export class AnomalyCollector {
     };
   }
 
-  /** Builds a checker's result. The verdict is false if there are any anomalies. Otherwise, `defaultVerdict` supplies the verdict and its reason. */
+  /**
+   * Builds a checker's result. The verdict is false if there are any anomalies. Otherwise,
+   * `defaultVerdict` supplies the verdict and its reason.
+   */
   verdict(
     stats: NonNullable<CheckerResult['stats']>,
     defaultVerdict: () => readonly [valid: true | 'unknown', reason: string],
@@ -314,7 +393,10 @@ export class AnomalyCollector {
   }
 }
 
-/** Sorts and deduplicates operation indices. Drops negative indices, which represent the time before the history began. */
+/**
+ * Sorts and deduplicates operation indices. Drops negative indices, which represent the time before
+ * the history began.
+ */
 export function sortedIndices(...indices: readonly number[]): number[] {
   return [...new Set(indices)].filter((index) => index >= 0).sort((a, b) => a - b);
 }

@@ -6,7 +6,10 @@ export interface Vocabulary {
   readonly name: string;
   /** Names of the operations. */
   readonly functions: readonly string[];
-  /** Whether the checker needs invocations, because it depends on which calls ended before others began. */
+  /**
+   * Whether the checker needs invocations, because it depends on which calls ended before others
+   * began.
+   */
   readonly needsInvocations: boolean;
 }
 
@@ -36,8 +39,10 @@ export class UnknownOperationError extends RejectedOperationError {
 }
 
 /**
- * Returns the client calls, sorted by invocation. An operation that the checker does not support causes an UnknownOperationError. It is never
- * skipped, because a verdict that ignores operations could be wrong. Throws a RejectedOperationError if the checker needs invocations and a call has none.
+ * Returns the client calls, sorted by invocation. An operation that the checker does not support
+ * causes an UnknownOperationError. It is never skipped, because a verdict that ignores operations
+ * could be wrong. Throws a RejectedOperationError if the checker needs invocations and a call has
+ * none.
  */
 export function validatedCalls(history: readonly Operation[], vocabulary: Vocabulary): Pair[] {
   const calls = clientPairs(history);
@@ -47,7 +52,10 @@ export function validatedCalls(history: readonly Operation[], vocabulary: Vocabu
   return calls;
 }
 
-/** Throws an UnknownOperationError if the call is not in the vocabulary, and a RejectedOperationError if a required invocation is missing. */
+/**
+ * Throws an UnknownOperationError if the call is not in the vocabulary, and a
+ * RejectedOperationError if a required invocation is missing.
+ */
 export function checkCall({ invocation }: Pair, vocabulary: Vocabulary): void {
   if (!vocabulary.functions.includes(invocation.f)) {
     throw new UnknownOperationError(invocation, vocabulary);

@@ -2,7 +2,10 @@ import type { Context } from '../api/progress.ts';
 import { progressPrinter } from './print-progress.ts';
 import { Terminal, withInterrupt } from './terminal.ts';
 
-/** Calls the API with signal handlers installed, and prints its progress and its result. Resolves to the exit status. */
+/**
+ * Calls the API with signal handlers installed, and prints its progress and its result. Resolves to
+ * the exit status.
+ */
 export async function callAndPrint<Result extends { readonly status: number }>(
   json: boolean | undefined,
   call: (context: Context) => Promise<Result>,

@@ -7,16 +7,18 @@ import { type Fields, isRecord, isTexts } from '../base/value-checks.ts';
 export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'] as const;
 
 /**
- * Generates the source of a system definition from a Compose file, with one node per service replica. The definition includes the project name, the
- * client port and the HTTP health check. It also marks the services that clients do not talk to, such as a database, as dependencies. Services with a
- * profile and one-shot services are skipped.
+ * Generates the source of a system definition from a Compose file, with one node per service
+ * replica. The definition includes the project name, the client port and the HTTP health check. It
+ * also marks the services that clients do not talk to, such as a database, as dependencies.
+ * Services with a profile and one-shot services are skipped.
  */
 export function generateSystemSource(path: string, source: string, environment: NodeJS.ProcessEnv): string {
   const { name, services } = parseCompose(path, source, environment);
   const isDependency = ({ name, isDataStore }: ComposeService): boolean =>
     isDataStore || services.some((other) => other.name !== name && other.dependsOn.includes(name));
-  // Assume that clients talk to the services that no other service depends on, such as an API but not its database. If every service is a dependency
-  // of another, assume that clients talk to all that are not databases.
+  // Assume that clients talk to the services that no other service depends on, such as an API but
+  // not its database. If every service is a dependency of another, assume that clients talk to all
+  // that are not databases.
   const candidates = [
     services.filter((service) => !isDependency(service)),
     services.filter(({ isDataStore }) => !isDataStore),
@@ -65,11 +67,20 @@ interface ComposeService {
   readonly name: string;
   /** The node names for this service's containers. */
   readonly nodes: readonly string[];
-  /** The services that this service depends on: those in `depends_on`, plus the hosts of URLs in its environment variables. */
+  /**
+   * The services that this service depends on: those in `depends_on`, plus the hosts of URLs in its
+   * environment variables.
+   */
   readonly dependsOn: readonly string[];
-  /** Whether the service's name or image suggests a database or a queue. This is needed because many Compose files omit `depends_on`. */
+  /**
+   * Whether the service's name or image suggests a database or a queue. This is needed because many
+   * Compose files omit `depends_on`.
+   */
   readonly isDataStore: boolean;
-  /** Whether the service is an SQL database with default settings and its data on disk, and so keeps its commits when it is killed. */
+  /**
+   * Whether the service is an SQL database with default settings and its data on disk, and so keeps
+   * its commits when it is killed.
+   */
   readonly isDurable: boolean;
   readonly port: number | null;
   readonly healthPath: string | null;
@@ -138,7 +149,10 @@ function parseService(name: string, fields: Fields): ComposeService {
   };
 }
 
-/** Returns the container port. For example, `8080:80`, `127.0.0.1:8080:80/tcp`, `{ target: 80 }` and `80` all yield 80. */
+/**
+ * Returns the container port. For example, `8080:80`, `127.0.0.1:8080:80/tcp`, `{ target: 80 }` and
+ * `80` all yield 80.
+ */
 function containerPort(port: unknown): unknown {
   return isRecord(port) ? port['target'] : /(\d+)(?:\/\w+)?$/.exec(String(port))?.[1];
 }

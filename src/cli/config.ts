@@ -4,10 +4,15 @@ import { UsageError, unknownNameError } from '../base/errors.ts';
 import { configFiles, envNameOf, givenTwice } from '../base/options.ts';
 import { type Fields, isRecord, isText, recordOf } from '../base/value-checks.ts';
 
-/** The options that a command got from the current folder's own configuration file. Absent if another one, or none, was asked for. */
+/**
+ * The options that a command got from the current folder's own configuration file. Absent if
+ * another one, or none, was asked for.
+ */
 export const folderOptions = new WeakMap<Command, Fields>();
 
-/** Fills in a command's options from environment variables, and then from the configuration file. */
+/**
+ * Fills in a command's options from environment variables, and then from the configuration file.
+ */
 export function addConfigHook(program: Command): void {
   program.option('--config <file>', 'the configuration file, or none (default: raft-chaos.config.ts, if it exists)');
   program.hook('preAction', async (_, command) => {
@@ -41,7 +46,10 @@ export function addConfigHook(program: Command): void {
   });
 }
 
-/** The top-level options that apply to a command. One that reads a stored run takes only the modules among them, and one that reads a history none. */
+/**
+ * The top-level options that apply to a command. One that reads a stored run takes only the modules
+ * among them, and one that reads a history none.
+ */
 function sharedConfig(config: Fields, command: string, input = ''): Fields {
   if (!['check', 'replay', 'shrink'].includes(command)) {
     return config;
@@ -58,7 +66,10 @@ function sharedConfig(config: Fields, command: string, input = ''): Fields {
   return Object.fromEntries(entries);
 }
 
-/** Adds the configuration's options of the system to the `NAME=VALUE` pairs of `--option`, unless those override them. */
+/**
+ * Adds the configuration's options of the system to the `NAME=VALUE` pairs of `--option`, unless
+ * those override them.
+ */
 function addPairs(pairs: readonly string[], configured: Fields): readonly string[] {
   const others = Object.entries(configured).filter(
     ([name, value]) => value !== undefined && !pairs.some((pair) => pair.startsWith(`${name}=`)),
@@ -66,7 +77,10 @@ function addPairs(pairs: readonly string[], configured: Fields): readonly string
   return [...others.map(([name, value]) => `${name}=${value}`), ...pairs];
 }
 
-/** Commander assigns a flag to the outermost command that defines it. This passes it on to the subcommand, or rejects it. */
+/**
+ * Commander assigns a flag to the outermost command that defines it. This passes it on to the
+ * subcommand, or rejects it.
+ */
 function inheritOptions(command: Command, parent: Command): void {
   for (const option of parent.options) {
     const name = option.attributeName();
@@ -80,7 +94,10 @@ function inheritOptions(command: Command, parent: Command): void {
   }
 }
 
-/** Makes a command and its subcommands reject an option that is repeated with a different value. Commander would keep only the last. */
+/**
+ * Makes a command and its subcommands reject an option that is repeated with a different value.
+ * Commander would keep only the last.
+ */
 export function rejectRepeatedOptions(command: Command): void {
   // Options with a custom parser are repeatable.
   for (const option of command.options.filter(({ parseArg }) => parseArg === undefined)) {
@@ -107,7 +124,10 @@ function parseEnvValue({ required, parseArg }: Option, value: string): unknown {
   return parseArg === undefined ? value : parseArg(value, undefined);
 }
 
-/** Loads the given configuration file, or the default one in the current directory. Throws a UsageError for unknown names. */
+/**
+ * Loads the given configuration file, or the default one in the current directory. Throws a
+ * UsageError for unknown names.
+ */
 async function loadConfig(path = configFiles.find((name) => existsSync(name))): Promise<Fields> {
   if (path === undefined || path === 'none') {
     return {};

@@ -2,7 +2,10 @@ import { asChaosError } from '../base/errors.ts';
 import { isDriverError } from '../system/driver-errors.ts';
 import { reportError, runCommandLine } from './program.ts';
 
-/** Executes a command line in this process. Resolves to its exit status once the output is written. The caller must then exit. */
+/**
+ * Executes a command line in this process. Resolves to its exit status once the output is written.
+ * The caller must then exit.
+ */
 export default async function execute(args: readonly string[]): Promise<number> {
   // A broken pipe is not an error: `head`, for example, stops reading early.
   for (const stream of [process.stdout, process.stderr]) {
@@ -13,8 +16,9 @@ export default async function execute(args: readonly string[]): Promise<number> 
     });
   }
   const status = await new Promise<number>((resolve, reject) => {
-    // Without this handler, an uncaught error would make Node exit with status 1, which is reserved for "anomaly found". Exiting without cleanup is
-    // safe, because a separate watchdog removes any leftover containers.
+    // Without this handler, an uncaught error would make Node exit with status 1, which is reserved
+    // for "anomaly found". Exiting without cleanup is safe, because a separate watchdog removes any
+    // leftover containers.
     process.on('uncaughtException', (error) => {
       if (!isDriverError()) {
         reject(error);

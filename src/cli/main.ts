@@ -13,7 +13,10 @@ function exit(status: number): never {
   process.exit(status);
 }
 
-/** Executes the command in a subprocess, so that this process can handle signals and report the outcome whatever the tested code does. */
+/**
+ * Executes the command in a subprocess, so that this process can handle signals and report the
+ * outcome whatever the tested code does.
+ */
 async function executeInSubprocess(): Promise<number> {
   // The subprocess has its own process group, or it would receive Ctrl-C twice.
   const subprocess = new Subprocess({ detached: true });
@@ -24,7 +27,8 @@ async function executeInSubprocess(): Promise<number> {
       subprocess.abortIfBlocked();
     });
   }
-  // Ctrl-Z suspends both. When the shell resumes this process, it continues here and resumes the subprocess.
+  // Ctrl-Z suspends both. When the shell resumes this process, it continues here and resumes the
+  // subprocess.
   process.on('SIGTSTP', () => {
     if (child.pid === undefined) {
       return;

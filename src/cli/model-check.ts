@@ -60,8 +60,9 @@ export async function checkModel(args: CheckArguments): Promise<number> {
 }
 
 /**
- * Returns the exit status for a model-checking search: 1 if a property failed, and 2 if the search was cut short with a property still undecided.
- * Otherwise it is 0. Reaching the requested number of random walks, or the requested depth in a breadth-first search, does not count as being cut
+ * Returns the exit status for a model-checking search: 1 if a property failed, and 2 if the search
+ * was cut short with a property still undecided. Otherwise it is 0. Reaching the requested number
+ * of random walks, or the requested depth in a breadth-first search, does not count as being cut
  * short.
  */
 function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: SearchSettings): number {
@@ -100,7 +101,9 @@ function createStopCheck({ timeMs, memoryBytes }: SearchSettings, elapsedSeconds
   };
 }
 
-/** Throws if the diagram file is not writable. Called up front, because the search may take hours. */
+/**
+ * Throws if the diagram file is not writable. Called up front, because the search may take hours.
+ */
 function checkWritable(file: string): void {
   try {
     checkOutput(file);
@@ -110,8 +113,9 @@ function checkWritable(file: string): void {
 }
 
 /**
- * Writes a sequence diagram of the counterexample to a file, or of an example if there is no counterexample. Returns an exit status that says only
- * whether writing failed; the caller merges it with that of the search.
+ * Writes a sequence diagram of the counterexample to a file, or of an example if there is no
+ * counterexample. Returns an exit status that says only whether writing failed; the caller merges
+ * it with that of the search.
  */
 function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: string): number {
   const withPath = result.findings.filter(({ path }) => path !== null);

@@ -24,8 +24,9 @@ export function reportLines(report: CheckReport): string[] {
 }
 
 /**
- * Returns a warning for each `sometimes` property that held in none of the visited states. Such a property describes a situation that should be
- * reachable, so never reaching it suggests that the search was too small to be meaningful.
+ * Returns a warning for each `sometimes` property that held in none of the visited states. Such a
+ * property describes a situation that should be reachable, so never reaching it suggests that the
+ * search was too small to be meaningful.
  */
 export function vacuityWarnings({ result, settings }: CheckReport): string[] {
   const [extent, remedy] =
@@ -76,8 +77,9 @@ function pathJson(model: Model<unknown, unknown>, path: Path<unknown, unknown>):
 }
 
 /**
- * Returns the names of the properties that should hold in some state but held in none of the visited ones. Empty if the search found a violation.
- * Also empty if it was exhaustive, because a missing example is then a failure rather than a warning.
+ * Returns the names of the properties that should hold in some state but held in none of the
+ * visited ones. Empty if the search found a violation. Also empty if it was exhaustive, because a
+ * missing example is then a failure rather than a warning.
  */
 function unreachedProperties(result: SearchResult<unknown, unknown>): string[] {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
@@ -89,7 +91,10 @@ function unreachedProperties(result: SearchResult<unknown, unknown>): string[] {
     .map(({ property }) => property.name);
 }
 
-/** Describes the search's coverage. If the search stopped early, the description starts with the reason. */
+/**
+ * Describes the search's coverage. If the search stopped early, the description starts with the
+ * reason.
+ */
 function describeCoverage({ result, settings }: CheckReport): string {
   const { stopReason, completeDepth, strategy } = result;
   const coverageNote = strategy === 'bfs' ? ` All states up to depth ${completeDepth} were visited.` : '';

@@ -12,7 +12,9 @@ import type { Configuration } from '../raft/protocol/messages.ts';
 import { parseIntegerOption } from './option-values.ts';
 import { collectValues } from './options.ts';
 
-/** The model's numeric limits, each with a description and its minimum and maximum allowed values. */
+/**
+ * The model's numeric limits, each with a description and its minimum and maximum allowed values.
+ */
 const limits = {
   broadcasts: ['number of client broadcasts', 0, 20],
   reads: ['number of client reads', 0, 10],
@@ -25,14 +27,20 @@ const limits = {
   heartbeats: ['maximum heartbeats per leader and term', 0, 100],
 } as const satisfies { readonly [name in keyof RaftScope]?: readonly [help: string, min: number, max: number] };
 
-/** The options that limit what can happen in the Raft model, such as the number of nodes and crashes, as parsed by commander. */
+/**
+ * The options that limit what can happen in the Raft model, such as the number of nodes and
+ * crashes, as parsed by commander.
+ */
 export type ScopeArguments = {
   readonly nodes?: string;
   readonly members?: string;
   readonly network?: NetworkKind;
   readonly lossy?: boolean;
   readonly change?: readonly string[];
-  /** Whether crashed nodes restart. True unless `--no-recovery` is given. Likewise, `lostWrites` is true unless `--no-lost-writes` is given. */
+  /**
+   * Whether crashed nodes restart. True unless `--no-recovery` is given. Likewise, `lostWrites` is
+   * true unless `--no-lost-writes` is given.
+   */
   readonly recovery: boolean;
   readonly lostWrites: boolean;
   readonly prevote?: boolean;
@@ -113,8 +121,9 @@ export function resolveScope(args: ScopeArguments): RaftScope {
 }
 
 /**
- * The maximum number of nodes allowed with `--symmetry`, which treats states as equal if they differ only by a permutation of the nodes. Each state
- * is compared under every permutation. Five nodes already have 120 permutations, and more would be too slow.
+ * The maximum number of nodes allowed with `--symmetry`, which treats states as equal if they
+ * differ only by a permutation of the nodes. Each state is compared under every permutation. Five
+ * nodes already have 120 permutations, and more would be too slow.
  */
 const maxSymmetricNodes = 5;
 
@@ -147,8 +156,8 @@ function parseMembers(text: string, nodes: number): Configuration {
 }
 
 /**
- * Throws a UsageError if any option that configures the Raft model, such as `--nodes`, is set but not listed in `allowed`. The chosen model would
- * silently ignore it.
+ * Throws a UsageError if any option that configures the Raft model, such as `--nodes`, is set but
+ * not listed in `allowed`. The chosen model would silently ignore it.
  */
 export function rejectOptionsExcept(allowed: readonly string[], args: ScopeArguments, reason: string): void {
   const unsupported = addScopeOptions(new Command()).options.filter((option) => {

@@ -10,8 +10,9 @@ import { printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
 
 /**
- * Returns a function that prints progress events. A run is printed once another one follows it, because the last one belongs to the command's result.
- * With `json`, nothing goes to standard output.
+ * Returns a function that prints progress events. A run is printed once another one follows it,
+ * because the last one belongs to the command's result. With `json`, nothing goes to standard
+ * output.
  */
 export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
   let phase = '';
@@ -72,7 +73,8 @@ function printPhase(terminal: Terminal, event: Extract<ProgressEvent, { type: 'p
   }
   const elapsedS = Math.round(event.elapsedMs / 1000);
   const time = phase === 'running' ? `${elapsedS} of ${event.timeLimitMs / 1000} s` : `${elapsedS} s`;
-  // If nothing succeeds, the client is usually wrong. Its error says why, long before the run gives up.
+  // If nothing succeeds, the client is usually wrong. Its error says why, long before the run gives
+  // up.
   const outcomes = counts.ok > 0 ? describeOutcomes(counts) : lastError;
   terminal.setStatus(`${phase} ${time}${outcomes === '' ? '' : `: ${outcomes}`}${fault === '' ? '' : `, ${fault}`}`);
 }

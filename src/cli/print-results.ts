@@ -20,7 +20,10 @@ export function printRuns(terminal: Terminal, result: RunsResult): void {
   }
 }
 
-/** Prints the last run, and a summary if there were several. The earlier ones have been printed already. */
+/**
+ * Prints the last run, and a summary if there were several. The earlier ones have been printed
+ * already.
+ */
 export function printSeries(terminal: Terminal, result: SeriesResult, others: readonly Note[] = []): void {
   const { runs } = result;
   const last = runs.at(-1);
@@ -50,7 +53,10 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
 
 const maxPrintedSeeds = 10;
 
-/** Prints the counts, one line for each failure, and last the failure to look at: the shrunk one, if there is one. */
+/**
+ * Prints the counts, one line for each failure, and last the failure to look at: the shrunk one, if
+ * there is one.
+ */
 function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   const { status, firstSeed, livenessChecked, verified, shrunk, notValid, runs } = swarm;
   const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
@@ -106,7 +112,10 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   }
 }
 
-/** Lists the rare states that no run reached, because bugs that depend on them were not tested, then those that at most 20 % reached. */
+/**
+ * Lists the rare states that no run reached, because bugs that depend on them were not tested, then
+ * those that at most 20 % reached.
+ */
 function describeCoverage({
   rareStates,
   coverage,

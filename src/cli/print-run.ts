@@ -5,12 +5,16 @@ import { describeProfile } from '../controller/spec/profiles.ts';
 import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Prints a run, up to the path of the report that explains it. Its error has been printed as it ended. */
+/**
+ * Prints a run, up to the path of the report that explains it. Its error has been printed as it
+ * ended.
+ */
 export function printRun(terminal: Terminal, run: RunResult, notes: readonly Note[] = []): void {
   if (!('folder' in run)) {
     return;
   }
-  // A harness failure overrides the verdict unless the run found an anomaly. An overridden verdict is not printed.
+  // A harness failure overrides the verdict unless the run found an anomaly. An overridden verdict
+  // is not printed.
   if (run.status !== exitStatusOf(run.valid)) {
     printDetached(terminal, run.detached);
     return;

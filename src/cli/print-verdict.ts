@@ -51,7 +51,10 @@ export function headlineOf({ valid, findings, checkers, summary }: Results): str
   return passed === all.length ? `All ${text}` : `${text}, ${all.length - passed} tested nothing`;
 }
 
-/** Prints what follows the headline: the findings, the checks and the figures. `cause` is the step that led to the first finding. */
+/**
+ * Prints what follows the headline: the findings, the checks and the figures. `cause` is the step
+ * that led to the first finding.
+ */
 export function printResults(terminal: Terminal, results: Results & { readonly cause?: string }): void {
   const { valid, summary, findings, checkers, faults, outages, servers = [], warnings = [], cause } = results;
   for (const [index, finding] of findings.entries()) {

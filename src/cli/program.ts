@@ -9,11 +9,17 @@ import type { Exit } from './options.ts';
 import { Terminal } from './terminal.ts';
 
 interface CommandModule {
-  /** Registers the command's options and action. The exit status is 0 unless the action calls `exit`. */
+  /**
+   * Registers the command's options and action. The exit status is 0 unless the action calls
+   * `exit`.
+   */
   configure(command: Command, exit: Exit): void;
 }
 
-/** Command descriptions. They live here because command modules are loaded lazily: loading them all takes half a second. */
+/**
+ * Command descriptions. They live here because command modules are loaded lazily: loading them all
+ * takes half a second.
+ */
 const summaries: Readonly<Record<string, string>> = {
   init: 'create raft-chaos.config.ts and system.ts, to start testing your own system',
   run: 'run a workload against a cluster while injecting faults, check the history, and write a report',
@@ -99,7 +105,10 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   return status;
 }
 
-/** Points to a subcommand with the name that was given, such as `model check` for `check --depth 10`, if that would accept the command line. */
+/**
+ * Points to a subcommand with the name that was given, such as `model check` for
+ * `check --depth 10`, if that would accept the command line.
+ */
 function suggestSubcommand(program: Command, error: CommanderError): CommanderError {
   const [name, ...rest] = program.args;
   const [problem = ''] = error.message.split('\n');
@@ -119,7 +128,10 @@ function suggestSubcommand(program: Command, error: CommanderError): CommanderEr
   return meant?.parent && isAccepted ? suggest(meant.parent.name(), ...program.args) : error;
 }
 
-/** Returns the equivalent of a command line of raft-lite, such as `-m check -d 10`, or null if it is not one. */
+/**
+ * Returns the equivalent of a command line of raft-lite, such as `-m check -d 10`, or null if it is
+ * not one.
+ */
 function translateRaftLite(args: readonly string[]): string[] | null {
   const flags = { '--mode': '-m', '-d': '--depth', '-s': '--nodes', '--server-count': '--nodes', '-n': '--network' };
   const renames = new Map(Object.entries(flags));

@@ -9,8 +9,8 @@ import { bigintReplacer } from '../history/formats/json.ts';
 const logIntervalMs = 10_000;
 
 /**
- * Prints results to standard output and everything else to standard error. Control characters are escaped, because the text may come from an
- * untrusted file. Only verdicts are coloured.
+ * Prints results to standard output and everything else to standard error. Control characters are
+ * escaped, because the text may come from an untrusted file. Only verdicts are coloured.
  */
 export class Terminal {
   static #hasPrintedJson = false;
@@ -19,8 +19,8 @@ export class Terminal {
   #lastLogMs = performance.now();
 
   /**
-   * Resets the flag that limits a command to printing one JSON document. Called at the start of each command, because tests run several commands in
-   * the same process.
+   * Resets the flag that limits a command to printing one JSON document. Called at the start of
+   * each command, because tests run several commands in the same process.
    */
   static reset(): void {
     Terminal.#hasPrintedJson = false;
@@ -36,7 +36,10 @@ export class Terminal {
     this.#writeLine(process.stdout, hang(escapeControl(label), text));
   }
 
-  /** Prints the verdict and its reason. `valid` is null if the harness failed before it reached a verdict. */
+  /**
+   * Prints the verdict and its reason. `valid` is null if the harness failed before it reached a
+   * verdict.
+   */
   printVerdict(valid: Validity | null, summary: string): void {
     this.#writeLine(process.stdout, hang(`${valid === null ? 'FAILED' : styled(valid, 'word')}  `, summary));
   }
@@ -45,7 +48,10 @@ export class Terminal {
     this.#writeLine(process.stdout, hang(`  ${styled(outcome, 'mark')} ${name && `${escapeControl(name)}  `}`, reason));
   }
 
-  /** Prints a run in one line, with a verdict column. Only `summary` is cut to fit, and to its first line. `valid` is null if the run was not checked. */
+  /**
+   * Prints a run in one line, with a verdict column. Only `summary` is cut to fit, and to its first
+   * line. `valid` is null if the run was not checked.
+   */
   printRow(valid: Validity | null, name: string, summary: string): void {
     const word = valid === null ? '-' : styled(valid, 'word');
     const label = `  ${word}${' '.repeat('INVALID'.length - widthOf(word))}  ${escapeControl(name)}  `;
@@ -56,8 +62,9 @@ export class Terminal {
   }
 
   /**
-   * Prints the `--json` document. Only the first call in a command prints anything, so that standard output stays valid JSON. An error that occurs
-   * afterwards appears only on standard error.
+   * Prints the `--json` document. Only the first call in a command prints anything, so that
+   * standard output stays valid JSON. An error that occurs afterwards appears only on standard
+   * error.
    */
   printJson(document: unknown): void {
     if (Terminal.#hasPrintedJson) {
@@ -79,7 +86,10 @@ export class Terminal {
     this.#writeLine(process.stderr, lines.join('\n  '));
   }
 
-  /** Replaces the status line at the bottom of the terminal. If the output goes to a log, prints the status every ten seconds instead. */
+  /**
+   * Replaces the status line at the bottom of the terminal. If the output goes to a log, prints the
+   * status every ten seconds instead.
+   */
   setStatus(line: string): void {
     if (!this.#isTty) {
       const nowMs = performance.now();
@@ -124,8 +134,8 @@ export class Terminal {
 }
 
 /**
- * Escapes control characters and indents every line after the first. Untrusted text that contains a newline therefore cannot pass for a line of this
- * program's own output.
+ * Escapes control characters and indents every line after the first. Untrusted text that contains a
+ * newline therefore cannot pass for a line of this program's own output.
  */
 function escapeLine(text: string): string {
   return escapeControlLines(text).replaceAll('\n', '\n    ');
@@ -138,7 +148,10 @@ export function terminalWidth(stream: NodeJS.WriteStream = process.stdout): numb
 /** The least room that text gets, however narrow the terminal and however long its label. */
 const minTextWidth = 20;
 
-/** Breaks text at spaces. A path, a command in backticks, and a number with its unit stay whole even if they are too long. */
+/**
+ * Breaks text at spaces. A path, a command in backticks, and a number with its unit stay whole even
+ * if they are too long.
+ */
 export function wrap(text: string, width: number): string[] {
   return text.split('\n').flatMap((paragraph) => {
     const lines: string[] = [];
@@ -179,7 +192,10 @@ function styled(outcome: CheckOutcome, form: 'word' | 'mark'): string {
   return shouldColor() ? styleText(['bold', style.color], style[form]) : style[form];
 }
 
-/** Whether to use colour. Node 20's `styleText` gets this wrong: it ignores NO_COLOR and does not check for a TTY. */
+/**
+ * Whether to use colour. Node 20's `styleText` gets this wrong: it ignores NO_COLOR and does not
+ * check for a TTY.
+ */
 function shouldColor(): boolean {
   const { NO_COLOR, FORCE_COLOR } = process.env;
   if (NO_COLOR !== undefined && NO_COLOR !== '') {

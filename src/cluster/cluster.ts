@@ -30,8 +30,8 @@ export interface Link {
 }
 
 /**
- * The number of packets dropped on a cut link. In Docker, the count comes from the sender's or receiver's kernel. In a simulation, each message
- * counts as one packet.
+ * The number of packets dropped on a cut link. In Docker, the count comes from the sender's or
+ * receiver's kernel. In a simulation, each message counts as one packet.
  */
 export interface LinkDropCount extends Link {
   readonly packets: number;
@@ -47,15 +47,19 @@ export interface LinkDropCount extends Link {
 export const clientAddressKinds = ['auto', 'container', 'loopback'] as const;
 export type ClientAddressKind = (typeof clientAddressKinds)[number];
 
-/** The nodes that clients talk to. This excludes nodes that only run a service that the system depends on, such as its database. */
+/**
+ * The nodes that clients talk to. This excludes nodes that only run a service that the system
+ * depends on, such as its database.
+ */
 export function servingNodes({ nodes, system }: Pick<Cluster, 'nodes' | 'system'>): readonly string[] {
   const dependencies = dependenciesOf(system);
   return nodes.filter((node) => !dependencies.has(node));
 }
 
 /**
- * The nodes that a nemesis may target. Nodes that serve clients are always included. A node that runs a supporting service, such as a database, is
- * included only if its `survives` list names this nemesis. Partitions and network faults may target any node.
+ * The nodes that a nemesis may target. Nodes that serve clients are always included. A node that
+ * runs a supporting service, such as a database, is included only if its `survives` list names this
+ * nemesis. Partitions and network faults may target any node.
  */
 export function targetNodes({ nodes, system }: Cluster, nemesis: string): readonly string[] {
   if (nemesis === 'partition' || nemesis === 'network') {
@@ -68,28 +72,46 @@ export function targetNodes({ nodes, system }: Cluster, nemesis: string): readon
   });
 }
 
-/** The grace period in milliseconds between asking a node to exit and killing it. Matches `docker stop`. */
+/**
+ * The grace period in milliseconds between asking a node to exit and killing it. Matches
+ * `docker stop`.
+ */
 export const terminationGraceMs = 10_000;
 
-/** `freezer` pauses a node with the kernel's cgroup freezer, like `docker pause`. `signal` sends SIGSTOP, or stops it with ptrace in a Kubernetes pod. */
+/**
+ * `freezer` pauses a node with the kernel's cgroup freezer, like `docker pause`. `signal` sends
+ * SIGSTOP, or stops it with ptrace in a Kubernetes pod.
+ */
 export type PauseMethod = 'freezer' | 'signal';
 
 export interface NodeObservation {
   readonly state: 'running' | 'paused' | 'dead';
-  /** The state as reported by the kernel or the Docker engine, such as `S (sleeping)`, `T (stopped)`, `frozen` or `exited with 137`. */
+  /**
+   * The state as reported by the kernel or the Docker engine, such as `S (sleeping)`,
+   * `T (stopped)`, `frozen` or `exited with 137`.
+   */
   readonly detail: string;
-  /** The node's process ID inside its container. Changes on every restart, and is null while the node is dead. */
+  /**
+   * The node's process ID inside its container. Changes on every restart, and is null while the
+   * node is dead.
+   */
   readonly pid: number | null;
   /** The number of times that the node's process has been started. */
   readonly startCount: number;
-  /** The result of connecting to the client port. The kernel still accepts connections for a paused node. */
+  /**
+   * The result of connecting to the client port. The kernel still accepts connections for a paused
+   * node.
+   */
   readonly connection: 'accepted' | 'refused' | 'timeout';
 }
 
 /** Statistics for test messages sent over a link and echoed back by the receiver. */
 export interface EchoStats {
   readonly sent: number;
-  /** The number of messages echoed in time (`received`) and the number echoed more than once (`duplicated`). */
+  /**
+   * The number of messages echoed in time (`received`) and the number echoed more than once
+   * (`duplicated`).
+   */
   readonly received: number;
   readonly duplicated: number;
   /** The number of messages whose echo arrived after that of a later message. */
@@ -101,41 +123,56 @@ export interface EchoStats {
 /** Cuts links and verifies that the cuts took effect. */
 export interface PartitionFaults {
   /**
-   * Drops all packets on these links until `heal` is called for the same fault. A link stays cut until all faults that cut it are healed.
+   * Drops all packets on these links until `heal` is called for the same fault. A link stays cut
+   * until all faults that cut it are healed.
    */
   cut(fault: string, links: readonly Link[]): Promise<void>;
   heal(fault: string): Promise<void>;
-  /** Whether a link exists between these nodes. Two docker-compose containers do not necessarily share a network. */
+  /**
+   * Whether a link exists between these nodes. Two docker-compose containers do not necessarily
+   * share a network.
+   */
   hasLink(link: Link): boolean;
   /** Packets dropped on each link that is currently cut, counted since it was cut. */
   dropped(): Promise<readonly LinkDropCount[]>;
-  /** Sends test packets over every link in both directions. Resolves to the links that delivered them. */
+  /**
+   * Sends test packets over every link in both directions. Resolves to the links that delivered
+   * them.
+   */
   probe(): Promise<readonly Link[]>;
 }
 
 /** Makes links slow or unreliable without cutting them. */
 export interface NetworkFaults {
-  /** Applies the condition to the links until `restore` is called for the same fault. Conditions from overlapping faults are cumulative. */
+  /**
+   * Applies the condition to the links until `restore` is called for the same fault. Conditions
+   * from overlapping faults are cumulative.
+   */
   degrade(fault: string, links: readonly Link[], condition: LinkCondition): Promise<void>;
   restore(fault: string): Promise<void>;
   /** Returns the link's message counts so far, broken down by outcome. */
   traffic(link: Link): Promise<LinkTraffic>;
-  /** Sends `count` test messages of `messageBytes` bytes each (at least 8) over a link, and measures the echoes on the reverse link. */
+  /**
+   * Sends `count` test messages of `messageBytes` bytes each (at least 8) over a link, and measures
+   * the echoes on the reverse link.
+   */
   echo(link: Link, count: number, messageBytes: number): Promise<EchoStats>;
 }
 
 /** Cuts power to nodes. */
 export interface PowerFaults {
   /**
-   * Kills the node, dropping or tearing its unsynced writes. Until `restart`, its address is unresponsive: existing connections hang and new ones
-   * time out. After the restart, packets on old connections are answered with a reset. Does nothing if the power is already off.
-   * Resolves to the paths of the image's own files whose unsynced writes were spared.
+   * Kills the node, dropping or tearing its unsynced writes. Until `restart`, its address is
+   * unresponsive: existing connections hang and new ones time out. After the restart, packets on
+   * old connections are answered with a reset. Does nothing if the power is already off. Resolves
+   * to the paths of the image's own files whose unsynced writes were spared.
    */
   cut(node: string, files?: PowerCutFiles): Promise<readonly string[]>;
   /**
-   * Cuts the power just before the node's nth write, sync, rename or file removal from now, where n is `call` (one-based). Resolves to a description
-   * of that call, such as `fdatasync of /data/log`. If the node makes fewer calls within `timeoutMs`, cuts the power at that deadline and resolves
-   * to null. The nodes in `others` lose their power at the same moment.
+   * Cuts the power just before the node's nth write, sync, rename or file removal from now, where n
+   * is `call` (one-based). Resolves to a description of that call, such as
+   * `fdatasync of /data/log`. If the node makes fewer calls within `timeoutMs`, cuts the power at
+   * that deadline and resolves to null. The nodes in `others` lose their power at the same moment.
    */
   cutBeforeCall(
     node: string,
@@ -148,16 +185,20 @@ export interface PowerFaults {
 
 /** Injects disk faults. An exit caused by a disk error does not count as a crash. */
 export interface DiskFaults {
-  /** Injects a fault, such as slow or failing calls, into the node's disk until `heal` is called with the same `fault` name. */
+  /**
+   * Injects a fault, such as slow or failing calls, into the node's disk until `heal` is called
+   * with the same `fault` name.
+   */
   impair(fault: string, node: string, diskFault: DiskFault): Promise<void>;
   /**
-   * Flips one bit in a dead node's log, until `heal` flips it back. `relativeOffset` is from 0 (start of the log) to 1 (end). Resolves to
-   * null if the node has no log.
+   * Flips one bit in a dead node's log, until `heal` flips it back. `relativeOffset` is from 0
+   * (start of the log) to 1 (end). Resolves to null if the node has no log.
    */
   flipBit(fault: string, node: string, relativeOffset: number, bit: number): Promise<FlippedBit | null>;
   /**
-   * Repairs the disk. A node that has already exited on a disk error stays dead until `restart`. A node may also exit only after the repair, in a
-   * delayed reaction to an earlier disk error. Such a node is restarted automatically.
+   * Repairs the disk. A node that has already exited on a disk error stays dead until `restart`. A
+   * node may also exit only after the repair, in a delayed reaction to an earlier disk error. Such
+   * a node is restarted automatically.
    */
   heal(fault: string): Promise<void>;
   /** Returns the disk's operation counts, failures and durations so far. */
@@ -167,27 +208,38 @@ export interface DiskFaults {
 /** Moves nodes to other addresses. */
 export interface AddressFaults {
   /**
-   * Kills a node with SIGKILL and restarts it at a different address, possibly one previously used by another node. Every node learns the current
-   * addresses at startup. Resolves once the process is running, without waiting for it to respond.
+   * Kills a node with SIGKILL and restarts it at a different address, possibly one previously used
+   * by another node. Every node learns the current addresses at startup. Resolves once the process
+   * is running, without waiting for it to respond.
    */
   move(node: string): Promise<void>;
 }
 
 /** Deletes Kubernetes pods. */
 export interface PodFaults {
-  /** Deletes a node's pod like `kubectl delete pod`, and resolves once it is gone. `restart` waits for the pod that replaces it. */
+  /**
+   * Deletes a node's pod like `kubectl delete pod`, and resolves once it is gone. `restart` waits
+   * for the pod that replaces it.
+   */
   delete(node: string): Promise<void>;
-  /** Describes the node's pod as the API server has it, such as `pod 1f0c9a2e at 10.1.0.7 on worker-2`. */
+  /**
+   * Describes the node's pod as the API server has it, such as
+   * `pod 1f0c9a2e at 10.1.0.7 on worker-2`.
+   */
   describe(node: string): string;
 }
 
 /** Skews node clocks. */
 export interface ClockFaults {
-  /** Makes the node's clocks run at `rate` times their normal speed, and shifts its wall clock by `jumpMs`. The monotonic clock never jumps. */
+  /**
+   * Makes the node's clocks run at `rate` times their normal speed, and shifts its wall clock by
+   * `jumpMs`. The monotonic clock never jumps.
+   */
   set(node: string, change: ClockChange): Promise<void>;
   /**
-   * Returns the node's view of the time: the monotonic clock in nanoseconds and the wall clock in milliseconds since the Unix epoch. Null if the node
-   * is not running. In a simulation, these are the clocks of the node's machine.
+   * Returns the node's view of the time: the monotonic clock in nanoseconds and the wall clock in
+   * milliseconds since the Unix epoch. Null if the node is not running. In a simulation, these are
+   * the clocks of the node's machine.
    */
   read(node: string): Promise<{ readonly nowNs: number; readonly wallMs: number } | null>;
 }
@@ -197,12 +249,18 @@ export type LateWriteCounts = Readonly<Record<WriteDelay['before'], number>>;
 
 /** Delays the SQL writes of databases. */
 export interface DatabaseFaults {
-  /** Makes writes on these nodes wait until `heal` is called for the same fault. An operation loses less than half of its timeout to that. */
+  /**
+   * Makes writes on these nodes wait until `heal` is called for the same fault. An operation loses
+   * less than half of its timeout to that.
+   */
   delayWrites(fault: string, nodes: readonly string[]): void;
   heal(fault: string): LateWriteCounts;
 }
 
-/** Makes the stubs of outside services respond with errors. The requests of clients and final checks are exempt. */
+/**
+ * Makes the stubs of outside services respond with errors. The requests of clients and final checks
+ * are exempt.
+ */
 export interface StubFaults {
   inject(fault: string, stub: string, error: HttpError): Promise<void>;
   heal(fault: string, stub: string): Promise<HttpErrorCounts>;
@@ -220,7 +278,10 @@ export interface NodeCrash {
   /** The process's exit code, or null if it was killed by a signal. */
   readonly exitCode: number | null;
   readonly output: string;
-  /** The number of consecutive restarts in the current crash loop, including the restart after this crash. Absent if the node is not restarted. */
+  /**
+   * The number of consecutive restarts in the current crash loop, including the restart after this
+   * crash. Absent if the node is not restarted.
+   */
   readonly restart?: number;
 }
 
@@ -235,19 +296,29 @@ export interface ClusterOptions {
 /** A node left running after its run has ended. */
 export interface DetachedNode {
   readonly node: string;
-  /** The node's container, and the container of its fault-injection agent. The agent's container always has a shell. */
+  /**
+   * The node's container, and the container of its fault-injection agent. The agent's container
+   * always has a shell.
+   */
   readonly container: string;
   readonly agent: string;
-  /** The node's client address on the cluster network, such as `10.222.0.2:2379`. Not reachable from the host under Docker Desktop. */
+  /**
+   * The node's client address on the cluster network, such as `10.222.0.2:2379`. Not reachable from
+   * the host under Docker Desktop.
+   */
   readonly address: string;
 }
 
-/** Details of the cluster that are stored in the run's `test.json`: versions, image digests and addresses. */
+/**
+ * Details of the cluster that are stored in the run's `test.json`: versions, image digests and
+ * addresses.
+ */
 export type ClusterMetadata = Readonly<Record<string, unknown>>;
 
 /**
- * A cluster of nodes and the faults that can be injected into it. Workloads, nemeses and the controller use only this interface, which both the
- * Docker backend and the simulator implement. Failed operations reject with a ChaosError.
+ * A cluster of nodes and the faults that can be injected into it. Workloads, nemeses and the
+ * controller use only this interface, which both the Docker backend and the simulator implement.
+ * Failed operations reject with a ChaosError.
  */
 export interface Cluster {
   /** `docker` stands for containers, also on Kubernetes. */
@@ -255,15 +326,18 @@ export interface Cluster {
   readonly system: SystemDefinition;
   /** The nodes' current addresses. Available once the cluster has started. */
   readonly plan: ClusterInfo;
-  /** The names of all nodes. Nodes that serve clients come first, followed by nodes that run supporting services, such as a database. */
+  /**
+   * The names of all nodes. Nodes that serve clients come first, followed by nodes that run
+   * supporting services, such as a database.
+   */
   readonly nodes: readonly string[];
   /** The nodes, grouped by the machine that they run on. Available once the cluster has started. */
   readonly hosts: readonly (readonly string[])[];
   readonly clock: Clock;
 
   /**
-   * Waits for `scenario`, a promise returned by code that uses the cluster. Simulated time advances only during this call. Only one scenario may run
-   * at a time.
+   * Waits for `scenario`, a promise returned by code that uses the cluster. Simulated time advances
+   * only during this call. Only one scenario may run at a time.
    */
   drive<T>(scenario: Promise<T>): Promise<T>;
 
@@ -271,9 +345,15 @@ export interface Cluster {
   start(): Promise<ClusterMetadata>;
   /** The node's current client-facing address. */
   clientAddress(node: string): Address;
-  /** Resolves to the address at which clients can reach any given port on the node, not just its client port. */
+  /**
+   * Resolves to the address at which clients can reach any given port on the node, not just its
+   * client port.
+   */
   reachableAddress(node: string, port: number): Promise<Address>;
-  /** Sends one client request to a node. Uses a callback instead of a promise because this is a hot path. */
+  /**
+   * Sends one client request to a node. Uses a callback instead of a promise because this is a hot
+   * path.
+   */
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
 
   readonly partitions: PartitionFaults;
@@ -281,34 +361,54 @@ export interface Cluster {
   /** Heals all faults, resumes paused nodes and restarts dead ones. */
   healAll(): Promise<void>;
 
-  /** The supported ways to pause a node. `pause` falls back to the first if the requested method is unsupported. */
+  /**
+   * The supported ways to pause a node. `pause` falls back to the first if the requested method is
+   * unsupported.
+   */
   readonly pauseMethods: readonly [PauseMethod, ...PauseMethod[]];
-  /** Suspends a node's process, which keeps its memory and connections. Does nothing if the node is dead. */
+  /**
+   * Suspends a node's process, which keeps its memory and connections. Does nothing if the node is
+   * dead.
+   */
   pause(node: string, method: PauseMethod): Promise<void>;
   /** Resumes a paused node. Does nothing if the node is not paused. */
   resume(node: string): Promise<void>;
-  /** Kills a node's process with SIGKILL, leaving its files intact. Does nothing if the node is dead. Kubernetes restarts it without waiting for `restart`. */
+  /**
+   * Kills a node's process with SIGKILL, leaving its files intact. Does nothing if the node is
+   * dead. Kubernetes restarts it without waiting for `restart`.
+   */
   kill(node: string): Promise<void>;
   /**
-   * Asks a node's process to shut down gracefully, like `docker stop`, and kills it if it has not exited within `terminationGraceMs`. Does nothing if
-   * the node is dead.
+   * Asks a node's process to shut down gracefully, like `docker stop`, and kills it if it has not
+   * exited within `terminationGraceMs`. Does nothing if the node is dead.
    */
   terminate(node: string): Promise<void>;
-  /** Restarts a dead node. Resolves once the process is running, without waiting for it to respond. Does nothing if the node is alive. */
+  /**
+   * Restarts a dead node. Resolves once the process is running, without waiting for it to respond.
+   * Does nothing if the node is alive.
+   */
   restart(node: string): Promise<void>;
   /**
-   * Kills a node and restarts it from the system's `administration.upgradeTo` image, keeping its data. Resolves to the image name once the process is
-   * running, without waiting for it to respond.
+   * Kills a node and restarts it from the system's `administration.upgradeTo` image, keeping its
+   * data. Resolves to the image name once the process is running, without waiting for it to
+   * respond.
    */
   upgrade(node: string): Promise<string>;
-  /** Inspects a node from the outside: its process state according to the kernel, and whether its client port accepts connections. */
+  /**
+   * Inspects a node from the outside: its process state according to the kernel, and whether its
+   * client port accepts connections.
+   */
   observe(node: string): Promise<NodeObservation>;
   /**
-   * Returns the last lines of a node's output, or an empty string if there is none. Also works for dead nodes. If a node in Docker has printed a line
-   * that matches `pattern` since its last start, returns the last such line instead, because databases print much after an error.
+   * Returns the last lines of a node's output, or an empty string if there is none. Also works for
+   * dead nodes. If a node in Docker has printed a line that matches `pattern` since its last start,
+   * returns the last such line instead, because databases print much after an error.
    */
   lastOutput(node: string, pattern?: RegExp): Promise<string>;
-  /** Fault injectors for links, power, disks, clocks, addresses, pods and databases. Each is null if the backend does not support it. */
+  /**
+   * Fault injectors for links, power, disks, clocks, addresses, pods and databases. Each is null if
+   * the backend does not support it.
+   */
   readonly network: NetworkFaults | null;
   readonly power: PowerFaults | null;
   readonly disks: DiskFaults | null;
@@ -321,36 +421,57 @@ export interface Cluster {
 
   /** Calls the listener once for each node exit that is not explained by a fault. */
   onCrash(listener: (crash: NodeCrash) => void): void;
-  /** Calls the listener once for each protocol rule that the nodes violate. Null if node state cannot be observed. */
+  /**
+   * Calls the listener once for each protocol rule that the nodes violate. Null if node state
+   * cannot be observed.
+   */
   readonly onRuleViolation: ((listener: (violation: RuleViolation) => void) => void) | null;
   /**
-   * Returns the current leader by inspecting node state, without sending a request. Null if node state cannot be observed, in which case `findLeader`
-   * queries the nodes.
+   * Returns the current leader by inspecting node state, without sending a request. Null if node
+   * state cannot be observed, in which case `findLeader` queries the nodes.
    */
   readonly inspectLeader: (() => string | null) | null;
 
   /**
-   * Calls the listener whenever a node takes an important step, such as becoming a candidate or taking a snapshot. Returns a function that removes
-   * the listener.
+   * Calls the listener whenever a node takes an important step, such as becoming a candidate or
+   * taking a snapshot. Returns a function that removes the listener.
    *
-   * The property is null if the backend cannot observe node internals. Callers can then still infer some steps from the statuses that the nodes
-   * report.
+   * The property is null if the backend cannot observe node internals. Callers can then still infer
+   * some steps from the statuses that the nodes report.
    */
   readonly onStep: ((listener: (step: TriggerStep) => void) => () => void) | null;
 
-  /** Returns the connections that the nodes opened recently, including those to machines outside the cluster. */
+  /**
+   * Returns the connections that the nodes opened recently, including those to machines outside the
+   * cluster.
+   */
   connections(): Promise<readonly NodeConnection[]>;
-  /** Describes the faults that the run has skipped so far because this cluster does not support them. */
+  /**
+   * Describes the faults that the run has skipped so far because this cluster does not support
+   * them.
+   */
   readonly skippedFaults: readonly string[];
-  /** Returns the host names that programs could not resolve. Absent in simulations, whose `skippedFaults` describe them. */
+  /**
+   * Returns the host names that programs could not resolve. Absent in simulations, whose
+   * `skippedFaults` describe them.
+   */
   unknownHosts?(): Promise<readonly string[]>;
 
-  /** Set if the platform restarts dead nodes on its own schedule, as the kubelet does. `restart` then waits for that. */
+  /**
+   * Set if the platform restarts dead nodes on its own schedule, as the kubelet does. `restart`
+   * then waits for that.
+   */
   readonly restartsNodes?: true;
-  /** Returns the nodes whose machine the clients cannot reach, whatever their program does. Absent if they are on this machine. */
+  /**
+   * Returns the nodes whose machine the clients cannot reach, whatever their program does. Absent
+   * if they are on this machine.
+   */
   unreachableNodes?(): Promise<readonly string[]>;
 
-  /** Returns everything that a node has printed. Absent if the output is only available through `collect`. */
+  /**
+   * Returns everything that a node has printed. Absent if the output is only available through
+   * `collect`.
+   */
   output?(node: string): string;
   /** Returns a node's trace. Absent if it is only available through `collect`. */
   trace?(node: string): string;
@@ -360,16 +481,20 @@ export interface Cluster {
   /**
    * Writes the output and files of each node to `directory/<node>/`. Also works for dead nodes.
    *
-   * `stdout.log` has only what the node printed, because log patterns match it. Line n of `stdout.origins.jsonl` describes its line n, as in
-   * `{"time":1200000,"source":"src/db.ts:12"}`: nanoseconds since `originNs` on the cluster's clock, and the line of the user's code that printed it, if
-   * that is known. The same goes for `stderr.log`.
+   * `stdout.log` has only what the node printed, because log patterns match it. Line n of
+   * `stdout.origins.jsonl` describes its line n, as in `{"time":1200000,"source":"src/db.ts:12"}`:
+   * nanoseconds since `originNs` on the cluster's clock, and the line of the user's code that
+   * printed it, if that is known. The same goes for `stderr.log`.
    */
   collect(directory: string, originNs?: number): Promise<void>;
   /**
-   * An alternative to `stop` that ends the run but leaves the nodes running. Resolves to each node's connection details. Null if the backend does not
-   * support it.
+   * An alternative to `stop` that ends the run but leaves the nodes running. Resolves to each
+   * node's connection details. Null if the backend does not support it.
    */
   readonly detach: (() => Promise<readonly DetachedNode[]>) | null;
-  /** Removes everything the cluster created. Safe to call at any time and more than once, even after a failed start. */
+  /**
+   * Removes everything the cluster created. Safe to call at any time and more than once, even after
+   * a failed start.
+   */
   stop(): Promise<void>;
 }

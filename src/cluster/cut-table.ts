@@ -1,7 +1,10 @@
 import { getOrCreate } from '../base/multimap.ts';
 import type { Link } from './cluster.ts';
 
-/** Remembers which links each fault has cut. A link stays cut until every fault that cut it is healed. */
+/**
+ * Remembers which links each fault has cut. A link stays cut until every fault that cut it is
+ * healed.
+ */
 export class CutLinkTable {
   readonly #byFault = new Map<string, Map<string, Link>>();
 

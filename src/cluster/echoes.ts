@@ -23,8 +23,9 @@ export interface EchoEvents {
 }
 
 /**
- * Sends `count` numbered messages, one every 5 ms, and measures the echoes. Finishes once every message has been echoed and no more duplicates
- * arrive, or 2 seconds after the last message was sent. If echoes arrive out of order, waits only briefly for the missing ones.
+ * Sends `count` numbered messages, one every 5 ms, and measures the echoes. Finishes once every
+ * message has been echoed and no more duplicates arrive, or 2 seconds after the last message was
+ * sent. If echoes arrive out of order, waits only briefly for the missing ones.
  */
 export function measureEchoes(
   clock: Clock,
@@ -55,7 +56,8 @@ export function measureEchoes(
     };
     const finish = (): void => {
       if (sentNs.length > 0 && sentNs.length < count) {
-        // On a busy machine, some messages may not have been sent yet. In that case, keep measuring.
+        // On a busy machine, some messages may not have been sent yet. In that case, keep
+        // measuring.
         finishTimer = clock.setTimer(echoTimeoutMs, finish);
         return;
       }

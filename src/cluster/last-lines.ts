@@ -1,8 +1,9 @@
 import { truncateText } from '../base/format.ts';
 
 /**
- * Returns the last lines of a program's output, omitting stack traces and boilerplate exit messages, which do not explain what went wrong. If the
- * output ends with a crash, the last line of the result is its cause.
+ * Returns the last lines of a program's output, omitting stack traces and boilerplate exit
+ * messages, which do not explain what went wrong. If the output ends with a crash, the last line of
+ * the result is its cause.
  */
 export function lastLines(output: string): string {
   const lines = output
@@ -19,7 +20,10 @@ const maxLinesSinceError = 15;
 const maxMessageLines = 4;
 const maxLineLength = 200;
 
-/** Returns the last error, with the errors that it is chained to, as one line. Returns null if no error is near the end. */
+/**
+ * Returns the last error, with the errors that it is chained to, as one line. Returns null if no
+ * error is near the end.
+ */
 function crashCause(allLines: readonly string[]): string | null {
   const lines = allLines.filter((line) => !detailLine.test(line));
   const lineAt = (index: number): string => lines[index] ?? '';
@@ -32,13 +36,15 @@ function crashCause(allLines: readonly string[]): string | null {
     return null;
   }
   const first = starts.findLast((at) => !nestedError.test(lineAt(at)) && !pythonLink.test(lineAt(at - 1))) ?? last;
-  // A panic in Rust ends only its thread. Others panic later, when they miss that thread, so the first panic is the cause.
+  // A panic in Rust ends only its thread. Others panic later, when they miss that thread, so the
+  // first panic is the cause.
   const panic = rustPanic.test(lineAt(last)) ? lines.findIndex((line) => rustPanic.test(line)) : last;
   const isOfPanic = (index: number): boolean =>
     index === panic ||
     (index === panic + 1 && lineAt(panic).endsWith(':')) ||
     (index > panic && index < panic + maxMessageLines && /^\s/.test(lineAt(index)));
-  // The very last line is always kept, because the program may have handled the error and exited for another reason.
+  // The very last line is always kept, because the program may have handled the error and exited
+  // for another reason.
   const isOfLast = (index: number): boolean =>
     index >= first && (index < last + maxMessageLines || index === lines.length - 1);
   const parts = lines
@@ -48,7 +54,10 @@ function crashCause(allLines: readonly string[]): string | null {
   return [...new Set(parts)].join('; ').replaceAll(':; ', ': ') || null;
 }
 
-/** Matches the first line of an error message. Details may follow on later lines, for example when Node.js cannot find a module. */
+/**
+ * Matches the first line of an error message. Details may follow on later lines, for example when
+ * Node.js cannot find a module.
+ */
 const errorLine = /^\[?[\w.]*(Error|Exception)\b/;
 
 export const rustPanic = /thread '.*' (\(\d+\) )?(panicked at|has overflowed)/;
@@ -60,7 +69,10 @@ const fatalError = /^(panic|fatal error|FATAL ERROR|SIG[A-Z]+): |^# +SIG[A-Z]+ /
 /** The first lines of crashes in Rust, Go, Java, Python and Node.js. */
 const crashStarts = [rustPanic, fatalError, traceback, nestedError, errorLine];
 
-/** Matches the indented details of an error, such as source lines and properties, but not a nested error or the sides of a Rust assertion. */
+/**
+ * Matches the indented details of an error, such as source lines and properties, but not a nested
+ * error or the sides of a Rust assertion.
+ */
 const detailLine = /^\s+(?!\s|\[cause\]: |panic: |left: |right: )|^[}\]]$/;
 
 /** Matches JavaScript, Java, Go and Rust stack trace lines. */
@@ -70,7 +82,10 @@ const stackFrameLine =
 /** Matches lines that Node.js, Go and Rust print after an error. */
 const exitTrailerLine = /^(Node\.js v\d|exit status \d+$|note: .*`RUST_BACKTRACE|PC=0x|\w{2,6} +0x[\da-f]+$)/;
 
-/** Returns the last line that matches `pattern`, up to 80 characters after the match, or null if there is none. */
+/**
+ * Returns the last line that matches `pattern`, up to 80 characters after the match, or null if
+ * there is none.
+ */
 export function lastMatch(text: string, pattern: RegExp): string | null {
   const match = pattern.exec(text.split('\n').findLast((line) => pattern.test(line)) ?? '');
   return match === null ? null : match.input.slice(0, match.index + match[0].length + 80);

@@ -16,8 +16,9 @@ const callTimeoutMs = 3000;
 const pollIntervalMs = 50;
 
 /**
- * Retries a membership change until it succeeds or times out. If the system can report its leader, the request is sent only to the leader. A follower
- * might hold the request and forward it much later, undoing a newer change.
+ * Retries a membership change until it succeeds or times out. If the system can report its leader,
+ * the request is sent only to the leader. A follower might hold the request and forward it much
+ * later, undoing a newer change.
  */
 export async function changeMembership(
   cluster: Cluster,
@@ -68,9 +69,11 @@ export function plannedNodes({ plan }: Cluster, names: readonly string[]): reado
 }
 
 /**
- * Returns the members that report exactly this membership as committed. Once these include a majority of its voters, the change is complete: removed voters take no part in the next one.
+ * Returns the members that report exactly this membership as committed. Once these include a
+ * majority of its voters, the change is complete: removed voters take no part in the next one.
  *
- * A node's status may have no member list at all. Such a node is included only if `acceptUnknown` is true.
+ * A node's status may have no member list at all. Such a node is included only if `acceptUnknown`
+ * is true.
  */
 export async function membersReporting(
   cluster: Cluster,
@@ -90,7 +93,10 @@ export function isMajority(nodes: readonly string[], { voters }: MemberNames): b
   return nodes.filter((node) => voters.includes(node)).length > voters.length / 2;
 }
 
-/** Waits until a majority of the voters report this membership, or until `timeoutMs` elapses. Resolves to all members that report it. */
+/**
+ * Waits until a majority of the voters report this membership, or until `timeoutMs` elapses.
+ * Resolves to all members that report it.
+ */
 export async function awaitMembership(
   cluster: Cluster,
   membership: MemberNames,

@@ -1,6 +1,9 @@
 import { ChaosError, UsageError } from '../base/errors.ts';
 
-/** A node exited during its first startup. If no other node started either, the system definition or the program has a bug. */
+/**
+ * A node exited during its first startup. If no other node started either, the system definition or
+ * the program has a bug.
+ */
 export class StartupExitError extends UsageError {
   constructor(message: string) {
     super('node-not-up', message, {
@@ -10,12 +13,16 @@ export class StartupExitError extends UsageError {
   }
 }
 
-/** The error code for nodes that crashed during their first start, while others with the same program became ready. */
+/**
+ * The error code for nodes that crashed during their first start, while others with the same
+ * program became ready.
+ */
 export const crashedAtStart = 'crashed-at-start';
 
 /**
- * Waits for the first starts of nodes that run the same program. Rejects with `crashed-at-start` if some exited and all others became ready: the
- * program can start, so the crash is a finding, such as a race between two migrations. Otherwise rejects like a failed start.
+ * Waits for the first starts of nodes that run the same program. Rejects with `crashed-at-start` if
+ * some exited and all others became ready: the program can start, so the crash is a finding, such
+ * as a race between two migrations. Otherwise rejects like a failed start.
  */
 export async function awaitStarts(starts: readonly Promise<unknown>[]): Promise<void> {
   const results = await Promise.allSettled(starts);

@@ -10,7 +10,10 @@ export interface ReportedStatus extends NodeStatus {
   readonly term: number;
 }
 
-/** Returns a node's self-reported status. Null if the node does not respond in time, or if the system does not define `status`. */
+/**
+ * Returns a node's self-reported status. Null if the node does not respond in time, or if the
+ * system does not define `status`.
+ */
 export function nodeStatus(cluster: Cluster, node: string, timeoutMs: number): Promise<ReportedStatus | null> {
   return requestStatus(cluster, node, timeoutMs).catch(() => null);
 }
@@ -42,7 +45,10 @@ interface CachedStatus {
   readonly latencyMs: number;
 }
 
-/** For each cluster and node, the latest response to a status request. There is no entry if the latest request failed. */
+/**
+ * For each cluster and node, the latest response to a status request. There is no entry if the
+ * latest request failed.
+ */
 const statusCache = new WeakMap<Cluster, Map<string, CachedStatus>>();
 
 function cacheStatus(cluster: Cluster, node: string, response: Promise<NodeStatus>): void {
@@ -56,8 +62,9 @@ function cacheStatus(cluster: Cluster, node: string, response: Promise<NodeStatu
 }
 
 /**
- * Returns a node's cached status if its latency exceeded `timeoutMs`, and null otherwise. A driver that reconnects for each request may always time
- * out, and faults would then miss the leader. A normally fast node that stops responding is treated as failed rather than slow.
+ * Returns a node's cached status if its latency exceeded `timeoutMs`, and null otherwise. A driver
+ * that reconnects for each request may always time out, and faults would then miss the leader. A
+ * normally fast node that stops responding is treated as failed rather than slow.
  */
 function cachedSlowStatus(cluster: Cluster, node: string, timeoutMs: number): ReportedStatus | null {
   const cached = statusCache.get(cluster)?.get(node);
@@ -68,14 +75,17 @@ function cachedSlowStatus(cluster: Cluster, node: string, timeoutMs: number): Re
 }
 
 /**
- * Awaits `response`, the result of calling one of the system definition's functions, such as `status`. In Docker the wait has a timeout, because
- * database drivers can hang forever.
+ * Awaits `response`, the result of calling one of the system definition's functions, such as
+ * `status`. In Docker the wait has a timeout, because database drivers can hang forever.
  */
 export function awaitResponse<T>({ backend, clock }: Cluster, timeoutMs: number, response: Promise<T>): Promise<T> {
   return backend === 'sim' ? response : withTimeout(clock, timeoutMs, response);
 }
 
-/** Returns the current leader, or null if there is none. If several nodes claim leadership, the most recently elected one wins. */
+/**
+ * Returns the current leader, or null if there is none. If several nodes claim leadership, the most
+ * recently elected one wins.
+ */
 export async function findLeader(cluster: Cluster, timeoutMs: number): Promise<string | null> {
   return cluster.inspectLeader === null
     ? ((await leaderStatus(cluster, timeoutMs))?.node ?? null)
@@ -115,9 +125,10 @@ export async function awaitLeader(cluster: Cluster, timeoutMs: number): Promise<
 }
 
 /**
- * For each cluster and node, the time in nanoseconds at which the node was first seen claiming leadership. In a system without terms, a partitioned
- * old leader and a new one may both claim to lead, and the later claim wins. An unresponsive node keeps its entry, so that its old claim does not
- * look new when it responds again.
+ * For each cluster and node, the time in nanoseconds at which the node was first seen claiming
+ * leadership. In a system without terms, a partitioned old leader and a new one may both claim to
+ * lead, and the later claim wins. An unresponsive node keeps its entry, so that its old claim does
+ * not look new when it responds again.
  */
 const leaderSinceNs = new WeakMap<Cluster, Map<string, number>>();
 

@@ -1,6 +1,7 @@
 /**
- * A cluster's watchdog: a separate process that cleans up after a dead controller. Its stdin closes when the controller exits for any reason. If it
- * received `done` first, there is nothing to clean up. Its only argument is a JSON-encoded `GuardedCluster`.
+ * A cluster's watchdog: a separate process that cleans up after a dead controller. Its stdin closes
+ * when the controller exits for any reason. If it received `done` first, there is nothing to clean
+ * up. Its only argument is a JSON-encoded `GuardedCluster`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { succeeds } from './agent/promises.ts';
@@ -12,15 +13,16 @@ import { Kubectl } from './kubernetes/kubectl.ts';
 import { removeStatefulSet } from './kubernetes/stateful-set.ts';
 
 /**
- * How long the watchdog keeps looking for more containers after its first successful cleanup, in milliseconds. A create request that the controller
- * sent just before dying may complete late.
+ * How long the watchdog keeps looking for more containers after its first successful cleanup, in
+ * milliseconds. A create request that the controller sent just before dying may complete late.
  */
 const lateContainerWaitMs = 3_000;
 const retryDelayMs = 200;
 /** The cleanup timeout, in milliseconds. `raft-chaos doctor clean` can remove the rest later. */
 const cleanupTimeoutMs = 120_000;
 
-// Ignore signals sent to the controller's process group, because the watchdog must outlive the controller.
+// Ignore signals sent to the controller's process group, because the watchdog must outlive the
+// controller.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) {
   process.on(signal, () => undefined);
 }
@@ -38,7 +40,9 @@ await new Promise((resolve) => process.stdin.on('end', resolve).on('error', reso
 await removeLeftovers();
 process.exit(0);
 
-/** Returns a function that resolves to what it has removed, or to null if it must be called again. */
+/**
+ * Returns a function that resolves to what it has removed, or to null if it must be called again.
+ */
 async function prepareRemoval({
   clusterId,
   platform,
@@ -46,7 +50,8 @@ async function prepareRemoval({
   if (platform.kind === 'kubernetes') {
     return () => removeStatefulSet(new Kubectl(platform.target), clusterId);
   }
-  // Connecting loads the Docker client library. By the time a cleanup is needed, the harness's files may have been replaced or removed.
+  // Connecting loads the Docker client library. By the time a cleanup is needed, the harness's
+  // files may have been replaced or removed.
   const engine = await connectEngine();
   const { services } = platform;
   return async () => {

@@ -1,20 +1,28 @@
 import { type Random, type SeekableRandom, seededRandom } from '../base/random.ts';
 import type { Invocation } from '../system/tested-node.ts';
 
-/** The random choice that the operations of a burst have in common: their choice at the zero-based `position` is made with `seed`. */
+/**
+ * The random choice that the operations of a burst have in common: their choice at the zero-based
+ * `position` is made with `seed`.
+ */
 export interface SharedChoice {
   readonly position: number;
   readonly seed: number;
 }
 
-/** The most alternatives that a shared choice may have. A workload may rely on a choice among more to be unique, as for an ID. */
+/**
+ * The most alternatives that a shared choice may have. A workload may rely on a choice among more
+ * to be unique, as for an ID.
+ */
 const maxAlternatives = 100_000;
 
 /**
- * Gives the operations of a burst the same key, by making the workload choose it for each of them. Overwriting their keys would break what a workload
- * keeps for each key, such as its next unique value, and so cause false anomalies.
+ * Gives the operations of a burst the same key, by making the workload choose it for each of them.
+ * Overwriting their keys would break what a workload keeps for each key, such as its next unique
+ * value, and so cause false anomalies.
  *
- * Which choice decides the key is found by trial: after a burst whose keys differed or were absent, the next choice is shared.
+ * Which choice decides the key is found by trial: after a burst whose keys differed or were absent,
+ * the next choice is shared.
  */
 export class Bursts {
   /** The workload's source of randomness. */
@@ -52,7 +60,9 @@ export class Bursts {
     return { position: this.#position, seed };
   }
 
-  /** Calls `next`, which asks the workload for an operation. `shared` is undefined outside a burst. */
+  /**
+   * Calls `next`, which asks the workload for an operation. `shared` is undefined outside a burst.
+   */
   generate<Next extends Invocation | string | undefined>(shared: SharedChoice | undefined, next: () => Next): Next {
     if (shared === undefined) {
       return next();

@@ -13,15 +13,19 @@ import { isWriteOperation } from './write-monitor.ts';
 
 export type RecordOperation = (operation: NewOperation) => void;
 
-/** Records an instantaneous event, such as a crash, as a nemesis operation: an invocation directly followed by its completion. */
+/**
+ * Records an instantaneous event, such as a crash, as a nemesis operation: an invocation directly
+ * followed by its completion.
+ */
 export function recordNemesisOp(record: RecordOperation, f: string, invokeValue: unknown, value: unknown): void {
   record({ type: 'invoke', process: 'nemesis', f, value: invokeValue });
   record({ type: 'info', process: 'nemesis', f, value });
 }
 
 /**
- * Called when a client asks the workload for its next operation. `isEmpty` is true if the workload had none to give. Such calls are reported too,
- * because asking may change the workload's state, so a replay has to repeat them.
+ * Called when a client asks the workload for its next operation. `isEmpty` is true if the workload
+ * had none to give. Such calls are reported too, because asking may change the workload's state, so
+ * a replay has to repeat them.
  */
 export type OperationListener = (operation: ScriptedOperation, isEmpty: boolean) => void;
 
@@ -31,7 +35,10 @@ export interface ClientsDeps {
   readonly record: RecordOperation;
   readonly workload: WorkloadRun;
   readonly bursts: Bursts;
-  /** Opens a client for a node. `hasLongTimeout` is true for half of a node's workers, which use the longer operation timeout. */
+  /**
+   * Opens a client for a node. `hasLongTimeout` is true for half of a node's workers, which use the
+   * longer operation timeout.
+   */
   readonly openClient: (node: string, hasLongTimeout: boolean) => Client;
   /** Returns the nodes' current addresses, by which a `NotLeader` may name the leader. */
   readonly describeNodes: () => readonly NodeDescriptor[];
@@ -47,13 +54,17 @@ export interface ClientSettings {
   readonly burst?: number;
   /** The number of clients that perform all kinds of operations. */
   readonly concurrency: number;
-  /** The number of additional read-only clients. They keep reading from a node while the other clients are blocked on writes. */
+  /**
+   * The number of additional read-only clients. They keep reading from a node while the other
+   * clients are blocked on writes.
+   */
   readonly readers: number;
 }
 
 /**
- * A worker performs one operation at a time, and appears in the history as a numbered process. An operation with an unknown outcome may still be in
- * flight, so the worker then continues with a new process number and new client connections.
+ * A worker performs one operation at a time, and appears in the history as a numbered process. An
+ * operation with an unknown outcome may still be in flight, so the worker then continues with a new
+ * process number and new client connections.
  */
 interface Worker {
   /** The worker's zero-based index. Read-only workers come last. */
@@ -65,15 +76,19 @@ interface Worker {
   lastNode: string;
   isBusy: boolean;
   operationCount: number;
-  /** A scripted operation that came due while the worker was busy, to be run after the current one. Null if there is none. */
+  /**
+   * A scripted operation that came due while the worker was busy, to be run after the current one.
+   * Null if there is none.
+   */
   queued: (() => void) | null;
 }
 
 /**
- * A run's clients. Operations start at random intervals, at the requested mean rate, on any idle worker. If all workers are busy, the operation
- * waits.
+ * A run's clients. Operations start at random intervals, at the requested mean rate, on any idle
+ * worker. If all workers are busy, the operation waits.
  *
- * If there are at least as many workers as nodes, each worker is pinned to one node. Otherwise, the workers rotate through the nodes.
+ * If there are at least as many workers as nodes, each worker is pinned to one node. Otherwise, the
+ * workers rotate through the nodes.
  */
 export class Clients {
   readonly #ports: ClientsDeps;
@@ -81,8 +96,9 @@ export class Clients {
   readonly #workers: Worker[];
   readonly #waiting: ((worker: Worker) => void)[] = [];
   /**
-   * The random stream for picking idle workers after the load has ended. It is separate from the main stream, which a normal run draws from during
-   * the load but a scripted replay does not. This way, the replay picks the same workers as the original run.
+   * The random stream for picking idle workers after the load has ended. It is separate from the
+   * main stream, which a normal run draws from during the load but a scripted replay does not. This
+   * way, the replay picks the same workers as the original run.
    */
   readonly #randomAfterLoad: Random;
   readonly #backoff: NodeBackoff;
@@ -125,8 +141,8 @@ export class Clients {
   }
 
   /**
-   * Performs a script's operations at their recorded times. If operations come due while their worker is busy, the first of them runs when the worker
-   * is free, and the rest are skipped.
+   * Performs a script's operations at their recorded times. If operations come due while their
+   * worker is busy, the first of them runs when the worker is free, and the rest are skipped.
    */
   runScript(script: readonly ScriptedOperation[]): void {
     this.#isRunning = true;
@@ -148,15 +164,15 @@ export class Clients {
         bursts.random.setState(random);
         this.#startOperation(worker, node, isReadOnly, shared);
       };
-      // Use `soon` so that operations completing at this same instant are handled first. In the original run, such a completion may be what freed
-      // this worker.
+      // Use `soon` so that operations completing at this same instant are handled first. In the
+      // original run, such a completion may be what freed this worker.
       clock.setTimer(toDelayMs(atNs), () => clock.soon(start));
     }
   }
 
   /**
-   * Stops the load. Clients still perform any cleanup operation that the workload requires, such as releasing a lock they hold. Resolves once all
-   * operations have completed.
+   * Stops the load. Clients still perform any cleanup operation that the workload requires, such as
+   * releasing a lock they hold. Resolves once all operations have completed.
    */
   stop(): Promise<void> {
     this.#isRunning = false;
@@ -201,9 +217,11 @@ export class Clients {
     const { random, bursts } = this.#ports;
     const { burst, rate } = this.#settings;
     const count = burst === undefined ? 1 : random.integer(2, burst);
-    // Intervals between operations are uniformly distributed between 0 and twice the mean, as in Jepsen's `stagger`.
+    // Intervals between operations are uniformly distributed between 0 and twice the mean, as in
+    // Jepsen's `stagger`.
     this.#nextNs += count * Math.round((random.fraction() * 2e9) / rate);
-    // Schedule relative to the previous operation's planned time rather than the current time. Otherwise, late timers would lower the rate.
+    // Schedule relative to the previous operation's planned time rather than the current time.
+    // Otherwise, late timers would lower the rate.
     const delayMs = Math.max(0, this.#nextNs - this.#ports.clock.nowNs()) / 1e6;
     this.#timer = this.#ports.clock.setTimer(delayMs, () => {
       if (!this.#isRunning) {
@@ -294,8 +312,9 @@ export class Clients {
   }
 
   /**
-   * Picks the node for the worker's next operation. With at least as many workers as nodes, each worker is pinned to one node. Otherwise, it rotates
-   * through them. Nodes that recently failed to respond are skipped. Returns null if that leaves none.
+   * Picks the node for the worker's next operation. With at least as many workers as nodes, each
+   * worker is pinned to one node. Otherwise, it rotates through them. Nodes that recently failed to
+   * respond are skipped. Returns null if that leaves none.
    */
   #pickNode({ index, operationCount, isReadOnly }: Worker): string | null {
     const { nodes, concurrency } = this.#settings;
@@ -334,8 +353,8 @@ export class Clients {
       const value = completion.value === undefined ? { value: invocation.value } : {};
       this.#ports.record({ process, f: invocation.f, ...key, ...value, ...completion, node: responder });
       const needsCleanup = this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
-      // Switch to a new process number and new clients if the outcome is unknown. Do the same if the operation failed and the worker still has
-      // cleanup to do, such as releasing a lock.
+      // Switch to a new process number and new clients if the outcome is unknown. Do the same if
+      // the operation failed and the worker still has cleanup to do, such as releasing a lock.
       if (completion.type === 'info' || (needsCleanup && completion.type === 'fail')) {
         this.#replaceProcess(worker);
       }
@@ -371,8 +390,9 @@ export class Clients {
   /**
    * Gives a worker a new process number and new clients.
    *
-   * The worker may still have cleanup to do, such as releasing a lock. Closing the old clients ends their sessions, which may release the lock too.
-   * So the cleanup operation is recorded as invoked before the close, with an unknown outcome.
+   * The worker may still have cleanup to do, such as releasing a lock. Closing the old clients ends
+   * their sessions, which may release the lock too. So the cleanup operation is recorded as invoked
+   * before the close, with an unknown outcome.
    */
   #replaceProcess(worker: Worker): void {
     const { index, lastNode: node } = worker;

@@ -7,19 +7,28 @@ import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
 import { workloadCheckers } from './check/named-checkers.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
-/** While replicas keep catching up, the wait for convergence is extended, up to this multiple of the convergence timeout. */
+/**
+ * While replicas keep catching up, the wait for convergence is extended, up to this multiple of the
+ * convergence timeout.
+ */
 export const maxConvergenceTimeouts = 5;
 
 function isLinearizable({ system }: RunSpec): boolean {
   return system.guarantee === 'linearizable';
 }
 
-/** How long to wait for background work. The default exceeds common cache lifetimes, and a worker may back off for as long as a node may. */
+/**
+ * How long to wait for background work. The default exceeds common cache lifetimes, and a worker
+ * may back off for as long as a node may.
+ */
 export function backgroundTimeoutMsOf({ system, recoveryTimeoutMs }: RunSpec): number {
   return system.convergenceMs ?? Math.max(120_000, recoveryTimeoutMs);
 }
 
-/** How long to wait for replicas to converge. The default is shorter for linearizable systems, which must not lag. */
+/**
+ * How long to wait for replicas to converge. The default is shorter for linearizable systems, which
+ * must not lag.
+ */
 export function convergenceTimeoutMsOf(options: RunSpec): number {
   return isLinearizable(options) ? (options.system.convergenceMs ?? 30_000) : backgroundTimeoutMsOf(options);
 }
@@ -33,7 +42,10 @@ interface ConvergenceDeps {
   readonly interrupt: { readonly requested: boolean };
 }
 
-/** Repeats the workload's `settle` step and the final reads of each key until no value is missing, or there is no progress for the convergence timeout. */
+/**
+ * Repeats the workload's `settle` step and the final reads of each key until no value is missing,
+ * or there is no progress for the convergence timeout.
+ */
 export async function awaitConvergence(
   options: RunSpec,
   workload: Workload,
@@ -52,7 +64,8 @@ export async function awaitConvergence(
   let minMissing = Number.POSITIVE_INFINITY;
   let stallDeadline = hardDeadline;
   for (let reads = run.finalReads?.(nodes) ?? []; ; ) {
-    // Only a round of reads that begins after the convergence deadline proves that the system missed it.
+    // Only a round of reads that begins after the convergence deadline proves that the system
+    // missed it.
     const isStalled = stallDeadline.isExpired();
     const deadline = deadlineAfter(options.recoveryTimeoutMs);
     await run.settle?.(perform, deadline, nodes);
@@ -82,7 +95,8 @@ export async function awaitConvergence(
       return 'progressing';
     }
     reads = reads.filter(({ invocation }) => missingByKey.get(invocation.key) !== 0);
-    // Sleep for a quarter of the time waited so far, at most 5 s. This keeps the history small and the measured convergence time accurate.
+    // Sleep for a quarter of the time waited so far, at most 5 s. This keeps the history small and
+    // the measured convergence time accurate.
     await sleep(clock, Math.min(5000, Math.ceil((clock.nowNs() - startNs) / 4e6)));
   }
 }

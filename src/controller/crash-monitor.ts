@@ -2,7 +2,10 @@ import type { Deadline } from '../base/ports/clock.ts';
 import type { Cluster, NodeCrash } from '../cluster/cluster.ts';
 import { restartDelayMs, stableAfterMs } from '../cluster/supervisor.ts';
 
-/** A node that still crashes after the recovery deadline is in a crash loop if it has had more than this many consecutive restarts. */
+/**
+ * A node that still crashes after the recovery deadline is in a crash loop if it has had more than
+ * this many consecutive restarts.
+ */
 const maxConsecutiveRestarts = 5;
 
 /**
@@ -13,7 +16,10 @@ const maxConsecutiveRestarts = 5;
  */
 export type CrashState = 'stable' | 'restarting' | 'crash-loop' | 'exited';
 
-/** Tracks each node's last crash, so that the controller knows whether waiting for the node is worthwhile. */
+/**
+ * Tracks each node's last crash, so that the controller knows whether waiting for the node is
+ * worthwhile.
+ */
 export class CrashMonitor {
   readonly #cluster: Cluster;
   readonly #lastCrashes = new Map<string, { readonly crash: NodeCrash; readonly timeMs: number }>();
@@ -23,7 +29,10 @@ export class CrashMonitor {
     cluster.onCrash((crash) => this.#lastCrashes.set(crash.node, { crash, timeMs: cluster.clock.nowNs() / 1e6 }));
   }
 
-  /** Returns a function that reports the node's current state. Use it only while no fault is active, because a fault may keep a node down. */
+  /**
+   * Returns a function that reports the node's current state. Use it only while no fault is active,
+   * because a fault may keep a node down.
+   */
   track(node: string, deadline: Deadline): () => Promise<CrashState> {
     let beforeDeadline = this.#lastCrashes.get(node);
     let seenStartCount = 0;
@@ -46,7 +55,8 @@ export class CrashMonitor {
       }
       const cluster = this.#cluster;
       if (cluster.restartsNodes) {
-        // The kubelet's back-off is neither uptime, nor time in which the node could have recovered.
+        // The kubelet's back-off is neither uptime, nor time in which the node could have
+        // recovered.
         await cluster.restart(node);
         if (cluster.startCount(node) > seenStartCount) {
           seenStartMs = cluster.clock.nowNs() / 1e6;

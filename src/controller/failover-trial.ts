@@ -6,14 +6,22 @@ import type { NewOperation } from '../history/operation.ts';
 import type { FailoverTest } from '../nemesis/rounds.ts';
 
 /**
- * Extra time for the first fault, in milliseconds. If clients are still not served when the system's guaranteed failover time has passed, the fault
- * stays active for up to this much longer. Operations that fail during this time prove to the progress checker that the guarantee was violated.
+ * Extra time for the first fault, in milliseconds. If clients are still not served when the
+ * system's guaranteed failover time has passed, the fault stays active for up to this much longer.
+ * Operations that fail during this time prove to the progress checker that the guarantee was
+ * violated.
  */
 const marginMs = 5000;
-/** How recent a successful operation must be to show that clients are currently being served, in milliseconds. */
+/**
+ * How recent a successful operation must be to show that clients are currently being served, in
+ * milliseconds.
+ */
 const recentMs = 2000;
 
-/** The start times of the last operation of one kind at one node, and of the last one that got a response. */
+/**
+ * The start times of the last operation of one kind at one node, and of the last one that got a
+ * response.
+ */
 interface Attempts {
   readonly f: string;
   readonly node: string;

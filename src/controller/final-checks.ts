@@ -12,7 +12,10 @@ import type { RunSpec } from './spec/run-spec.ts';
 
 const maxQuotedViolations = 3;
 
-/** Repeats each of the system's final checks until it holds or background work has had its time, and records the last outcomes. */
+/**
+ * Repeats each of the system's final checks until it holds or background work has had its time, and
+ * records the last outcomes.
+ */
 export async function runFinalChecks(
   options: RunSpec,
   cluster: Cluster,

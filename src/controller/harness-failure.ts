@@ -10,7 +10,10 @@ export function isInterruptedError({ code }: ChaosError): boolean {
   return code === 'interrupted';
 }
 
-/** Adds a harness failure to a run's results. The verdict becomes "unknown" unless the checkers found an anomaly. */
+/**
+ * Adds a harness failure to a run's results. The verdict becomes "unknown" unless the checkers
+ * found an anomaly.
+ */
 export function withHarnessFailure(results: Results, { code, message }: ChaosError): Results {
   const harness: CheckerResult = { valid: 'unknown', reason: message, anomalies: [], stats: { error: code } };
   const valid = mergeValidity([results.valid, harness.valid]);

@@ -4,17 +4,27 @@ import type { NodeDescriptor } from '../system/definition.ts';
 import type { Client, Completion, Invocation } from '../system/tested-node.ts';
 import { isNodeResponse } from './node-backoff.ts';
 
-/** A node that has left requests unanswered for this long gets no redirected operations, because they would hang, too. */
+/**
+ * A node that has left requests unanswered for this long gets no redirected operations, because
+ * they would hang, too.
+ */
 const maxSilenceNs = 0.5e9;
-/** A silent node gets a redirected operation again if it has had no request for this long, because nothing else would show that it is back. */
+/**
+ * A silent node gets a redirected operation again if it has had no request for this long, because
+ * nothing else would show that it is back.
+ */
 const retryAfterNs = 2e9;
 
-/** Called with an operation's outcome, the node that it comes from, and whether the node that was asked first has responded. */
+/**
+ * Called with an operation's outcome, the node that it comes from, and whether the node that was
+ * asked first has responded.
+ */
 type OnOutcome = (completion: Completion, node: string, hasResponded: boolean) => void;
 
 /**
- * Takes operations to the leader when clients throw `NotLeader`. Every operation goes to its own node first, so a deposed leader keeps getting
- * requests, and a dead node is not hidden. Each node is asked at most once, and all of them share the operation's time limit.
+ * Takes operations to the leader when clients throw `NotLeader`. Every operation goes to its own
+ * node first, so a deposed leader keeps getting requests, and a dead node is not hidden. Each node
+ * is asked at most once, and all of them share the operation's time limit.
  */
 export class LeaderSearch {
   readonly #clock: Clock;
@@ -30,7 +40,10 @@ export class LeaderSearch {
     this.#describeNodes = describeNodes;
   }
 
-  /** `isPinned` keeps an operation on `first`, because it depends on the state of that node's client, such as a session that holds a lock. */
+  /**
+   * `isPinned` keeps an operation on `first`, because it depends on the state of that node's
+   * client, such as a session that holds a lock.
+   */
   invoke(
     first: string,
     invocation: Invocation,
@@ -77,7 +90,10 @@ export class LeaderSearch {
     this.#order = isLeader ? [node, ...others] : [...others, node];
   }
 
-  /** The nodes whose name or address is a word of `hint`, as in `n2`, `10.0.0.3:7000` or `http://n2:8000/`. */
+  /**
+   * The nodes whose name or address is a word of `hint`, as in `n2`, `10.0.0.3:7000` or
+   * `http://n2:8000/`.
+   */
   #nodesNamedBy(hint = ''): readonly string[] {
     const words: readonly (string | undefined)[] = hint.split(/[^\w.-]+/);
     return this.#describeNodes()

@@ -9,14 +9,16 @@ const periodMs = 1000;
 const maxTimeoutFactor = 4;
 
 /**
- * Thresholds for stalls caused by machine load when testing a user's system, in milliseconds. The system's timeouts are unknown, so typical ones are
- * assumed. Nodes exchange messages about every 100 ms, so longer stalls slow them down. Stalls of a second or more may trigger an election.
+ * Thresholds for stalls caused by machine load when testing a user's system, in milliseconds. The
+ * system's timeouts are unknown, so typical ones are assumed. Nodes exchange messages about every
+ * 100 ms, so longer stalls slow them down. Stalls of a second or more may trigger an election.
  */
 const defaultTolerance = { slowThresholdMs: 100, nodesMs: 1000 };
 
 /**
- * Returns the longest node and controller stalls that a run can tolerate. If the leader stalled for longer, its followers would elect a new one. If
- * the controller stalled for longer, operations would time out.
+ * Returns the longest node and controller stalls that a run can tolerate. If the leader stalled for
+ * longer, its followers would elect a new one. If the controller stalled for longer, operations
+ * would time out.
  */
 export function delayToleranceOf({ system: { timing }, opTimeoutMs: [opTimeoutMs] }: RunSpec): DelayTolerance {
   if (timing === null) {
@@ -36,7 +38,10 @@ export function delayToleranceOf({ system: { timing }, opTimeoutMs: [opTimeoutMs
   };
 }
 
-/** Measures machine load during a run, and records the results as `machine-load` operations. Does nothing in simulations. */
+/**
+ * Measures machine load during a run, and records the results as `machine-load` operations. Does
+ * nothing in simulations.
+ */
 export class LoadMonitor {
   readonly #cluster: Cluster;
   readonly #tolerance: DelayTolerance;
@@ -66,7 +71,10 @@ export class LoadMonitor {
     this.#record = record;
   }
 
-  /** Creates a deadline `timeoutMs` from now. Time lost to machine overload extends the deadline, by up to three times `timeoutMs`. */
+  /**
+   * Creates a deadline `timeoutMs` from now. Time lost to machine overload extends the deadline, by
+   * up to three times `timeoutMs`.
+   */
   deadline(timeoutMs: number): Deadline {
     const { clock } = this.#cluster;
     const startNs = clock.nowNs();

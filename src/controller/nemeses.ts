@@ -40,7 +40,10 @@ export function requireInjectable({ options, scriptedFaults, cluster, definition
   });
 }
 
-/** Starts the nemeses that inject a run's faults. `originNs` is the time at which the history begins. */
+/**
+ * Starts the nemeses that inject a run's faults. `originNs` is the time at which the history
+ * begins.
+ */
 export function startNemeses(
   context: FaultContext & { readonly failoverTest: FailoverTest | undefined; readonly writes: WriteMonitor },
   clients: Clients,

@@ -10,8 +10,9 @@ interface Backoff {
 }
 
 /**
- * Tracks the nodes that clients temporarily avoid because they did not respond. Without this backoff, dead nodes would receive most operations: they
- * refuse connections immediately, which frees their clients for the next operation.
+ * Tracks the nodes that clients temporarily avoid because they did not respond. Without this
+ * backoff, dead nodes would receive most operations: they refuse connections immediately, which
+ * frees their clients for the next operation.
  */
 export class NodeBackoff {
   readonly #clock: Clock;
@@ -26,8 +27,8 @@ export class NodeBackoff {
   }
 
   /**
-   * Records an operation's outcome. If the node did not respond, it is avoided for a backoff period measured from the start of the operation. The
-   * period doubles with each consecutive failure.
+   * Records an operation's outcome. If the node did not respond, it is avoided for a backoff period
+   * measured from the start of the operation. The period doubles with each consecutive failure.
    */
   recordOutcome(node: string, startNs: number, hasResponded: boolean): void {
     if (hasResponded) {
@@ -40,8 +41,8 @@ export class NodeBackoff {
 }
 
 /**
- * Whether the node responded, even if only to reject the operation. Codes such as ECONNREFUSED come from the driver and mean that there was no
- * response. Some drivers say so only in their message.
+ * Whether the node responded, even if only to reject the operation. Codes such as ECONNREFUSED come
+ * from the driver and mean that there was no response. Some drivers say so only in their message.
  */
 export function isNodeResponse({ type, error }: Completion): boolean {
   if (type !== 'fail') {

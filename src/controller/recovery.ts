@@ -19,16 +19,21 @@ export interface RecoveryOptions {
   readonly timeoutMs: number;
   /** The recovery deadline. It is extended if the machine is overloaded. */
   readonly deadline: Deadline;
-  /** Whether the system supports membership changes. If so, recovery makes every node a voter again. */
+  /**
+   * Whether the system supports membership changes. If so, recovery makes every node a voter again.
+   */
   readonly restoresMembership: boolean;
   readonly crashes: CrashMonitor;
 }
 
 /**
- * Waits for the cluster to recover after all faults have been healed. Makes every node a voter again, and retries an operation on each node until it
- * succeeds or the deadline passes. A node that a supervisor has restarted must also stay up. The result is recorded as a `recovery` operation.
+ * Waits for the cluster to recover after all faults have been healed. Makes every node a voter
+ * again, and retries an operation on each node until it succeeds or the deadline passes. A node
+ * that a supervisor has restarted must also stay up. The result is recorded as a `recovery`
+ * operation.
  *
- * Resolves to the nodes that responded. Rejects with `network-lost` if recovery failed because the machines could not reach each other.
+ * Resolves to the nodes that responded. Rejects with `network-lost` if recovery failed because the
+ * machines could not reach each other.
  */
 export async function awaitRecovery(
   cluster: Cluster,
@@ -42,8 +47,9 @@ export async function awaitRecovery(
   const startNs = clock.nowNs();
   const elapsedMs = (): number => Math.round((clock.nowNs() - startNs) / 1e6);
   record({ type: 'invoke', process: 'nemesis', f: 'recovery', value: { timeoutMs } });
-  // Probe the network between the machines now, and again if recovery fails. An outage at either time means that the system is not to blame. Even if
-  // the network came back in between, the cluster did not get its full time to recover.
+  // Probe the network between the machines now, and again if recovery fails. An outage at either
+  // time means that the system is not to blame. Even if the network came back in between, the
+  // cluster did not get its full time to recover.
   const initialDownLinks = findDownLinks(cluster).catch(() => []);
   const silent: { [node: string]: UnresponsiveNode } = {};
   const declining: string[] = [];
@@ -123,8 +129,10 @@ export async function awaitRecovery(
 }
 
 /**
- * Wraps `perform` for the probes of one node. A `NotLeader` shows only that the node is alive, so a probe that the leader answered succeeds once the
- * node has committed what the leader had at the first such probe. Without commit indexes that cannot be checked, and the node is added to `unchecked`.
+ * Wraps `perform` for the probes of one node. A `NotLeader` shows only that the node is alive, so a
+ * probe that the leader answered succeeds once the node has committed what the leader had at the
+ * first such probe. Without commit indexes that cannot be checked, and the node is added to
+ * `unchecked`.
  */
 function requireCatchUp(cluster: Cluster, perform: Perform, unchecked: string[]): Perform {
   let goal: number | undefined;
@@ -166,8 +174,8 @@ async function fetchNodeStates(cluster: Cluster): Promise<NonNullable<RecoveryVa
 const statusTimeoutMs = 2000;
 
 /**
- * Probes the links between machines, and returns those that are down, such as `n1→n2` or `clients→n1`. Within one machine,
- * there is no network to fail.
+ * Probes the links between machines, and returns those that are down, such as `n1→n2` or
+ * `clients→n1`. Within one machine, there is no network to fail.
  */
 async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {
   const clientLinks = cluster.unreachableNodes
@@ -182,8 +190,8 @@ async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {
 }
 
 /**
- * Throws `network-lost` if any link is down. All injected faults have been healed by this point, so a link that is still down means a real network
- * problem.
+ * Throws `network-lost` if any link is down. All injected faults have been healed by this point, so
+ * a link that is still down means a real network problem.
  */
 function requireNetwork(downLinks: readonly string[]): void {
   if (downLinks.length === 0) {
@@ -196,8 +204,9 @@ function requireNetwork(downLinks: readonly string[]): void {
 }
 
 /**
- * Retries an operation on a node until it succeeds, the deadline passes or the node has failed permanently. The deadline does not end the wait while a
- * supervisor is restarting the node, because the harness itself causes that delay. Resolves to the last completion.
+ * Retries an operation on a node until it succeeds, the deadline passes or the node has failed
+ * permanently. The deadline does not end the wait while a supervisor is restarting the node,
+ * because the harness itself causes that delay. Resolves to the last completion.
  */
 async function probeUntilOk(
   { clock }: Cluster,
@@ -225,8 +234,9 @@ function formatError({ error }: Completion): string {
 }
 
 /**
- * Checks that every node can complete an operation before the first fault is injected. If a node cannot, the client or the configuration is wrong,
- * and injecting faults would prove nothing. In that case, rejects with `no-operation-succeeds`.
+ * Checks that every node can complete an operation before the first fault is injected. If a node
+ * cannot, the client or the configuration is wrong, and injecting faults would prove nothing. In
+ * that case, rejects with `no-operation-succeeds`.
  */
 export async function requireWorkingClients(
   cluster: Cluster,

@@ -6,12 +6,17 @@ import type { NodeStatus } from '../system/definition.ts';
 import { type RecordOperation, recordNemesisOp } from './clients.ts';
 import type { StatusRules } from './status-rules.ts';
 
-/** A commit index is recorded once it has stood still for this many polls. Recording each change would inflate the history. */
+/**
+ * A commit index is recorded once it has stood still for this many polls. Recording each change
+ * would inflate the history.
+ */
 const stalledPolls = 4;
 
 /**
- * Polls each node twice per second to see whether it is the leader. Role changes are recorded as `node-role` operations for the report. This is not
- * needed for simulated nodes that write traces, because their roles can be read from the traces. `rules` gets every response. Returns a function that stops the polling.
+ * Polls each node twice per second to see whether it is the leader. Role changes are recorded as
+ * `node-role` operations for the report. This is not needed for simulated nodes that write traces,
+ * because their roles can be read from the traces. `rules` gets every response. Returns a function
+ * that stops the polling.
  */
 export function watchRoles(cluster: Cluster, record: RecordOperation, rules: StatusRules | null): () => Promise<void> {
   const sleeper = cancellableSleep(cluster.clock);
@@ -27,7 +32,8 @@ export function watchRoles(cluster: Cluster, record: RecordOperation, rules: Sta
       if (sleeper.isCancelled) {
         return;
       }
-      // Only `boot` can tell a silent node from one that something inside its container has restarted.
+      // Only `boot` can tell a silent node from one that something inside its container has
+      // restarted.
       if (status === null) {
         silences++;
       } else if (starts === cluster.startCount(node)) {
@@ -60,7 +66,10 @@ export function watchRoles(cluster: Cluster, record: RecordOperation, rules: Sta
   };
 }
 
-/** Records what polls show of snapshots. A node caught up by one if its log ended before another node's snapshot, and now it has one beyond that end. */
+/**
+ * Records what polls show of snapshots. A node caught up by one if its log ended before another
+ * node's snapshot, and now it has one beyond that end.
+ */
 export function watchSnapshots(record: RecordOperation): (node: string, status: Partial<NodeStatus> | null) => void {
   const reached = new Set<string>();
   const behind = new Set<string>();

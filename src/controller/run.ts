@@ -43,9 +43,14 @@ import { StatusRules } from './status-rules.ts';
 import { createWriteMonitor } from './write-monitor.ts';
 
 export interface RunContext extends FaultContext {
-  /** The random number generator for clients and nemeses. By default it is seeded from the options. */
+  /**
+   * The random number generator for clients and nemeses. By default it is seeded from the options.
+   */
   readonly random?: SeekableRandom;
-  /** Signals that the run should stop early. An interrupted run heals all faults, performs its final reads and returns. */
+  /**
+   * Signals that the run should stop early. An interrupted run heals all faults, performs its final
+   * reads and returns.
+   */
   readonly interrupt: Interrupt;
   readonly onPhase: (phase: Phase) => void;
   /** Called once the cluster is up and history recording begins. */
@@ -56,12 +61,15 @@ export interface RunContext extends FaultContext {
 
 interface ExecutionContext extends RunContext {
   /**
-   * Tests the failover time that the system guarantees, by keeping the first fault active until clients are served again or that time has clearly
-   * passed. Undefined for systems that state no failover time.
+   * Tests the failover time that the system guarantees, by keeping the first fault active until
+   * clients are served again or that time has clearly passed. Undefined for systems that state no
+   * failover time.
    */
   readonly failoverTest: FailoverTest | undefined;
   readonly writes: WriteMonitor;
-  /** The history so far, without times. It is kept only for a workload that waits for convergence. */
+  /**
+   * The history so far, without times. It is kept only for a workload that waits for convergence.
+   */
   readonly history: readonly Operation[];
   readonly damagedNodes: ReadonlySet<string>;
 }
@@ -82,8 +90,10 @@ export interface RunStart extends ClockOffsets {
 }
 
 /**
- * Executes a run, from cluster startup through the final reads. The caller is responsible for stopping the cluster and checking the history. Rejects
- * if the cluster cannot be started or a fault cannot be injected or healed. Such errors are failures of the harness, not of the system under test.
+ * Executes a run, from cluster startup through the final reads. The caller is responsible for
+ * stopping the cluster and checking the history. Rejects if the cluster cannot be started or a
+ * fault cannot be injected or healed. Such errors are failures of the harness, not of the system
+ * under test.
  */
 export async function executeRun(baseContext: RunContext): Promise<void> {
   requireInjectable(baseContext);
@@ -142,8 +152,8 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   const clients = new Clients({ ...ports, onNextOperation }, { ...options, nodes });
 
   /**
-   * Node crashes and rule violations seen before the history begins, while waiting for the first leader. They are buffered here and recorded once it
-   * begins.
+   * Node crashes and rule violations seen before the history begins, while waiting for the first
+   * leader. They are buffered here and recorded once it begins.
    */
   let buffered: NewOperation[] | null = [];
   const recordEvent = (f: string, invokeValue: unknown, value: unknown): void => {
@@ -179,8 +189,8 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   try {
     if (cluster.system.status !== undefined) {
       const isLeaderless = await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt);
-      // Having no leader normally aborts the run with a harness error. If a node has already crashed or violated a rule, continue instead, so that
-      // the verdict reports that problem.
+      // Having no leader normally aborts the run with a harness error. If a node has already
+      // crashed or violated a rule, continue instead, so that the verdict reports that problem.
       if (isLeaderless && buffered.length === 0) {
         throw await noLeaderError(cluster);
       }
@@ -204,7 +214,8 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
     if (cluster.system.status !== undefined && !isTraced) {
       stopWatching = watchRoles(cluster, record, rules);
     }
-    // Check that the clients work before injecting faults. Skip this for a scripted run, because the run it was recorded from has already passed.
+    // Check that the clients work before injecting faults. Skip this for a scripted run, because
+    // the run it was recorded from has already passed.
     if (cluster.system.tuning?.skipSetupChecks !== true && options.script === null) {
       const timeout = machine.deadline(options.recoveryTimeoutMs);
       const deadline = { isExpired: () => hasFailed || interrupt.requested || timeout.isExpired() };
@@ -243,8 +254,9 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
 }
 
 /**
- * Searches the output of simulated nodes for failing lines. Returns null if there is none, so that mere logging does not change a history, and for
- * containers, whose output is searched once it is collected.
+ * Searches the output of simulated nodes for failing lines. Returns null if there is none, so that
+ * mere logging does not change a history, and for containers, whose output is searched once it is
+ * collected.
  */
 function searchSimulatedLogs(cluster: Cluster, damagedNodes: ReadonlySet<string>): NodeLogsValue | null {
   const logs = cluster.nodes.map((node) => ({
@@ -256,7 +268,10 @@ function searchSimulatedLogs(cluster: Cluster, damagedNodes: ReadonlySet<string>
   return matches.failing.length === 0 ? null : matches;
 }
 
-/** Starts the cluster. Rejects immediately if interrupted, since there is nothing to heal or check yet. */
+/**
+ * Starts the cluster. Rejects immediately if interrupted, since there is nothing to heal or check
+ * yet.
+ */
 function startCluster({ cluster, interrupt }: RunContext): Promise<ClusterMetadata> {
   return cluster.clock.promise((resolve, reject) => {
     const unsubscribe = interrupt.onRequest(() => reject(interruptedError('before the cluster was up')));
@@ -301,7 +316,8 @@ async function runWorkloadWithFaults(
   const nemeses = startNemeses(context, clients, random, originNs);
   const faultsDone = nemeses.map((nemesis) => nemesis.run());
   try {
-    // Nemeses enforce the time limit themselves. If they have a fixed number of faults, the run ends after the last one.
+    // Nemeses enforce the time limit themselves. If they have a fixed number of faults, the run
+    // ends after the last one.
     const minDurationMs = script === null && requestedFaultCount(options.nemeses) !== null ? 0 : options.timeLimitMs;
     await awaitMainPhase(cluster.clock, minDurationMs, interrupt, isCutOff, Promise.all(faultsDone), failed);
     if (isCutOff) {
@@ -329,8 +345,8 @@ async function recoverAndRead(
   machine: LoadMonitor,
   crashes: CrashMonitor,
 ): Promise<void> {
-  // Stop generating load, but do not wait for pending operations yet. Recovery is tested with new operations, so pending ones that succeed do not
-  // count as recovery.
+  // Stop generating load, but do not wait for pending operations yet. Recovery is tested with new
+  // operations, so pending ones that succeed do not count as recovery.
   onPhase('recovering');
   const clientsStopped = clients.stop();
   const perform = clients.perform.bind(clients);
@@ -345,7 +361,8 @@ async function recoverAndRead(
     });
   // Skip the final reads on nodes that did not recover, since they would just time out.
   const nodes = ending.kind === 'reads' ? servingNodes(cluster) : await recover();
-  // Record which network connections each node has opened. Every node has just served a client, so all its connections are open.
+  // Record which network connections each node has opened. Every node has just served a client, so
+  // all its connections are open.
   if (cluster.system.tuning?.skipSetupChecks !== true) {
     record({ type: 'invoke', process: 'nemesis', f: connectionsOpName });
     const value = await cluster.connections().catch(() => []);
@@ -392,7 +409,8 @@ async function recoverAndRead(
   if (!isHealthy || ending.kind !== 'whole' || options.finalRestart !== 'all' || damagedNodes.size > 0) {
     return;
   }
-  // A node that serves from memory hides what is wrong with its files. Dependencies keep running: a service need not start without its database.
+  // A node that serves from memory hides what is wrong with its files. Dependencies keep running: a
+  // service need not start without its database.
   onPhase('final restart');
   record({ type: 'invoke', process: 'nemesis', f: finalRestartOpName, value: nodes });
   await Promise.all(nodes.map((node) => cluster.kill(node)));
@@ -404,7 +422,10 @@ async function recoverAndRead(
   }
 }
 
-/** Restricts the workload's final reads to the indexes listed in `readIndexes`. If `readIndexes` is null, all final reads are kept. */
+/**
+ * Restricts the workload's final reads to the indexes listed in `readIndexes`. If `readIndexes` is
+ * null, all final reads are kept.
+ */
 function withFinalReads(workload: WorkloadRun, readIndexes: readonly number[] | null): WorkloadRun {
   if (readIndexes === null) {
     return workload;
@@ -416,8 +437,9 @@ function withFinalReads(workload: WorkloadRun, readIndexes: readonly number[] | 
 }
 
 /**
- * Waits until the time limit is reached and all faults are healed. Stops waiting early if the run is interrupted, or if a nemesis or the workload
- * fails. If `isCutOff` is set, stops at the time limit even if faults are still active.
+ * Waits until the time limit is reached and all faults are healed. Stops waiting early if the run
+ * is interrupted, or if a nemesis or the workload fails. If `isCutOff` is set, stops at the time
+ * limit even if faults are still active.
  */
 function awaitMainPhase(
   clock: Clock,
@@ -437,8 +459,9 @@ function awaitMainPhase(
       unsubscribe();
       settle();
     };
-    // Track the two conditions (time is up, faults are healed) with flags rather than by combining promises. The timer callback can then end the
-    // phase directly. Waiting for one more promise to settle would let virtual time advance.
+    // Track the two conditions (time is up, faults are healed) with flags rather than by combining
+    // promises. The timer callback can then end the phase directly. Waiting for one more promise to
+    // settle would let virtual time advance.
     let isTimeUp = false;
     let areFaultsDone = isCutOff;
     const endIfDone = (): void => {

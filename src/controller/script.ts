@@ -4,8 +4,9 @@ import type { PlannedFault } from '../nemesis/plan.ts';
 import type { SharedChoice } from './bursts.ts';
 
 /**
- * A fixed list of faults and operations for a simulated run, plus how the run ends. Each operation has its own time and random state, so any of them
- * can be removed to shrink the run without changing the others.
+ * A fixed list of faults and operations for a simulated run, plus how the run ends. Each operation
+ * has its own time and random state, so any of them can be removed to shrink the run without
+ * changing the others.
  */
 export interface Script {
   readonly faults: readonly PlannedFault[];
@@ -14,8 +15,9 @@ export interface Script {
 }
 
 /**
- * An operation in a script. Instead of the operation itself, the script stores the random state that the workload uses to choose it. This keeps the
- * operation meaningful when earlier ones are removed: for example, it still writes a fresh value, or releases whichever lock is held.
+ * An operation in a script. Instead of the operation itself, the script stores the random state
+ * that the workload uses to choose it. This keeps the operation meaningful when earlier ones are
+ * removed: for example, it still writes a fresh value, or releases whichever lock is held.
  */
 export interface ScriptedOperation {
   /** When the operation is invoked, in nanoseconds since the load started. */
@@ -32,8 +34,10 @@ export interface ScriptedOperation {
  * How a run ends.
  * - `cut-off`: at the time limit, without healing active faults.
  * - `recovery`: once all faults are healed and every node has served a client.
- * - `reads`: once all faults are healed and the final reads are done. `readIndexes` lists the reads to perform, or is null for all of them.
- * - `whole`: after recovery, the final reads and the final restart, if there is one, like any unscripted run.
+ * - `reads`: once all faults are healed and the final reads are done. `readIndexes` lists the reads
+ *   to perform, or is null for all of them.
+ * - `whole`: after recovery, the final reads and the final restart, if there is one, like any
+ *   unscripted run.
  */
 export type ScriptEnding =
   | { readonly kind: 'cut-off' | 'recovery' | 'whole' }

@@ -47,7 +47,9 @@ function uniform([minUs, maxUs]: Range): DelayDistribution {
   return { kind: 'uniform', minNs: minUs * 1000, maxNs: maxUs * 1000 };
 }
 
-/** Estimates a run's CPU cost. One unit is the cost of simulating three idle nodes for one second. */
+/**
+ * Estimates a run's CPU cost. One unit is the cost of simulating three idle nodes for one second.
+ */
 export function simulationCost({ nodes, timeLimitMs, rate, script }: RunSpec): number {
   const operations = script?.operations.length ?? (rate * timeLimitMs) / 1000;
   return (1 + timeLimitMs / 1000 + operations / 30) * (nodes.length / 3);
@@ -79,11 +81,17 @@ export interface SimulationOptions extends Definitions {
 
 export interface Reseed {
   readonly atMs: number;
-  /** Selects the random sequence that the run uses after it is reseeded. Each value makes the run continue differently. */
+  /**
+   * Selects the random sequence that the run uses after it is reseeded. Each value makes the run
+   * continue differently.
+   */
   readonly branch: number;
 }
 
-/** Simulates a run and checks it. Rejects if the harness fails or the nodes do not elect an initial leader. */
+/**
+ * Simulates a run and checks it. Rejects if the harness fails or the nodes do not elect an initial
+ * leader.
+ */
 export async function simulateRun(options: RunSpec, simulation?: SimulationOptions): Promise<SimulatedRun> {
   const output = await simulateUnchecked(options, simulation);
   return { ...output, results: checkRun(options, output.operations, { workload: simulation?.workload }) };
@@ -132,9 +140,11 @@ export async function simulateUnchecked(
       reachedStates: cluster.reachedStates(),
     };
   } finally {
-    // If the run failed, operations may still complete while the nodes shut down. Do not record them.
+    // If the run failed, operations may still complete while the nodes shut down. Do not record
+    // them.
     writer = null;
-    // Stop the cluster even though it is only simulated, because its programs hold on to memory until their nodes are stopped.
+    // Stop the cluster even though it is only simulated, because its programs hold on to memory
+    // until their nodes are stopped.
     await cluster.stop();
   }
 }

@@ -7,19 +7,26 @@ import type { LoadMonitor } from './load-monitor.ts';
 
 // The requests that a run sends to its nodes before its history begins.
 
-/** The timeout for a status request, in milliseconds. It is generous enough for a busy machine, and matters only if a node does not respond. */
+/**
+ * The timeout for a status request, in milliseconds. It is generous enough for a busy machine, and
+ * matters only if a node does not respond.
+ */
 const statusTimeoutMs = 5000;
 
 export interface ClockOffsets {
   /** The time on the cluster's clock at which the history begins, in nanoseconds. */
   readonly originNs: number;
-  /** For each node, the offset in nanoseconds to add to a trace timestamp to convert it to history time. */
+  /**
+   * For each node, the offset in nanoseconds to add to a trace timestamp to convert it to history
+   * time.
+   */
   readonly traceOffsetsNs: Readonly<{ [node: string]: number }>;
 }
 
 /**
- * Waits for the first leader to be elected. Resolves to true if the wait times out. Resolves to false if there is a leader, if the run is
- * interrupted, or if machine overload may explain the timeout.
+ * Waits for the first leader to be elected. Resolves to true if the wait times out. Resolves to
+ * false if there is a leader, if the run is interrupted, or if machine overload may explain the
+ * timeout.
  */
 export async function electionTimesOut(
   cluster: Cluster,
@@ -48,8 +55,9 @@ export async function noLeaderError(cluster: Cluster): Promise<ChaosError> {
 }
 
 /**
- * Measures the offset between each node's clock and the run's clock, because traces are timestamped with node clocks. The error is up to half the
- * round-trip time of a status request, so the fastest of three requests is used.
+ * Measures the offset between each node's clock and the run's clock, because traces are timestamped
+ * with node clocks. The error is up to half the round-trip time of a status request, so the fastest
+ * of three requests is used.
  */
 export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffsets> {
   const { clock } = cluster;
@@ -74,7 +82,8 @@ export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffset
       traceOffsetsNs[node] = offsetNs - originNs;
     }
   }
-  // Simulated nodes already timestamp their traces with the simulation clock, so there is no skew to measure.
+  // Simulated nodes already timestamp their traces with the simulation clock, so there is no skew
+  // to measure.
   if (cluster.backend === 'sim') {
     for (const node of cluster.nodes) {
       traceOffsetsNs[node] = -originNs;

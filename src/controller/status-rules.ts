@@ -2,9 +2,10 @@ import { checkDurableVote, checkElectionSafety, type RuleViolation } from '../ch
 import type { ReportedStatus } from '../cluster/status.ts';
 
 /**
- * The number of consecutive responses that prove a claim to lead, or a fall. One proves nothing, because a node may read its role and its term at different
- * moments. A claim that begins long after its term needs more, and so does a low term after a restart: some systems, such as etcd, report the
- * term of the last entry that they have applied.
+ * The number of consecutive responses that prove a claim to lead, or a fall. One proves nothing,
+ * because a node may read its role and its term at different moments. A claim that begins long
+ * after its term needs more, and so does a low term after a restart: some systems, such as etcd,
+ * report the term of the last entry that they have applied.
  */
 const timelyPolls = 3;
 const latePolls = 10;
@@ -17,12 +18,18 @@ interface Series {
   readonly highest: { term: number; commitIndex: number };
   /** The number of consecutive responses below `highest`. */
   readonly lows: { term: number; commitIndex: number };
-  /** The number of consecutive responses with the role and term of `previous`, and the time of the first. */
+  /**
+   * The number of consecutive responses with the role and term of `previous`, and the time of the
+   * first.
+   */
   repeats: number;
   sinceNs: number;
 }
 
-/** Checks the Raft invariants that the nodes' responses to status requests can show. A term or commit index of 0 means "not known yet". */
+/**
+ * Checks the Raft invariants that the nodes' responses to status requests can show. A term or
+ * commit index of 0 means "not known yet".
+ */
 export class StatusRules {
   readonly #onViolation: (violation: RuleViolation) => void;
   readonly #keepsTerms: () => boolean;
@@ -30,16 +37,25 @@ export class StatusRules {
   readonly #series = new Map<string, Series>();
   readonly #termSeenNs = new Map<number, number>();
   readonly #leaders = new Map<number, ReportedStatus>();
-  /** For each node, the last term in which it led or committed entries. A term that it has only heard of need not be on its disk. */
+  /**
+   * For each node, the last term in which it led or committed entries. A term that it has only
+   * heard of need not be on its disk.
+   */
   readonly #storedTerms = new Map<string, number>();
 
-  /** Calls `onViolation` at most once per rule. `keepsTerms` says whether a node that restarts must still know its term. */
+  /**
+   * Calls `onViolation` at most once per rule. `keepsTerms` says whether a node that restarts must
+   * still know its term.
+   */
   constructor(onViolation: (violation: RuleViolation) => void, keepsTerms: () => boolean) {
     this.#onViolation = onViolation;
     this.#keepsTerms = keepsTerms;
   }
 
-  /** Adds a response. A node's requests must not overlap. `incarnation` must change whenever the node may have restarted. */
+  /**
+   * Adds a response. A node's requests must not overlap. `incarnation` must change whenever the
+   * node may have restarted.
+   */
   add(status: ReportedStatus, incarnation: string, timeNs: number): void {
     const { node, term, isLeader, commitIndex = 0 } = status;
     let series = this.#series.get(node);

@@ -13,7 +13,10 @@ export function versions(): Readonly<Record<string, string>> {
   };
 }
 
-/** Whether a run was produced by a different version of this program, in which case the same seed may give a different run. */
+/**
+ * Whether a run was produced by a different version of this program, in which case the same seed
+ * may give a different run.
+ */
 export function isDifferentBuild({ program }: Readonly<Record<string, string>>): boolean {
   return program !== buildDigest();
 }

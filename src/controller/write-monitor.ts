@@ -7,7 +7,10 @@ export function createWriteMonitor(
   timeoutMs: number,
 ): WriteMonitor & { readonly observe: (operation: NewOperation) => void } {
   const pendingNodes = new Set<string | undefined>(nodes);
-  /** The node asked by each process whose current operation began after the last fault was healed. A late response to an earlier one does not count. */
+  /**
+   * The node asked by each process whose current operation began after the last fault was healed. A
+   * late response to an earlier one does not count.
+   */
   const inFlight = new Map<NewOperation['process'], string | undefined>();
   let writeCount = 0;
   return {

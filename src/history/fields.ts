@@ -58,9 +58,11 @@ export const missingNameMessage = 'f: expected the name of the operation, found 
 const timeDescription = 'a number, or a string such as "2026-01-31T12:00:00.123456Z"';
 
 /**
- * Builds an operation from the fields read from a file. The caller sets the time. If a completion has no `f`, the result has an empty `f`.
+ * Builds an operation from the fields read from a file. The caller sets the time. If a completion
+ * has no `f`, the result has an empty `f`.
  *
- * If `fields` already has exactly the shape of an `Operation`, it is returned as is, because copying it would cost as much as parsing it.
+ * If `fields` already has exactly the shape of an `Operation`, it is returned as is, because
+ * copying it would cost as much as parsing it.
  */
 export function toOperation(fields: Fields, index: number): DraftOperation {
   if (fields['index'] === index && isNativeOperation(fields)) {
@@ -131,7 +133,10 @@ export function isNativeOperation(fields: Fields): boolean {
   return true;
 }
 
-/** Converts a key to a string or number. Other types, such as lists or integers beyond 2^53, become strings. */
+/**
+ * Converts a key to a string or number. Other types, such as lists or integers beyond 2^53, become
+ * strings.
+ */
 function normalizeKey(key: unknown): string | number {
   if (typeof key === 'string' || typeof key === 'number') {
     return key;

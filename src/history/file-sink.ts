@@ -5,8 +5,9 @@ import type { HistorySink } from './writer.ts';
 const maxBatchLength = 1 << 16;
 
 /**
- * Appends text to a file. Appends are batched per event loop turn, so a crash loses at most the last turn's text. Large batches are flushed early.
- * Once a write fails, every later call throws that error.
+ * Appends text to a file. Appends are batched per event loop turn, so a crash loses at most the
+ * last turn's text. Large batches are flushed early. Once a write fails, every later call throws
+ * that error.
  */
 export class FileSink implements HistorySink {
   readonly #path: string;
@@ -56,8 +57,8 @@ export class FileSink implements HistorySink {
   }
 
   /**
-   * Writes the buffered text to the file. Errors are stored rather than thrown, because there is no caller to catch them at the end of an event loop
-   * turn.
+   * Writes the buffered text to the file. Errors are stored rather than thrown, because there is no
+   * caller to catch them at the end of an event loop turn.
    */
   #flush(): void {
     if (this.#scheduled !== null) {

@@ -24,14 +24,18 @@ export interface FileLocation {
   readonly column?: number;
 }
 
-/** The result returned at the end of a history file: the operations not already streamed, plus warnings about anything unusual in the file. */
+/**
+ * The result returned at the end of a history file: the operations not already streamed, plus
+ * warnings about anything unusual in the file.
+ */
 export interface ParsedHistory {
   readonly operations: readonly Operation[];
   readonly warnings: readonly string[];
 }
 
 /**
- * Thrown when a file turns out not to be in time order after some of its operations have already been returned. The whole file must then be reread.
+ * Thrown when a file turns out not to be in time order after some of its operations have already
+ * been returned. The whole file must then be reread.
  */
 export class OutOfOrderError extends Error {
   override readonly name = 'OutOfOrderError';
@@ -45,9 +49,10 @@ interface DetectedAliases {
 const maxAliasScanLines = 1000;
 
 /**
- * Builds a history from a file's operations, regardless of the file's format. Operations are ordered by time, or by line if the file has no
- * timestamps. If `process` is absent, all lines belong to one client. If `f` is absent, operations are transactions. See docs/reference/history-format.md for
- * the full rules.
+ * Builds a history from a file's operations, regardless of the file's format. Operations are
+ * ordered by time, or by line if the file has no timestamps. If `process` is absent, all lines
+ * belong to one client. If `f` is absent, operations are transactions. See
+ * docs/reference/history-format.md for the full rules.
  *
  * On invalid input, throws a `bad-history` UsageError with the location and a remedy.
  */
@@ -56,8 +61,9 @@ export class HistoryBuilder {
   lines = new LineMap();
   readonly aliasDetector = new AliasDetector();
   /**
-   * The fields that appear to be standard fields under other names, such as `client` for `process`, and where the first was seen. If this is set, the
-   * file is rejected with a suggested `--rename` option.
+   * The fields that appear to be standard fields under other names, such as `client` for `process`,
+   * and where the first was seen. If this is set, the file is rejected with a suggested `--rename`
+   * option.
    */
   #detected: DetectedAliases | null = null;
   /** Whether the file may start mid-history, with completions whose invocations are missing. */
@@ -65,8 +71,9 @@ export class HistoryBuilder {
   /** The maximum clock skew between the machines that wrote the file. */
   clockErrorNs = 0;
   /**
-   * The original types of completions whose invocations precede the start of the file. Such completions are changed to `info`. If the file turns out
-   * to have no invocations at all, the original types are restored.
+   * The original types of completions whose invocations precede the start of the file. Such
+   * completions are changed to `info`. If the file turns out to have no invocations at all, the
+   * original types are restored.
    */
   readonly #orphanTypes = new Map<DraftOperation, DraftOperation['type']>();
   readonly #invokedProcesses = new Set<unknown>();
@@ -76,7 +83,10 @@ export class HistoryBuilder {
   #operations: DraftOperation[] = [];
   #count = 0;
   #isInOrder = true;
-  /** Whether the values might be `[key, value]` pairs. This cannot be confirmed until the end of the file. Null until the first client invocation. */
+  /**
+   * Whether the values might be `[key, value]` pairs. This cannot be confirmed until the end of the
+   * file. Null until the first client invocation.
+   */
   #mayHaveKeys: boolean | null = null;
   #timescale: Timescale | null = null;
   /** Each operation's `index` field, or null if any operation lacks one. */
@@ -84,14 +94,17 @@ export class HistoryBuilder {
   /** The first operation whose `index` field differs from its position. */
   #renumbered: { readonly fileIndex: unknown; readonly index: number } | null = null;
   /**
-   * The indices of completions that were split from a record describing a whole call, with `start` and `end`. Each one's invocation is at the
-   * preceding index.
+   * The indices of completions that were split from a record describing a whole call, with `start`
+   * and `end`. Each one's invocation is at the preceding index.
    */
   readonly #splitCompletions = new Set<number>();
   #hasProcessField = false;
   #hasInvocations = false;
 
-  /** `remedy` is included in error messages. It explains how to write an operation in the file's format. */
+  /**
+   * `remedy` is included in error messages. It explains how to write an operation in the file's
+   * format.
+   */
   constructor(file: string, remedy: string) {
     this.#file = file;
     this.#remedy = remedy;
@@ -119,8 +132,9 @@ export class HistoryBuilder {
   }
 
   /**
-   * Returns the operations added since the last call. Returns an empty list if they must be held until the end of the file, either to be sorted or
-   * because their values may be `[key, value]` pairs that need splitting.
+   * Returns the operations added since the last call. Returns an empty list if they must be held
+   * until the end of the file, either to be sorted or because their values may be `[key, value]`
+   * pairs that need splitting.
    */
   drain(): readonly Operation[] {
     if (!this.#isInOrder || this.#mayHaveKeys !== false) {
@@ -132,8 +146,9 @@ export class HistoryBuilder {
   }
 
   /**
-   * Finishes the history and returns the operations that `drain` has not returned. Call this after adding the last operation. `truncatedAt` is the location
-   * of an incomplete operation at the end of the file, or null if there is none.
+   * Finishes the history and returns the operations that `drain` has not returned. Call this after
+   * adding the last operation. `truncatedAt` is the location of an incomplete operation at the end
+   * of the file, or null if there is none.
    */
   end(truncatedAt: FileLocation | null): ParsedHistory {
     const aliases = this.aliasDetector.guessResultAlias();
@@ -173,7 +188,10 @@ export class HistoryBuilder {
     return new UsageError('bad-history', `${this.#file}, ${where}: ${found}`, { remedy });
   }
 
-  /** Whether the operation is already in the native format, in which case its field names need no analysis. */
+  /**
+   * Whether the operation is already in the native format, in which case its field names need no
+   * analysis.
+   */
   #isNative(fields: Fields): boolean {
     const { index, type, value } = fields;
     if (index !== this.#count || this.#detected !== null || this.aliasDetector.renaming.size > 0) {
@@ -183,13 +201,14 @@ export class HistoryBuilder {
   }
 
   /**
-   * Applies the user's `--rename` option to an operation's fields. Returns null once any operation appears to use an unknown name for a field that it
-   * lacks. The file is then rejected, but only after up to 1,000 more lines, so that one error can list all such names.
+   * Applies the user's `--rename` option to an operation's fields. Returns null once any operation
+   * appears to use an unknown name for a field that it lacks. The file is then rejected, but only
+   * after up to 1,000 more lines, so that one error can list all such names.
    */
   #resolveAliases(fields: Fields, location: FileLocation): Fields | null {
     let normalized = this.aliasDetector.applyRenaming(fields);
-    // Repeat until no new alias is found, because one alias can reveal another. For example, once `op` is recognized as `f`, its value shows which
-    // other fields the operation needs.
+    // Repeat until no new alias is found, because one alias can reveal another. For example, once
+    // `op` is recognized as `f`, its value shows which other fields the operation needs.
     for (;;) {
       const aliases = this.aliasDetector.detectAliases(normalized);
       if (aliases.size === 0) {
@@ -269,7 +288,10 @@ export class HistoryBuilder {
     this.#add(operation, location, index);
   }
 
-  /** Splits a call that the file records as a single object into an invocation and a completion, and adds both. */
+  /**
+   * Splits a call that the file records as a single object into an invocation and a completion, and
+   * adds both.
+   */
   #addCall(fields: Fields, location: FileLocation): void {
     const { start, end, type, value, result, error, version, process, index } = fields;
     const hasReturned = !isMissing(end);
@@ -277,16 +299,17 @@ export class HistoryBuilder {
     const invocation = toOperation({ ...normalized, type: 'invoke', error: null, version: null }, this.#count);
     this.#setTime(invocation, start);
     this.#add(invocation, location, index);
-    // If a transaction's `result` is null, use its `value` as the result, unless the value has reads that are all still unanswered. A write-only
-    // transaction, for example, has nothing to return.
+    // If a transaction's `result` is null, use its `value` as the result, unless the value has
+    // reads that are all still unanswered. A write-only transaction, for example, has nothing to
+    // return.
     const hasResult = result !== undefined && (result !== null || normalized.f !== 'txn' || hasOnlyPendingReads(value));
     const output = hasResult ? result : value;
     // Some programs set `error` to an empty string on success.
     const hasFailed = !isMissing(error) && error !== '';
     const outcome = type ?? (hasReturned && !hasFailed ? 'ok' : 'info');
     const completion = toOperation({ ...normalized, type: outcome, value: output, error, version }, this.#count);
-    // A call that never returned has no end time, so use its start time. This does not limit when the call may take effect, because an `info` call
-    // may do so at any later time.
+    // A call that never returned has no end time, so use its start time. This does not limit when
+    // the call may take effect, because an `info` call may do so at any later time.
     this.#setTime(completion, hasReturned ? end : start);
     if (completion.time! < invocation.time!) {
       throw this.parseError(
@@ -305,8 +328,9 @@ export class HistoryBuilder {
     }
     this.#splitCompletions.add(this.#count);
     this.#add(completion, location, index);
-    // Records of whole calls always need sorting at the end, even if their times are in order. A call that starts exactly when another ends counts as
-    // overlapping it, so its invocation must move before the other's completion.
+    // Records of whole calls always need sorting at the end, even if their times are in order. A
+    // call that starts exactly when another ends counts as overlapping it, so its invocation must
+    // move before the other's completion.
     if (this.#isInOrder) {
       this.#markUnordered();
     }
@@ -347,7 +371,10 @@ export class HistoryBuilder {
     operation.time = this.#timescale.toNs(timestamp);
   }
 
-  /** Reinterprets all timestamps as seconds. This happens at the first fractional timestamp, which shows that the unit is not nanoseconds. */
+  /**
+   * Reinterprets all timestamps as seconds. This happens at the first fractional timestamp, which
+   * shows that the unit is not nanoseconds.
+   */
   #changeTimescale(timestamp: Timestamp): void {
     const before = this.#timescale!;
     if (this.#operations.length < this.#count) {
@@ -364,7 +391,10 @@ export class HistoryBuilder {
     }
   }
 
-  /** Marks the file as not being in time order. From now on, operations are buffered and then sorted at the end. */
+  /**
+   * Marks the file as not being in time order. From now on, operations are buffered and then sorted
+   * at the end.
+   */
   #markUnordered(): void {
     this.#isInOrder = false;
     if (this.#operations.length < this.#count) {
@@ -407,8 +437,9 @@ export class HistoryBuilder {
   }
 
   /**
-   * Prepares the operations from a file that contains only completions. If the file does not specify processes, each completion gets its own process,
-   * because any two could come from different clients.
+   * Prepares the operations from a file that contains only completions. If the file does not
+   * specify processes, each completion gets its own process, because any two could come from
+   * different clients.
    */
   #orderCompletions(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
     for (const { operation, line } of entries) {

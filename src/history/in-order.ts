@@ -2,8 +2,9 @@ import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
 
 /**
- * Checks whether a file can be processed in line order: time never goes backwards, each process has at most one pending call, and completions match
- * their invocations. The nemesis is exempt, because it may inject several faults concurrently. Notes (`info` operations with no invocation) are also
+ * Checks whether a file can be processed in line order: time never goes backwards, each process has
+ * at most one pending call, and completions match their invocations. The nemesis is exempt, because
+ * it may inject several faults concurrently. Notes (`info` operations with no invocation) are also
  * exempt.
  */
 export class OrderCheck {
@@ -16,16 +17,17 @@ export class OrderCheck {
   #hasTiedCalls = false;
 
   /**
-   * Whether the file has several processes but no overlapping calls. This suggests that the program logs each invocation only when the call returns,
-   * which hides the real concurrency.
+   * Whether the file has several processes but no overlapping calls. This suggests that the program
+   * logs each invocation only when the call returns, which hides the real concurrency.
    */
   get isSuspiciouslySequential(): boolean {
     return !this.#overlaps && this.#calls >= minSuspiciousCalls && this.#pending.size > 1;
   }
 
   /**
-   * Whether no calls overlap in line order, but one starts at the same timestamp at which another process's call ends. Those two calls may really
-   * have overlapped, if the program logs each invocation only when the call returns.
+   * Whether no calls overlap in line order, but one starts at the same timestamp at which another
+   * process's call ends. Those two calls may really have overlapped, if the program logs each
+   * invocation only when the call returns.
    */
   get isSequentialByLinesOnly(): boolean {
     return !this.#overlaps && this.#hasTiedCalls;
@@ -36,7 +38,10 @@ export class OrderCheck {
     this.#time = last;
   }
 
-  /** Returns whether the next operation is consistent with line order being time order. Also fills in a completion's missing fields from its invocation. */
+  /**
+   * Returns whether the next operation is consistent with line order being time order. Also fills
+   * in a completion's missing fields from its invocation.
+   */
   accept(operation: DraftOperation): boolean {
     const { time, process, type } = operation;
     if (time !== undefined) {

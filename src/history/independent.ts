@@ -1,13 +1,16 @@
 import { clientPairs, type Operation, type Pair } from './operation.ts';
 
 /**
- * Moves keys out of the values into the `key` field. Jepsen's `independent` workloads record the value `v` for key `k` as `[k v]`.
+ * Moves keys out of the values into the `key` field. Jepsen's `independent` workloads record the
+ * value `v` for key `k` as `[k v]`.
  *
- * The history is changed only if every client invocation has such a pair, and every `ok` completion with a value repeats its invocation's key. A
- * history without keys is not mistaken for one with keys: its reads are invoked with `nil` rather than `[k nil]`, and its cas operations with
+ * The history is changed only if every client invocation has such a pair, and every `ok` completion
+ * with a value repeats its invocation's key. A history without keys is not mistaken for one with
+ * keys: its reads are invoked with `nil` rather than `[k nil]`, and its cas operations with
  * `[old new]` rather than `[k [old new]]`.
  *
- * `hasCallRecords` means that the file has one record per call. If such a file invokes a read with `[k nil]`, its results need not repeat the key.
+ * `hasCallRecords` means that the file has one record per call. If such a file invokes a read with
+ * `[k nil]`, its results need not repeat the key.
  */
 export function splitIndependentKeys(operations: readonly Operation[], hasCallRecords: boolean): readonly Operation[] {
   const pairs = clientPairs(operations);
@@ -31,8 +34,8 @@ export function splitIndependentKeys(operations: readonly Operation[], hasCallRe
 type Tuple = readonly [key: string | number, value: unknown];
 
 /**
- * Whether an invocation's value might be a `[key, value]` pair. A single invocation that fails this test shows that the history does not use such
- * pairs.
+ * Whether an invocation's value might be a `[key, value]` pair. A single invocation that fails this
+ * test shows that the history does not use such pairs.
  */
 export function mayHaveKeys({ f, key, value }: Operation): boolean {
   if (key !== undefined || !isTuple(value)) {

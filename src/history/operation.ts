@@ -2,8 +2,9 @@ import { UsageError } from '../base/errors.ts';
 import { recordOf } from '../base/value-checks.ts';
 
 /**
- * An operation's type, using Jepsen's names. `invoke` starts a call, and `ok` or `fail` ends it. `fail` means that the call definitely had no effect.
- * `info` means that it may have taken effect, or may still do so later.
+ * An operation's type, using Jepsen's names. `invoke` starts a call, and `ok` or `fail` ends it.
+ * `fail` means that the call definitely had no effect. `info` means that it may have taken effect,
+ * or may still do so later.
  */
 export type OperationType = 'invoke' | 'ok' | 'fail' | 'info';
 
@@ -28,16 +29,22 @@ export interface Operation {
   readonly error?: OperationError;
   /** The node that received the request. */
   readonly node?: string;
-  /** The version that the database assigned to a transaction's writes. Higher versions are newer. */
+  /**
+   * The version that the database assigned to a transaction's writes. Higher versions are newer.
+   */
   readonly version?: number | bigint | string;
   readonly recorded?: RecordedPosition;
-  /** Marks a final read, made after the system has had time to converge, so no replica may still be behind. This field comes from Maelstrom. */
+  /**
+   * Marks a final read, made after the system has had time to converge, so no replica may still be
+   * behind. This field comes from Maelstrom.
+   */
   readonly final?: true;
 }
 
 /**
- * An event's original position in the file, kept when events are reordered to allow for clock skew (`--clock-error`). Skew does not affect two events
- * from the same process or the same node, so their original order can still be trusted.
+ * An event's original position in the file, kept when events are reordered to allow for clock skew
+ * (`--clock-error`). Skew does not affect two events from the same process or the same node, so
+ * their original order can still be trusted.
  */
 export interface RecordedPosition {
   readonly position: number;
@@ -45,14 +52,17 @@ export interface RecordedPosition {
   readonly node?: string;
 }
 
-/** An operation's original position in the file. This equals its index unless operations were reordered to allow for clock skew. */
+/**
+ * An operation's original position in the file. This equals its index unless operations were
+ * reordered to allow for clock skew.
+ */
 export function recordedPosition({ index, recorded }: Operation): number {
   return recorded?.position ?? index;
 }
 
 /**
- * The client that made a call, as recorded in the file. This can differ from `process`, because reordering for clock skew may spread one client's
- * calls across several processes.
+ * The client that made a call, as recorded in the file. This can differ from `process`, because
+ * reordering for clock skew may spread one client's calls across several processes.
  */
 export function sessionOf({ process, recorded }: Operation): Operation['process'] {
   return recorded?.process ?? process;
@@ -61,7 +71,10 @@ export function sessionOf({ process, recorded }: Operation): Operation['process'
 /** An operation that has not yet been assigned an index and a time. */
 export type NewOperation = Omit<Operation, 'index' | 'time'>;
 
-/** Thrown for an operation that a checker cannot handle. `streamHistory` adds the line number to the message. */
+/**
+ * Thrown for an operation that a checker cannot handle. `streamHistory` adds the line number to the
+ * message.
+ */
 export class RejectedOperationError extends UsageError {
   readonly index: number;
 
@@ -78,20 +91,26 @@ export interface DeliveriesValue {
   readonly boot: number;
   readonly from: number;
   readonly messages: readonly string[];
-  /** The last position covered by a snapshot, if the node has replaced deliveries with a snapshot. */
+  /**
+   * The last position covered by a snapshot, if the node has replaced deliveries with a snapshot.
+   */
   readonly snapshot?: number;
 }
 
 /** The value of a successful broadcast. */
 export interface BroadcastValue {
   readonly message: string;
-  /** The message's position in the delivery order. Positions are one-based, have no gaps and are the same on all nodes. */
+  /**
+   * The message's position in the delivery order. Positions are one-based, have no gaps and are the
+   * same on all nodes.
+   */
   readonly position: number;
 }
 
 /**
- * An invocation and its completion. If the history has no completion for the call, `completion` is null and the call may or may not have taken
- * effect. In a history that contains only completions, each completion doubles as its own invocation.
+ * An invocation and its completion. If the history has no completion for the call, `completion` is
+ * null and the call may or may not have taken effect. In a history that contains only completions,
+ * each completion doubles as its own invocation.
  */
 export interface Pair {
   readonly invocation: Operation;
@@ -99,8 +118,9 @@ export interface Pair {
 }
 
 /**
- * Pairs invocations with completions, in invocation order. A client has at most one pending call. The nemesis may have several, distinguished by `f`
- * or by the `fault` field in their values. An `info` with no invocation is a note and is not paired.
+ * Pairs invocations with completions, in invocation order. A client has at most one pending call.
+ * The nemesis may have several, distinguished by `f` or by the `fault` field in their values. An
+ * `info` with no invocation is a note and is not paired.
  */
 export function pairOperations(history: readonly Operation[]): Pair[] {
   const pairs: { readonly invocation: Operation; completion: Operation | null }[] = [];
@@ -144,7 +164,10 @@ export function nodeOf({ invocation, completion }: Pair): string | undefined {
   return completion?.node ?? invocation.node;
 }
 
-/** The value that an operation writes. For a compare-and-set, this is the second element of `[from, to]`. */
+/**
+ * The value that an operation writes. For a compare-and-set, this is the second element of
+ * `[from, to]`.
+ */
 export function writtenValue({ f, value }: Operation): unknown {
   return f === 'cas' && Array.isArray(value) ? value[1] : value;
 }

@@ -2,10 +2,16 @@ import { bigintReplacer } from './formats/json.ts';
 import { quoteValue } from './formats/values.ts';
 import type { Operation } from './operation.ts';
 
-/** A mutable operation. A completion's `key` may be missing and its `f` may be empty until they are copied from the invocation. */
+/**
+ * A mutable operation. A completion's `key` may be missing and its `f` may be empty until they are
+ * copied from the invocation.
+ */
 export type DraftOperation = { -readonly [Field in keyof Operation]: Operation[Field] };
 
-/** Copies missing fields from an invocation to its completion. Returns null if the two match, or a description of the mismatch otherwise. */
+/**
+ * Copies missing fields from an invocation to its completion. Returns null if the two match, or a
+ * description of the mismatch otherwise.
+ */
 export function matchCompletion(invocation: DraftOperation, completion: DraftOperation): string | null {
   if (completion.f === '') {
     completion.f = invocation.f;
@@ -23,13 +29,16 @@ export function matchCompletion(invocation: DraftOperation, completion: DraftOpe
   if (mismatch === null || completion.type === 'ok') {
     return mismatch;
   }
-  // A failed or indeterminate transaction may report only some of its reads and writes. Accept the mismatch, and use the full list from the
-  // invocation.
+  // A failed or indeterminate transaction may report only some of its reads and writes. Accept the
+  // mismatch, and use the full list from the invocation.
   completion.value = invocation.value;
   return null;
 }
 
-/** Describes how a completed transaction differs from the requested one. Returns null if they differ only in their read results. */
+/**
+ * Describes how a completed transaction differs from the requested one. Returns null if they differ
+ * only in their read results.
+ */
 function transactionMismatch(invoked: unknown, completed: unknown): string | null {
   if (!isTransaction(invoked) || !isTransaction(completed)) {
     return null;

@@ -18,7 +18,10 @@ export interface HistoryStream {
   readonly lineOf: (index: number) => number;
 }
 
-/** Options that tell the reader how to interpret a history file, covering what the file itself does not say. */
+/**
+ * Options that tell the reader how to interpret a history file, covering what the file itself does
+ * not say.
+ */
 export interface ReadOptions {
   readonly renaming?: Renaming;
   /** Whether the beginning of the history may be missing. */
@@ -46,12 +49,13 @@ export function readHistory(path: string, format: HistoryFormat | 'auto' = 'auto
 /**
  * Opens a history and streams it to `consume`, keeping only part of the file in memory at a time.
  *
- * `consume` may be called twice. If the file turns out not to be in time order, the first call's result is discarded. The whole file is then reread and
- * sorted for the second call.
+ * `consume` may be called twice. If the file turns out not to be in time order, the first call's
+ * result is discarded. The whole file is then reread and sorted for the second call.
  *
- * Once the file has been read, `warn` is called with each warning about its contents. Throws a UsageError, possibly while `consume` is iterating:
- * `no-history` if the file cannot be read, or `bad-history` if it is not a valid history. If `consume` throws a RejectedOperationError, the line number is
- * added to the error.
+ * Once the file has been read, `warn` is called with each warning about its contents. Throws a
+ * UsageError, possibly while `consume` is iterating: `no-history` if the file cannot be read, or
+ * `bad-history` if it is not a valid history. If `consume` throws a RejectedOperationError, the
+ * line number is added to the error.
  */
 export function streamHistory<T>(
   path: string,
@@ -95,7 +99,10 @@ const sniffBytes = 1 << 16;
 /** One pass of reading and parsing a history file, from start to end. */
 class FilePass {
   readonly format: HistoryFormat;
-  /** Whether the file turned out not to be in time order after some operations had already been returned. */
+  /**
+   * Whether the file turned out not to be in time order after some operations had already been
+   * returned.
+   */
   isOutOfOrder = false;
   readonly #path: string;
   readonly #parser: Parser;

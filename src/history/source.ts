@@ -3,7 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { asChaosError, UsageError } from '../base/errors.ts';
 
-/** Reads a file's bytes, more than once if necessary. A pipe can be read only once, so its contents are copied to an anonymous temporary file. */
+/**
+ * Reads a file's bytes, more than once if necessary. A pipe can be read only once, so its contents
+ * are copied to an anonymous temporary file.
+ */
 export class FileSource {
   readonly path: string;
   readonly #fd: number;

@@ -25,17 +25,20 @@ export class OrderError extends Error {
 }
 
 /**
- * Sorts operations by time and matches completions with invocations. Line order is unreliable, because many programs log both the invocation and the
- * completion when a call returns.
+ * Sorts operations by time and matches completions with invocations. Line order is unreliable,
+ * because many programs log both the invocation and the completion when a call returns.
  *
- * Clocks are coarse, so events with equal timestamps have no known order. Invocations then sort before completions, which makes calls from different
- * processes overlap.
+ * Clocks are coarse, so events with equal timestamps have no known order. Invocations then sort
+ * before completions, which makes calls from different processes overlap.
  *
- * There is one exception. If a process completes one call and starts the next at the same timestamp, those two calls stay in order. Only one process
- * per timestamp can be treated this way, because doing it for two would also impose an order between their calls. For any other such process, the two
- * calls overlap, and the second is moved to a new process with a name such as `3#2`.
+ * There is one exception. If a process completes one call and starts the next at the same
+ * timestamp, those two calls stay in order. Only one process per timestamp can be treated this way,
+ * because doing it for two would also impose an order between their calls. For any other such
+ * process, the two calls overlap, and the second is moved to a new process with a name such as
+ * `3#2`.
  *
- * `clockErrorNs` is the maximum clock skew between machines. Throws an OrderError if the operations cannot be ordered.
+ * `clockErrorNs` is the maximum clock skew between machines. Throws an OrderError if the operations
+ * cannot be ordered.
  */
 export function sortByTime(entries: readonly HistoryEntry[], clockErrorNs = 0): readonly HistoryEntry[] {
   const events = toEvents(entries).sort((a, b) => a.timestamp - b.timestamp);
@@ -58,8 +61,9 @@ interface Event {
   /** The event's sequence number within its process. Null if the process has overlapping calls. */
   sequence: number | null;
   /**
-   * Numbers a process's concurrent calls. Each invocation gets the lowest number, starting at 0, that none of the process's pending calls has. Calls
-   * in lane 0 keep their process, and the others move to a new process per lane.
+   * Numbers a process's concurrent calls. Each invocation gets the lowest number, starting at 0,
+   * that none of the process's pending calls has. Calls in lane 0 keep their process, and the
+   * others move to a new process per lane.
    */
   lane: number;
 }
@@ -130,8 +134,8 @@ function groupByProcess(events: readonly Event[]): Map<Operation['process'], Eve
 }
 
 /**
- * Matches one process's completions with its invocations. If none of its calls overlap, also numbers its events in order and stores the numbers in
- * `sequence`.
+ * Matches one process's completions with its invocations. If none of its calls overlap, also
+ * numbers its events in order and stores the numbers in `sequence`.
  */
 function sequenceEvents(events: readonly Event[]): void {
   const calls = events.filter(({ invocation }) => invocation !== null).map((end) => [end.invocation!, end]);
@@ -153,8 +157,9 @@ function timeOf(call: readonly Event[], end: 0 | 1): number {
 }
 
 /**
- * Pairs up one process's separately logged invocations and completions, and returns the resulting calls. A process makes one call at a time, so
- * events with equal timestamps are taken in the order that alternates invocations and completions, regardless of their line order.
+ * Pairs up one process's separately logged invocations and completions, and returns the resulting
+ * calls. A process makes one call at a time, so events with equal timestamps are taken in the order
+ * that alternates invocations and completions, regardless of their line order.
  */
 function pairEvents(events: readonly Event[]): Event[][] {
   const calls: Event[][] = [];
@@ -210,8 +215,9 @@ function match(open: Event | null, end: Event): void {
 }
 
 /**
- * Orders events that share a timestamp. Invocations go first and completions last, so that calls from different processes overlap. If a process
- * completed one call and started the next at this timestamp, its events keep their order and go in the middle. At most one process is treated this
+ * Orders events that share a timestamp. Invocations go first and completions last, so that calls
+ * from different processes overlap. If a process completed one call and started the next at this
+ * timestamp, its events keep their order and go in the middle. At most one process is treated this
  * way.
  */
 function breakTies(events: Event[]): readonly Event[] {
@@ -226,8 +232,8 @@ function breakTies(events: Event[]): readonly Event[] {
 }
 
 /**
- * Finds the process that completed one call and invoked another at the same timestamp, and returns its events. If several processes did, picks the
- * one with the most events.
+ * Finds the process that completed one call and invoked another at the same timestamp, and returns
+ * its events. If several processes did, picks the one with the most events.
  */
 function longestChain(events: readonly Event[]): ReadonlySet<Event> {
   let longest: readonly Event[] = [];
@@ -243,8 +249,9 @@ function longestChain(events: readonly Event[]): ReadonlySet<Event> {
 }
 
 /**
- * Shifts each invocation earlier by the maximum clock skew. Call B then follows call A only if B started more than `errorNs` after A ended. Each
- * event's original position is saved in `recorded`, because the original order is still valid for events from the same machine.
+ * Shifts each invocation earlier by the maximum clock skew. Call B then follows call A only if B
+ * started more than `errorNs` after A ended. Each event's original position is saved in `recorded`,
+ * because the original order is still valid for events from the same machine.
  */
 function withClockError(events: readonly Event[], errorNs: number): readonly Event[] {
   const clients = events.filter(isClientEvent);
@@ -265,7 +272,10 @@ function withClockError(events: readonly Event[], errorNs: number): readonly Eve
   return events.toSorted((a, b) => timeOf(a) - timeOf(b) || Number(b.isInvocation) - Number(a.isInvocation));
 }
 
-/** Moves a process's overlapping calls to separate processes, so that each process has at most one call in flight. */
+/**
+ * Moves a process's overlapping calls to separate processes, so that each process has at most one
+ * call in flight.
+ */
 function splitOverlappingCalls(events: readonly Event[]): void {
   const lanesByProcess = new Map<Operation['process'], boolean[]>();
   for (const event of events) {

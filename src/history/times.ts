@@ -1,7 +1,13 @@
-/** A timestamp as it appears in the file, in an unknown unit. Timestamps from the same file are comparable. */
+/**
+ * A timestamp as it appears in the file, in an unknown unit. Timestamps from the same file are
+ * comparable.
+ */
 export type Timestamp = number | bigint;
 
-/** Parses a timestamp: a number, a numeric string or an ISO 8601 string (UTC unless it specifies a time zone). Returns null for anything else. */
+/**
+ * Parses a timestamp: a number, a numeric string or an ISO 8601 string (UTC unless it specifies a
+ * time zone). Returns null for anything else.
+ */
 export function parseTimestamp(time: unknown): Timestamp | null {
   if (typeof time === 'number') {
     return Number.isFinite(time) ? time : null;
@@ -41,7 +47,8 @@ function parseIsoNs(text: string): bigint | null {
 }
 
 /**
- * Days since the Unix epoch in the Gregorian calendar. The calculation starts each year in March, so that a leap day falls at the end of the year.
+ * Days since the Unix epoch in the Gregorian calendar. The calculation starts each year in March,
+ * so that a leap day falls at the end of the year.
  */
 function daysSince1970(year: number, month: number, day: number): number {
   const shifted = month > 2 ? year : year - 1;
@@ -51,8 +58,9 @@ function daysSince1970(year: number, month: number, day: number): number {
 }
 
 /**
- * The time unit used by a file. For Unix timestamps, the unit is inferred from their magnitude. Other timestamps are taken as seconds if they are
- * fractional, and otherwise as nanoseconds, as in Jepsen histories.
+ * The time unit used by a file. For Unix timestamps, the unit is inferred from their magnitude.
+ * Other timestamps are taken as seconds if they are fractional, and otherwise as nanoseconds, as in
+ * Jepsen histories.
  */
 export class Timescale {
   readonly #originInFile: Timestamp;
@@ -69,7 +77,10 @@ export class Timescale {
     this.#allowsFractions = hasFractions || epoch !== undefined;
   }
 
-  /** Whether a timestamp is consistent with the assumed unit. For example, nanoseconds cannot be fractional. */
+  /**
+   * Whether a timestamp is consistent with the assumed unit. For example, nanoseconds cannot be
+   * fractional.
+   */
   fits(timestamp: Timestamp): boolean {
     return this.#allowsFractions || !isFraction(timestamp);
   }
@@ -94,9 +105,10 @@ function isFraction(timestamp: Timestamp): boolean {
 }
 
 /**
- * The possible units for Unix timestamps: seconds, milliseconds, microseconds and nanoseconds. A unit is chosen if it puts the timestamp between the
- * years 2017 (`from`) and 2039 (`to`). Seconds are chosen only for fractional timestamps, because an integer such as 1,700,000,000 more often means
- * 1.7 seconds into a test, in nanoseconds.
+ * The possible units for Unix timestamps: seconds, milliseconds, microseconds and nanoseconds. A
+ * unit is chosen if it puts the timestamp between the years 2017 (`from`) and 2039 (`to`). Seconds
+ * are chosen only for fractional timestamps, because an integer such as 1,700,000,000 more often
+ * means 1.7 seconds into a test, in nanoseconds.
  */
 const epochUnits = [
   { from: 1.5e9, to: 2.2e9, nsPerUnit: 1e9, allowsIntegers: false },

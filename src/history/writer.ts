@@ -8,7 +8,10 @@ export interface HistorySink {
   close(): void;
 }
 
-/** Records a run's history. Each operation is assigned an index and a time, written to the sink and kept in memory for the checkers. */
+/**
+ * Records a run's history. Each operation is assigned an index and a time, written to the sink and
+ * kept in memory for the checkers.
+ */
 export class HistoryWriter {
   readonly #sink: HistorySink;
   readonly #clock: Clock;
@@ -28,7 +31,10 @@ export class HistoryWriter {
     return this.#operations;
   }
 
-  /** Records an operation at the current time. The caller must not modify the operation's value afterwards. */
+  /**
+   * Records an operation at the current time. The caller must not modify the operation's value
+   * afterwards.
+   */
   append(operation: NewOperation): Operation {
     // Recorded times never decrease, even if the clock goes backwards.
     this.#time = Math.max(this.#time, this.#clock.nowNs() - this.#startNs);

@@ -18,7 +18,10 @@ export class LevelSearch<State, Action> {
   current: SharedArrayBuffer[] = [];
   /** The blocks of states at the next depth. */
   next: SharedArrayBuffer[] = [];
-  /** The depth up to which the search has visited every reachable state, measured as a path length in states. */
+  /**
+   * The depth up to which the search has visited every reachable state, measured as a path length
+   * in states.
+   */
   completeDepth = 0;
   readonly #visited: VisitedSet;
   readonly #writer = new FrontierWriter((block) => this.next.push(block));
@@ -35,8 +38,8 @@ export class LevelSearch<State, Action> {
   }
 
   /**
-   * Advances to the next level. `depth` is the maximum depth of any state found so far. Returns false if the search has already completed that depth,
-   * which means that no states are left.
+   * Advances to the next level. `depth` is the maximum depth of any state found so far. Returns
+   * false if the search has already completed that depth, which means that no states are left.
    */
   advance(depth = this.expander.counts.depth): boolean {
     this.#writer.flush();
@@ -50,7 +53,10 @@ export class LevelSearch<State, Action> {
     return true;
   }
 
-  /** Expands the next state in this level. Returns false if the level is exhausted. Requires exclusive access to the visited set. */
+  /**
+   * Expands the next state in this level. Returns false if the level is exhausted. Requires
+   * exclusive access to the visited set.
+   */
   expandOne(): boolean {
     while (this.#reader === null || this.#reader.done) {
       const block = this.current.shift();
@@ -71,8 +77,9 @@ export class LevelSearch<State, Action> {
 const statesPerCheck = 512;
 
 /**
- * Runs a breadth-first search on the current thread and finds shortest paths. `searchInParallel` uses all cores and returns the same results, except
- * that it may choose a different path of the same length.
+ * Runs a breadth-first search on the current thread and finds shortest paths. `searchInParallel`
+ * uses all cores and returns the same results, except that it may choose a different path of the
+ * same length.
  */
 export function searchBreadthFirst<State, Action>(
   model: Model<State, Action>,

@@ -7,11 +7,12 @@ import { VisitedSet } from './visited-set.ts';
 const statesPerCheck = 512;
 
 /**
- * Runs a depth-first search on the current thread. It uses little memory and reaches long paths early, but the paths it finds are not necessarily the
- * shortest.
+ * Runs a depth-first search on the current thread. It uses little memory and reaches long paths
+ * early, but the paths it finds are not necessarily the shortest.
  *
- * With a depth limit, it may miss states within the limit. A state first reached by a long path is not expanded again when a shorter path to it is
- * found. A search cut off by any limit therefore cannot claim to have covered every state up to some depth.
+ * With a depth limit, it may miss states within the limit. A state first reached by a long path is
+ * not expanded again when a shorter path to it is found. A search cut off by any limit therefore
+ * cannot claim to have covered every state up to some depth.
  */
 export function searchDepthFirst<State, Action>(
   model: Model<State, Action>,
@@ -42,7 +43,9 @@ export function searchDepthFirst<State, Action>(
   return { ...expander.counts, strategy: 'dfs', stopReason, completeDepth, findings };
 }
 
-/** Expands up to `count` states from the top of the stack. Stops early if the visited set is full. */
+/**
+ * Expands up to `count` states from the top of the stack. Stops early if the visited set is full.
+ */
 export function expandDepthFirst<State, Action>(
   expander: Expander<State, Action>,
   stack: FrontierEntry[],

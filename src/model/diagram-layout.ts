@@ -14,7 +14,10 @@ export interface DiagramLayout {
   readonly labels: readonly Label[];
 }
 
-/** A message arrow. An `in-flight` message has not been delivered yet, so its arrow stops short of the receiver's lifeline. */
+/**
+ * A message arrow. An `in-flight` message has not been delivered yet, so its arrow stops short of
+ * the receiver's lifeline.
+ */
 export interface Arrow {
   readonly kind: 'delivered' | 'lost' | 'in-flight';
   readonly fromX: number;
@@ -50,7 +53,10 @@ const noteHeight = 22;
 /** The width of the step-number column, in pixels. */
 const numbersWidth = 26;
 
-/** A diagram's dimensions, in pixels, for pages that show the step labels in a separate column beside the diagram. */
+/**
+ * A diagram's dimensions, in pixels, for pages that show the step labels in a separate column
+ * beside the diagram.
+ */
 export interface CompactDimensions {
   readonly firstX: number;
   readonly lifelineGap: number;
@@ -58,8 +64,8 @@ export interface CompactDimensions {
 }
 
 /**
- * Lays out a sequence diagram. Each step's label is placed next to its event. If `compact` is provided, the labels are omitted because the page
- * renders them beside the diagram.
+ * Lays out a sequence diagram. Each step's label is placed next to its event. If `compact` is
+ * provided, the labels are omitted because the page renders them beside the diagram.
  */
 export function layoutDiagram(
   lifelines: readonly string[],
@@ -165,8 +171,9 @@ class Layout {
   }
 
   /**
-   * Draws the arrow for a delivered or lost message. If several identical messages were sent, the arrow starts at the earliest one that has no arrow
-   * yet. If all have one, the network has duplicated the message, and the arrow starts at the latest send.
+   * Draws the arrow for a delivered or lost message. If several identical messages were sent, the
+   * arrow starts at the earliest one that has no arrow yet. If all have one, the network has
+   * duplicated the message, and the arrow starts at the latest send.
    */
   #addArrow(
     message: NonNullable<DiagramStep['message']>,
@@ -183,7 +190,8 @@ class Layout {
     const lifelineX = this.#x(index);
     // A cross lies just short of the receiver, so that it is never on another lifeline.
     const toX = kind === 'lost' ? this.#x(index - 0.3 * Math.sign(index - message.from)) : lifelineX;
-    // A message that no step sent was in flight from the start, so its arrow begins at the top of the diagram.
+    // A message that no step sent was in flight from the start, so its arrow begins at the top of
+    // the diagram.
     const fromY = sent?.y ?? this.#rowY(message.sentIn ?? -1);
     this.#arrows.push({ kind, fromX, fromY, toX, toY: this.#y, label });
     const text = kind === 'lost' ? `lost: ${label}` : label;
@@ -194,13 +202,19 @@ class Layout {
     }
   }
 
-  /** Returns a row's vertical position, in pixels. Row -1 is the top of the diagram, and row 1.5 is halfway between rows 1 and 2. */
+  /**
+   * Returns a row's vertical position, in pixels. Row -1 is the top of the diagram, and row 1.5 is
+   * halfway between rows 1 and 2.
+   */
   #rowY(row: number): number {
     const yOf = (index: number): number => this.#rows[index]?.y ?? headerHeight;
     return (yOf(Math.floor(row)) + yOf(Math.ceil(row))) / 2;
   }
 
-  /** Draws a short arrow for an undelivered message. Arrows from the same step end at different heights. */
+  /**
+   * Draws a short arrow for an undelivered message. Arrows from the same step end at different
+   * heights.
+   */
   #addInFlightArrow({ from, to, y, label, index }: SentMessage): void {
     const fromX = this.#x(from);
     const direction = to < from ? -1 : 1;
@@ -218,8 +232,8 @@ class Layout {
   }
 
   /**
-   * Places a label on the given side of a lifeline. A label that does not fit on the left moves to the right and is offset vertically by `shift`
-   * pixels to clear the arrows there.
+   * Places a label on the given side of a lifeline. A label that does not fit on the left moves to
+   * the right and is offset vertically by `shift` pixels to clear the arrows there.
    */
   #label(lifeline: number, side: 'left' | 'right', text: string, shift: number): boolean {
     if (this.#compact !== null) {

@@ -5,8 +5,9 @@ import type { Model, Property } from './model.ts';
 import type { VisitedSet } from './visited-set.ts';
 
 /**
- * The number of states that a search thread inserts between checks for a full visited set. Checking this rarely is safe because the set reports
- * itself full early, while it still has room for 256 threads to insert this many states each.
+ * The number of states that a search thread inserts between checks for a full visited set. Checking
+ * this rarely is safe because the set reports itself full early, while it still has room for 256
+ * threads to insert this many states each.
  */
 const insertionsPerCheck = 32;
 
@@ -34,8 +35,9 @@ export function mergeCounts(all: readonly SearchCounts[]): SearchCounts {
 }
 
 /**
- * A state that settles a property's result. For a `sometimes` property, it is a state in which the property holds. For an `always` or `eventually`
- * property, it is the last state of a counterexample.
+ * A state that settles a property's result. For a `sometimes` property, it is a state in which the
+ * property holds. For an `always` or `eventually` property, it is the last state of a
+ * counterexample.
  */
 export interface Discovery {
   readonly property: number;
@@ -45,17 +47,19 @@ export interface Discovery {
 }
 
 /**
- * Generates a state's successors, keeps the new ones, and checks the properties against them. Used by all searches.
+ * Generates a state's successors, keeps the new ones, and checks the properties against them. Used
+ * by all searches.
  *
- * The visited set is keyed by a state's fingerprint combined with the `eventually` properties that have not yet held on the path to it. A state is
- * therefore expanded again if it is reached with different properties outstanding. Otherwise, a path that satisfied a property could hide a
+ * The visited set is keyed by a state's fingerprint combined with the `eventually` properties that
+ * have not yet held on the path to it. A state is therefore expanded again if it is reached with
+ * different properties outstanding. Otherwise, a path that satisfied a property could hide a
  * counterexample that passes through the same state.
  */
 export class Expander<State, Action> {
   readonly counts = mergeCounts([]);
   /**
-   * Maps a property's index to the final state of the best example or counterexample found for it. The shortest path wins, and ties go to the lowest
-   * fingerprint.
+   * Maps a property's index to the final state of the best example or counterexample found for it.
+   * The shortest path wins, and ties go to the lowest fingerprint.
    */
   readonly discoveries = new Map<number, Discovery>();
   readonly #model: Model<State, Action>;
@@ -64,12 +68,18 @@ export class Expander<State, Action> {
   readonly #maxDepth: number;
   readonly #key: Fingerprint = newFingerprint();
   readonly #bits: ReadonlyMap<number, number>;
-  /** The length of the shortest example or counterexample found so far for each property, indexed by property. */
+  /**
+   * The length of the shortest example or counterexample found so far for each property, indexed by
+   * property.
+   */
   readonly #discoveryDepths: number[];
   /** The number of states inserted since the last check for a full visited set. */
   #insertions = 0;
 
-  /** `push` is called for each new state that the search should expand later. It is not called for states at the maximum depth. */
+  /**
+   * `push` is called for each new state that the search should expand later. It is not called for
+   * states at the maximum depth.
+   */
   constructor(
     model: Model<State, Action>,
     visited: VisitedSet,
@@ -84,7 +94,10 @@ export class Expander<State, Action> {
     this.#discoveryDepths = model.properties.map(() => Number.MAX_SAFE_INTEGER);
   }
 
-  /** Adds the initial states to the search. Must be called before another thread uses the visited set. */
+  /**
+   * Adds the initial states to the search. Must be called before another thread uses the visited
+   * set.
+   */
   seed(): void {
     const parent = { ...rootParent, pending: allBits(this.#bits) };
     for (const state of this.#model.initialStates()) {
@@ -99,8 +112,8 @@ export class Expander<State, Action> {
   }
 
   /**
-   * Expands a state. Returns false if the visited set fills up, in which case the caller must grow the set and expand the state again. The retry does
-   * not count anything twice.
+   * Expands a state. Returns false if the visited set fills up, in which case the caller must grow
+   * the set and expand the state again. The retry does not count anything twice.
    */
   expand(entry: FrontierEntry): boolean {
     const { states, outOfBounds } = this.counts;
@@ -131,8 +144,8 @@ export class Expander<State, Action> {
   }
 
   /**
-   * Whether the visited set is full. The check reads every segment of the set, so it runs only once per `insertionsPerCheck` new states. Between
-   * checks, this returns false.
+   * Whether the visited set is full. The check reads every segment of the set, so it runs only once
+   * per `insertionsPerCheck` new states. Between checks, this returns false.
    */
   #isVisitedFull(): boolean {
     if (this.#insertions < insertionsPerCheck) {
@@ -201,8 +214,9 @@ type Parent = Omit<FrontierEntry, 'words'>;
 const rootParent: Parent = { high: 0, low: 0, depth: 0, pending: 0 };
 
 /**
- * Records the final state of an example or counterexample for a property, unless a better one is already known. The shorter path wins and ties go to
- * the lower fingerprint, so the result does not depend on which thread finds a state first.
+ * Records the final state of an example or counterexample for a property, unless a better one is
+ * already known. The shorter path wins and ties go to the lower fingerprint, so the result does not
+ * depend on which thread finds a state first.
  */
 export function recordDiscovery(discoveries: Map<number, Discovery>, discovery: Discovery): void {
   const best = discoveries.get(discovery.property);
@@ -227,7 +241,10 @@ export function allBits(bits: ReadonlyMap<number, number>): number {
   return (1 << bits.size) - 1;
 }
 
-/** Returns a bitmask of the `eventually` properties that have not held in this state or anywhere earlier on the path. */
+/**
+ * Returns a bitmask of the `eventually` properties that have not held in this state or anywhere
+ * earlier on the path.
+ */
 export function pendingProperties<State>(
   properties: readonly Property<State>[],
   bits: ReadonlyMap<number, number>,

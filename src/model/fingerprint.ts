@@ -1,8 +1,8 @@
 import { mixBits } from '../base/mix-bits.ts';
 
 /**
- * A 64-bit state hash, stored as two 32-bit integers with the high half first. Functions write into an array supplied by the caller, so that arrays
- * can be reused.
+ * A 64-bit state hash, stored as two 32-bit integers with the high half first. Functions write into
+ * an array supplied by the caller, so that arrays can be reused.
  */
 export type Fingerprint = Int32Array;
 

@@ -1,8 +1,8 @@
 import { assert } from '../base/assert.ts';
 
 /**
- * A state that has been reached but not yet expanded. Entries are packed into shared memory blocks, each owned by one thread at a time. A packed
- * entry consists of these 32-bit words:
+ * A state that has been reached but not yet expanded. Entries are packed into shared memory blocks,
+ * each owned by one thread at a time. A packed entry consists of these 32-bit words:
  *
  * - the length of the encoded state
  * - `high` and `low`, the state's key in the visited set
@@ -23,7 +23,10 @@ export const maxEventuallyProperties = 8;
 const pendingMask = (1 << maxEventuallyProperties) - 1;
 const headerWords = 4;
 const blockWords = 2 ** 16;
-/** The index of the first state in a buffer of unexpanded states. The preceding 32-bit word holds the number of words in use. */
+/**
+ * The index of the first state in a buffer of unexpanded states. The preceding 32-bit word holds
+ * the number of words in use.
+ */
 const firstEntry = 1;
 
 /** Packs unexpanded states into shared memory buffers, and emits each buffer when it fills up. */

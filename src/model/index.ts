@@ -1,6 +1,7 @@
 /**
- * `raft-chaos/model`: a model checker. A model defines states and the steps between them. A search visits the states
- * and checks which properties hold. `docs/raft/model-checker.md` explains how to write a model.
+ * `raft-chaos/model`: a model checker. A model defines states and the steps between them. A search
+ * visits the states and checks which properties hold. `docs/raft/model-checker.md` explains how to
+ * write a model.
  */
 export {
   type Actor,

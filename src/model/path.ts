@@ -21,14 +21,17 @@ export function statesAlong<State, Action>({ initial, steps }: Path<State, Actio
   return [initial, ...steps.map(({ state }) => state)];
 }
 
-/** Returns the fingerprints of the states along a path, in the form used by explorer links and reports. */
+/**
+ * Returns the fingerprints of the states along a path, in the form used by explorer links and
+ * reports.
+ */
 export function fingerprintsOf<State, Action>(model: Model<State, Action>, path: Path<State, Action>): string[] {
   return statesAlong(path).map((state) => stateFingerprint(model, state));
 }
 
 /**
- * Returns the path whose states have the given fingerprints, or null if there is none. With symmetry reduction, several paths share the same
- * fingerprints, and this returns one of them.
+ * Returns the path whose states have the given fingerprints, or null if there is none. With
+ * symmetry reduction, several paths share the same fingerprints, and this returns one of them.
  */
 export function pathOfFingerprints<State, Action>(
   model: Model<State, Action>,
@@ -37,7 +40,10 @@ export function pathOfFingerprints<State, Action>(
   return replay(model, fingerprints, (state) => ({ key: stateFingerprint(model, state), pending: 0 }));
 }
 
-/** Returns the path by which a search first reached a state. `high` and `low` are the two halves of the state's 64-bit key in the visited set. */
+/**
+ * Returns the path by which a search first reached a state. `high` and `low` are the two halves of
+ * the state's 64-bit key in the visited set.
+ */
 export function pathTo<State, Action>(
   model: Model<State, Action>,
   visited: VisitedSet,
@@ -54,8 +60,8 @@ export function pathTo<State, Action>(
 }
 
 /**
- * Returns the path whose states have the given keys. A state's key combines its fingerprint with the `eventually` properties that have not yet held
- * on the path.
+ * Returns the path whose states have the given keys. A state's key combines its fingerprint with
+ * the `eventually` properties that have not yet held on the path.
  */
 export function pathOfKeys<State, Action>(model: Model<State, Action>, keys: readonly string[]): Path<State, Action> {
   const bits = eventuallyBits(model.properties);
@@ -79,10 +85,11 @@ export function stateKey<State, Action>(model: Model<State, Action>, state: Stat
 }
 
 /**
- * Reconstructs a path from the keys of its states, by trying each action until one leads to the next key. Returns null if there is no such path.
+ * Reconstructs a path from the keys of its states, by trying each action until one leads to the
+ * next key. Returns null if there is no such path.
  *
- * `keyOf` computes a state's key. Its `pendingBefore` argument is a bitmask of the `eventually` properties that had not yet held as of the previous
- * state, or null for an initial state.
+ * `keyOf` computes a state's key. Its `pendingBefore` argument is a bitmask of the `eventually`
+ * properties that had not yet held as of the previous state, or null for an initial state.
  */
 function replay<State, Action>(
   model: Model<State, Action>,

@@ -2,7 +2,10 @@ import { assert } from '../base/assert.ts';
 import { mixBits } from '../base/mix-bits.ts';
 import { type Fingerprint, finalizeHash } from './fingerprint.ts';
 
-/** Computes a content hash of plain data (plain-values.ts). The hash is stable across runs and machines, and is independent of object key order. */
+/**
+ * Computes a content hash of plain data (plain-values.ts). The hash is stable across runs and
+ * machines, and is independent of object key order.
+ */
 export function hashPlain(value: unknown, into: Fingerprint): void {
   hashValue(value);
   into[0] = high;
@@ -33,8 +36,8 @@ export function equalPlain(a: unknown, b: unknown): boolean {
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * The two halves of the most recently computed hash. They are module-level variables because returning a pair would allocate an object for every
- * nested value.
+ * The two halves of the most recently computed hash. They are module-level variables because
+ * returning a pair would allocate an object for every nested value.
  */
 let high = 0;
 let low = 0;

@@ -3,20 +3,27 @@ import type { Model } from './model.ts';
 import { hashPlain } from './plain-hash.ts';
 import { packPlain, unpackPlain } from './plain-values.ts';
 
-/** Defines a model whose states are plain data. Such states can be compared, stored and displayed without custom functions. */
+/**
+ * Defines a model whose states are plain data. Such states can be compared, stored and displayed
+ * without custom functions.
+ */
 export interface PlainModelDefinition<State, Action>
   extends Pick<Model<State, Action>, 'name' | 'properties' | 'initialStates' | 'actions' | 'next'> {
   withinBoundary?(state: State): boolean;
   /**
-   * Maps all states that differ only by a permutation of interchangeable parts to one representative, for example by sorting the parts. The search
-   * visits only the representative. This is sound if every property has the same value in a state and in its representative.
+   * Maps all states that differ only by a permutation of interchangeable parts to one
+   * representative, for example by sorting the parts. The search visits only the representative.
+   * This is sound if every property has the same value in a state and in its representative.
    */
   representative?(state: State): State;
   describeAction?(action: Action): string;
   describeState?(state: State): readonly string[];
 }
 
-/** Creates a checkable model from a definition whose states are plain data. See plain-values.ts for the values that a state may contain. */
+/**
+ * Creates a checkable model from a definition whose states are plain data. See plain-values.ts for
+ * the values that a state may contain.
+ */
 export function plainModel<State, Action>(definition: PlainModelDefinition<State, Action>): Model<State, Action> {
   const { representative } = definition;
   return {

@@ -1,12 +1,12 @@
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 
-// Plain data consists of null, booleans, numbers, strings, `Uint8Array`s, and arrays and objects of plain data. The model checker can compare, hash and
-// store it, and pass it between threads.
+// Plain data consists of null, booleans, numbers, strings, `Uint8Array`s, and arrays and objects of
+// plain data. The model checker can compare, hash and store it, and pass it between threads.
 
 /**
- * Encodes a value as bytes. Two values have the same encoding if and only if they are equal. Object key order is ignored, and a key whose value is
- * undefined is treated as absent.
+ * Encodes a value as bytes. Two values have the same encoding if and only if they are equal. Object
+ * key order is ignored, and a key whose value is undefined is treated as absent.
  */
 export function encodePlain(value: unknown): Uint8Array {
   write(value);
@@ -47,8 +47,8 @@ const writer = new ByteWriter(1024);
 
 const tags = { null: 0, false: 1, true: 2, integer: 3, number: 4, string: 5, bytes: 6, array: 7, object: 8 } as const;
 /**
- * Each encoded value starts with a tag byte. Tags below this constant identify the value's type. A higher or equal tag is a complete value, the small
- * integer `tag - firstInlineTag`.
+ * Each encoded value starts with a tag byte. Tags below this constant identify the value's type. A
+ * higher or equal tag is a complete value, the small integer `tag - firstInlineTag`.
  */
 const firstInlineTag = 16;
 
@@ -70,7 +70,10 @@ function write(value: unknown): void {
   }
 }
 
-/** Returns a string's encoded bytes. Encodings are cached, because states mostly repeat the same few names. */
+/**
+ * Returns a string's encoded bytes. Encodings are cached, because states mostly repeat the same few
+ * names.
+ */
 function encodeString(text: string): Uint8Array {
   const cached = encodedStrings.get(text);
   if (cached !== undefined) {

@@ -8,7 +8,10 @@ export const strategies = ['bfs', 'dfs', 'simulation'] as const;
 export type Strategy = (typeof strategies)[number];
 
 export interface SearchLimits {
-  /** The maximum path length, in states. An initial state has depth 1, as in the Stateright model checker. Default: no limit. */
+  /**
+   * The maximum path length, in states. An initial state has depth 1, as in the Stateright model
+   * checker. Default: no limit.
+   */
   readonly depth?: number;
   /** Called periodically during a search. Returns a reason to stop, or null to continue. */
   stop?(progress: SearchProgress): 'time' | 'memory' | 'interrupt' | null;
@@ -21,8 +24,9 @@ export interface SearchProgress extends Readonly<SearchCounts> {
 }
 
 /**
- * The reason a search stopped before visiting every state. `found` means that it found a counterexample, or that all properties are `sometimes`
- * properties and each has an example. `too-large` means that the model's table of distinct actor states and messages is full.
+ * The reason a search stopped before visiting every state. `found` means that it found a
+ * counterexample, or that all properties are `sometimes` properties and each has an example.
+ * `too-large` means that the model's table of distinct actor states and messages is full.
  */
 export type StopReason = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'walks' | 'too-large';
 
@@ -31,8 +35,8 @@ export interface SearchResult<State, Action> extends Readonly<SearchCounts> {
   /** The reason the search stopped early, or null if it visited every state within the boundary. */
   readonly stopReason: StopReason | null;
   /**
-   * The path length, in states, up to which the search has visited every reachable state. It is 0 if unknown, as with random walks or a depth-first
-   * search that stopped early.
+   * The path length, in states, up to which the search has visited every reachable state. It is 0
+   * if unknown, as with random walks or a depth-first search that stopped early.
    */
   readonly completeDepth: number;
   readonly findings: readonly PropertyResult<State, Action>[];
@@ -41,7 +45,10 @@ export interface SearchResult<State, Action> extends Readonly<SearchCounts> {
 /** A search's result for one property. */
 export interface PropertyResult<State, Action> {
   readonly property: Property<State>;
-  /** An example of a `sometimes` property, or a counterexample to any other kind of property. Null if the search found none. */
+  /**
+   * An example of a `sometimes` property, or a counterexample to any other kind of property. Null
+   * if the search found none.
+   */
   readonly path: Path<State, Action> | null;
 }
 
@@ -49,7 +56,8 @@ export interface PropertyResult<State, Action> {
  * The outcome of checking a property:
  *
  * - `violated`: a counterexample exists.
- * - `holds`: a `sometimes` property has an example, or an exhaustive search found no counterexample to another kind of property.
+ * - `holds`: a `sometimes` property has an example, or an exhaustive search found no counterexample
+ *   to another kind of property.
  * - `never`: no state satisfies a `sometimes` property.
  * - `open`: the search stopped before it could decide.
  */
@@ -69,14 +77,16 @@ export function outcomeOf<State, Action>(
   return result.stopReason === null ? 'holds' : 'open';
 }
 
-/** Whether the error indicates that the model has grown too large. The findings so far remain valid. */
+/**
+ * Whether the error indicates that the model has grown too large. The findings so far remain valid.
+ */
 export function isTooLarge(thrown: unknown): boolean {
   return (thrown as { code?: unknown } | null)?.code === 'model-too-large';
 }
 
 /**
- * Returns a finding for every property. `discoveries` maps a property's index to the final state of its example or counterexample, from which the path
- * is reconstructed.
+ * Returns a finding for every property. `discoveries` maps a property's index to the final state of
+ * its example or counterexample, from which the path is reconstructed.
  */
 export function collectFindings<State, Action>(
   model: Model<State, Action>,
@@ -90,8 +100,8 @@ export function collectFindings<State, Action>(
 }
 
 /**
- * Whether a search can stop early. It can once it has a counterexample to any property. If all properties are `sometimes` properties, it can stop
- * once each has an example.
+ * Whether a search can stop early. It can once it has a counterexample to any property. If all
+ * properties are `sometimes` properties, it can stop once each has an example.
  */
 export function isDecided<State, Action>(
   model: Model<State, Action>,

@@ -12,8 +12,9 @@ import type { DiagramStep, Model } from './model.ts';
 import { type Path, statesAlong } from './path.ts';
 
 /**
- * Renders a path through an actor model as a sequence diagram in a self-contained SVG document. Time runs downward, one row per step. Each arrow runs
- * from where its message was sent to where it was delivered, so crossing arrows indicate that one message overtook another.
+ * Renders a path through an actor model as a sequence diagram in a self-contained SVG document.
+ * Time runs downward, one row per step. Each arrow runs from where its message was sent to where it
+ * was delivered, so crossing arrows indicate that one message overtook another.
  */
 export function sequenceDiagram<State, Action>(
   model: Model<State, Action>,
@@ -53,7 +54,10 @@ export function diagramSteps<State, Action>(model: Model<State, Action>, path: P
 const titleHeight = 30;
 const titleSize = 16;
 
-/** The style sheet for sequence diagrams. It is constant so that a content security policy can allow it by hash. */
+/**
+ * The style sheet for sequence diagrams. It is constant so that a content security policy can allow
+ * it by hash.
+ */
 export const diagramStyle = `
 .sequence { --d-page: #ffffff; --d-text: #1b1f24; --d-muted: #5b6570; --d-line: #9aa5b1; --d-arrow: #0b5cad; --d-bad: #c4202b; --d-event: #8a6100; --d-note: #fff4d6; }
 @media (prefers-color-scheme: dark) { .sequence { --d-page: #14171b; --d-text: #e4e7eb; --d-muted: #9aa5b1; --d-line: #5b6570; --d-arrow: #7cb7ff; --d-bad: #ff7b80; --d-event: #e0b155; --d-note: #3a3116; } }
@@ -81,8 +85,8 @@ function accessibleName({ lifelines, rows }: DiagramLayout, title = 'Sequence di
 }
 
 /**
- * Renders a sequence diagram's lifelines, arrows and marks as SVG elements, without labels. Place the elements inside an `svg` element with the class
- * `sequence`.
+ * Renders a sequence diagram's lifelines, arrows and marks as SVG elements, without labels. Place
+ * the elements inside an `svg` element with the class `sequence`.
  */
 export function drawLines({ height, lifelines, gaps, arrows, marks }: DiagramLayout): string[] {
   return [

@@ -5,21 +5,23 @@ import { pathOfKeys, stateKey } from './path.ts';
 import { isDecided, type PropertyResult, type SearchLimits, type SearchResult, type StopReason } from './search.ts';
 
 /**
- * The number of states that random walks visit between limit checks. The interval is measured in states rather than walks, because a single walk may
- * be long.
+ * The number of states that random walks visit between limit checks. The interval is measured in
+ * states rather than walks, because a single walk may be long.
  */
 export const statesPerCheck = 1024;
 /** The default maximum length of a random walk, in states. */
 export const defaultWalkDepth = 100;
 
 /**
- * Maps a property's index to the shortest example or counterexample that the random walks have found. Each path is stored as a list of state hashes.
+ * Maps a property's index to the shortest example or counterexample that the random walks have
+ * found. Each path is stored as a list of state hashes.
  */
 export type WalkPaths = Map<number, readonly string[]>;
 
 /**
- * Performs random walks through a model. Each walk runs from an initial state to a terminal state or the depth limit. Random walks suit models that
- * are too large to search exhaustively: they can find counterexamples, but cannot prove that none exist. Runs on the current thread;
+ * Performs random walks through a model. Each walk runs from an initial state to a terminal state
+ * or the depth limit. Random walks suit models that are too large to search exhaustively: they can
+ * find counterexamples, but cannot prove that none exist. Runs on the current thread;
  * `searchInParallel` uses all cores.
  */
 export function simulate<State, Action>(
@@ -63,7 +65,10 @@ interface Walk<State> {
   readonly visited: Set<string>;
 }
 
-/** Performs random walks through a model. Visited states are forgotten after each walk, so `unique` counts a state once per walk that visits it. */
+/**
+ * Performs random walks through a model. Visited states are forgotten after each walk, so `unique`
+ * counts a state once per walk that visits it.
+ */
 export class Walker<State, Action> {
   readonly counts: SearchCounts = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
   readonly walkPaths: WalkPaths = new Map();
@@ -81,7 +86,10 @@ export class Walker<State, Action> {
     this.#bits = eventuallyBits(model.properties);
   }
 
-  /** Walks until `walks` walks have finished or `states` states have been visited. Returns the number of finished walks. */
+  /**
+   * Walks until `walks` walks have finished or `states` states have been visited. Returns the
+   * number of finished walks.
+   */
   walk(walks: number, states: number): number {
     let finished = 0;
     for (let remaining = states; remaining > 0 && finished < walks; remaining--) {
@@ -92,7 +100,10 @@ export class Walker<State, Action> {
     return finished;
   }
 
-  /** Visits the next state of the current walk, or the first state of a new one. Returns whether the walk has finished. */
+  /**
+   * Visits the next state of the current walk, or the first state of a new one. Returns whether the
+   * walk has finished.
+   */
   #advance(): boolean {
     const walk = this.#walk ?? this.#startWalk();
     if (walk === null) {

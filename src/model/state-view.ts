@@ -1,4 +1,7 @@
-/** A structured view of a model state, which a page can draw instead of showing the output of `describeState`. Lifelines are identified by index. */
+/**
+ * A structured view of a model state, which a page can draw instead of showing the output of
+ * `describeState`. Lifelines are identified by index.
+ */
 export interface StateView {
   /** One entry per node, in lifeline order. A page draws each as a card. */
   readonly nodes: readonly NodeCard[];
@@ -11,9 +14,15 @@ export interface NodeCard {
   readonly name: string;
   /** One or two words, such as `leader` or `down`. */
   readonly status: string;
-  /** How prominently the status is displayed: `plain` for a follower, `busy` for a candidate, `active` for a leader. */
+  /**
+   * How prominently the status is displayed: `plain` for a follower, `busy` for a candidate,
+   * `active` for a leader.
+   */
   readonly tone: 'plain' | 'busy' | 'active' | 'down';
-  /** A few short values, such as the term, vote and commit index. The order is the same for every node. */
+  /**
+   * A few short values, such as the term, vote and commit index. The order is the same for every
+   * node.
+   */
   readonly fields: readonly { readonly name: string; readonly value: string }[];
   /** The names of the timers that are set. */
   readonly timers: readonly string[];

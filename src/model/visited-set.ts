@@ -2,18 +2,24 @@ import { assert, present } from '../base/assert.ts';
 import type { Fingerprint } from './fingerprint.ts';
 
 /**
- * The set of visited states. Each 16-byte entry holds a state's fingerprint and the fingerprint of its predecessor on the path that first reached it.
- * The set lives in shared memory, and threads insert into it concurrently without locks.
+ * The set of visited states. Each 16-byte entry holds a state's fingerprint and the fingerprint of
+ * its predecessor on the path that first reached it. The set lives in shared memory, and threads
+ * insert into it concurrently without locks.
  *
- * The table is divided into fixed-size segments, selected by the fingerprint's low bits. Each segment is an open-addressing hash table. The table
- * grows by doubling the number of segments: segment i moves half of its entries to segment i + n, so the old and new tables never have to coexist.
- * Segments are 42% to 84% full, so a state costs at most 39 bytes once the initial segments have filled up.
+ * The table is divided into fixed-size segments, selected by the fingerprint's low bits. Each
+ * segment is an open-addressing hash table. The table grows by doubling the number of segments:
+ * segment i moves half of its entries to segment i + n, so the old and new tables never have to
+ * coexist. Segments are 42% to 84% full, so a state costs at most 39 bytes once the initial
+ * segments have filled up.
  */
 export class VisitedSet {
   #segments: readonly Int32Array[] = [];
   #mask = 0;
 
-  /** Creates a visited set backed by the given shared memory. Pass another thread's `segments` to share its entries. */
+  /**
+   * Creates a visited set backed by the given shared memory. Pass another thread's `segments` to
+   * share its entries.
+   */
   constructor(segments: readonly SharedArrayBuffer[]) {
     this.useSegments(segments);
   }
@@ -22,7 +28,10 @@ export class VisitedSet {
     return new VisitedSet(Array.from({ length: initialSegments }, () => new SharedArrayBuffer(segmentBytes)));
   }
 
-  /** Switches to the hash table's new shared memory segments after another thread has grown the table. */
+  /**
+   * Switches to the hash table's new shared memory segments after another thread has grown the
+   * table.
+   */
   useSegments(segments: readonly SharedArrayBuffer[]): void {
     this.#segments = segments.map((segment) => new Int32Array(segment));
     this.#mask = segments.length - 1;
@@ -38,14 +47,17 @@ export class VisitedSet {
   }
 
   /**
-   * Whether the set must grow, because a segment is at least 84% full. The remaining room absorbs the insertions that threads make before they
-   * notice.
+   * Whether the set must grow, because a segment is at least 84% full. The remaining room absorbs
+   * the insertions that threads make before they notice.
    */
   get isFull(): boolean {
     return this.#segments.some((segment) => countOf(segment) >= fullCount);
   }
 
-  /** Inserts a state along with its parent's fingerprint, which is (0, 0) for an initial state. Returns whether the state is new. */
+  /**
+   * Inserts a state along with its parent's fingerprint, which is (0, 0) for an initial state.
+   * Returns whether the state is new.
+   */
   insert(fingerprint: Fingerprint, parentHigh: number, parentLow: number): boolean {
     const high = nonZero(fingerprint[0]!);
     const low = nonZero(fingerprint[1]!);
@@ -54,8 +66,9 @@ export class VisitedSet {
     for (let probes = 0; probes < slots; probes++) {
       let storedHigh = segment[offset]!;
       if (storedHigh === 0) {
-        // Claim the empty slot by atomically writing the fingerprint's high half. The thread that succeeds writes the parent, then the low half. A
-        // nonzero low half tells other threads that the entry is complete.
+        // Claim the empty slot by atomically writing the fingerprint's high half. The thread that
+        // succeeds writes the parent, then the low half. A nonzero low half tells other threads
+        // that the entry is complete.
         storedHigh = Atomics.compareExchange(segment, offset, 0, high);
         if (storedHigh === 0) {
           segment[offset + 2] = parentHigh;
@@ -74,8 +87,8 @@ export class VisitedSet {
   }
 
   /**
-   * Looks up a state's parent and writes the parent's fingerprint to `parent`, or (0, 0) for an initial state. Returns false if the state is not in
-   * the set.
+   * Looks up a state's parent and writes the parent's fingerprint to `parent`, or (0, 0) for an
+   * initial state. Returns false if the state is not in the set.
    */
   parentOf(fingerprint: Fingerprint, parent: Fingerprint): boolean {
     const high = nonZero(fingerprint[0]!);
@@ -92,7 +105,10 @@ export class VisitedSet {
     return false;
   }
 
-  /** Doubles the number of segments. Requires exclusive access to the set. Every other thread must call `useSegments` afterwards. */
+  /**
+   * Doubles the number of segments. Requires exclusive access to the set. Every other thread must
+   * call `useSegments` afterwards.
+   */
   grow(): void {
     const count = this.#segments.length;
     const added = this.#segments.map(() => new Int32Array(new SharedArrayBuffer(segmentBytes)));
@@ -109,19 +125,23 @@ export class VisitedSet {
 
 const slots = 2 ** 16;
 /**
- * The initial number of segments, enough for 200,000 states. A one-second search finds about that many, and growing the set would noticeably slow
- * down such short searches.
+ * The initial number of segments, enough for 200,000 states. A one-second search finds about that
+ * many, and growing the set would noticeably slow down such short searches.
  */
 const initialSegments = 4;
 const fullCount = Math.floor(slots * 0.84);
 const lastSlot = 4 * (slots - 1);
-/** The index of the 32-bit word that counts the used slots in a hash table segment. It follows the slots. */
+/**
+ * The index of the 32-bit word that counts the used slots in a hash table segment. It follows the
+ * slots.
+ */
 const countOffset = 4 * slots;
 const segmentBytes = 4 * (countOffset + 4);
 
 /**
- * Redistributes one segment's entries when the set grows. `old` is a copy of the segment's contents. An entry moves to `added` if `bit` is set in its
- * fingerprint, and otherwise goes back into `segment`.
+ * Redistributes one segment's entries when the set grows. `old` is a copy of the segment's
+ * contents. An entry moves to `added` if `bit` is set in its fingerprint, and otherwise goes back
+ * into `segment`.
  */
 function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, bit: number): void {
   segment.fill(0);
@@ -142,7 +162,9 @@ function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, b
   }
 }
 
-/** Returns the low half of a slot's fingerprint. Spins if another thread is still writing the entry. */
+/**
+ * Returns the low half of a slot's fingerprint. Spins if another thread is still writing the entry.
+ */
 function lowHalf(segment: Int32Array, offset: number): number {
   let low = segment[offset + 1]!;
   while (low === 0) {
@@ -159,7 +181,9 @@ function countOf(segment: Int32Array): number {
   return Atomics.load(segment, countOffset);
 }
 
-/** Converts half of a fingerprint to its stored form. Maps 0 to 1, because 0 marks an empty slot. */
+/**
+ * Converts half of a fingerprint to its stored form. Maps 0 to 1, because 0 marks an empty slot.
+ */
 function nonZero(half: number): number {
   return half === 0 ? 1 : half;
 }

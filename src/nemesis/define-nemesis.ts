@@ -10,25 +10,34 @@ import { scheduleOptions } from './schedule.ts';
 import { leavesQuorum, NodeTargets, targetedNodes, targetOption } from './targets.ts';
 
 /**
- * A user-defined nemesis. `inject` starts a fault and `heal` ends it. `observe` inspects the nodes independently, to detect faults that had no
- * effect. `Observation` is the type of one node's observation, and must be JSON-serializable.
+ * A user-defined nemesis. `inject` starts a fault and `heal` ends it. `observe` inspects the nodes
+ * independently, to detect faults that had no effect. `Observation` is the type of one node's
+ * observation, and must be JSON-serializable.
  */
 export interface NemesisDefinition<Observation = unknown> {
   /** The name shown in reports. Lower-case letters, digits and hyphens, such as `fill-memory`. */
   readonly name: string;
   readonly summary: string;
-  /** Additional options, beyond the standard `target`, `nodes`, `every`, `for`, `times` and `at`. */
+  /**
+   * Additional options, beyond the standard `target`, `nodes`, `every`, `for`, `times` and `at`.
+   */
   readonly options?: Readonly<Record<string, SystemOption>>;
-  /** Starts the fault. If this method rejects, `heal` is still called, and only what is observed before it can show an effect. */
+  /**
+   * Starts the fault. If this method rejects, `heal` is still called, and only what is observed
+   * before it can show an effect.
+   */
   readonly inject: (fault: InjectionContext) => Promise<unknown>;
   /**
-   * Ends the fault. Pauses, kills and link cuts performed through `fault.cluster` are undone automatically. If this method rejects, the fault is
-   * considered still active.
+   * Ends the fault. Pauses, kills and link cuts performed through `fault.cluster` are undone
+   * automatically. If this method rejects, the fault is considered still active.
    */
   readonly heal?: (fault: InjectionContext) => Promise<unknown>;
   /** Observes one node. Called before the fault, after it has started, and just before it ends. */
   readonly observe: (node: TestedNode, plan: ClusterInfo) => Promise<Observation>;
-  /** Determines from the observations whether a node was affected. `during` is null if the node did not respond within one second. */
+  /**
+   * Determines from the observations whether a node was affected. `during` is null if the node did
+   * not respond within one second.
+   */
   hasEffect(before: Observation, during: Observation | null): boolean;
 }
 
@@ -56,7 +65,10 @@ const fields: Readonly<Record<keyof NemesisDefinition, FieldRule>> = {
 const observeTimeoutMs = 1000;
 const actionTimeoutMs = 10_000;
 
-/** Defines a nemesis for `raft-chaos run --nemesis FILE`. Throws a UsageError if a required part is missing. */
+/**
+ * Defines a nemesis for `raft-chaos run --nemesis FILE`. Throws a UsageError if a required part is
+ * missing.
+ */
 export function defineNemesis<Observation>(definition: NemesisDefinition<Observation>): NemesisDefinition<Observation> {
   const record = recordOf(definition);
   const missing = ['name', 'inject', 'observe', 'hasEffect'].filter((name) => record[name] === undefined);
@@ -73,7 +85,10 @@ export function defineNemesis<Observation>(definition: NemesisDefinition<Observa
   });
 }
 
-/** Adapts a user-defined nemesis to the interface used by the built-in nemeses. Throws a UsageError if the name of an option is taken. */
+/**
+ * Adapts a user-defined nemesis to the interface used by the built-in nemeses. Throws a UsageError
+ * if the name of an option is taken.
+ */
 export function toNemesisKind<Observation>(definition: NemesisDefinition<Observation>): NemesisKind {
   const { name, summary, options: userOptions = {} } = definition;
   const reserved = Object.keys(userOptions).find((option) => Object.hasOwn(scheduleOptions, option));
@@ -118,7 +133,10 @@ function createFault<Observation>(
   options: InjectionContext['options'],
   cluster: Cluster,
 ): Fault {
-  /** The nodes that this fault has paused or killed. They are resumed or restarted when the fault heals. */
+  /**
+   * The nodes that this fault has paused or killed. They are resumed or restarted when the fault
+   * heals.
+   */
   const stopped = new Set<string>();
   const createContext = (fault: string): InjectionContext => ({
     nodes: names.map((node) => new TestedNode(node, cluster, actionTimeoutMs)),
@@ -185,7 +203,10 @@ function createFault<Observation>(
   };
 }
 
-/** Observes one node using the user's `observe` function. Resolves to null if the node does not respond in time. */
+/**
+ * Observes one node using the user's `observe` function. Resolves to null if the node does not
+ * respond in time.
+ */
 async function observeNode<Observation>(
   { observe }: NemesisDefinition<Observation>,
   cluster: Cluster,
@@ -199,7 +220,10 @@ async function observeNode<Observation>(
   }
 }
 
-/** Calls a user-supplied function. Resolves to an error message if it fails or times out, or to null if it succeeds. */
+/**
+ * Calls a user-supplied function. Resolves to an error message if it fails or times out, or to null
+ * if it succeeds.
+ */
 async function captureError(cluster: Cluster, call: () => Promise<unknown>): Promise<string | null> {
   try {
     await awaitResponse(cluster, actionTimeoutMs, call());

@@ -7,7 +7,10 @@ import type { StepKind } from '../system/observer.ts';
 export interface Nemesis {
   readonly name: string;
   readonly schedule: Schedule;
-  /** Chooses the next fault. `first` is the node to target first, and defaults to one of the nodes hit least often. */
+  /**
+   * Chooses the next fault. `first` is the node to target first, and defaults to one of the nodes
+   * hit least often.
+   */
   choose(cluster: Cluster, first?: string, round?: number): Promise<ChosenFault>;
   /** If present, each round runs this instead of a single chosen fault. */
   readonly sequence?: FaultSequence | undefined;
@@ -31,13 +34,19 @@ export interface Round {
 }
 
 export interface ActiveFault {
-  /** Waits until the unaffected nodes serve their clients, or the system's failover time has clearly passed. */
+  /**
+   * Waits until the unaffected nodes serve their clients, or the system's failover time has clearly
+   * passed.
+   */
   awaitService(): Promise<void>;
   heal(): Promise<void>;
 }
 
 export interface LoadControl {
-  /** Lets only the clients of `node` start operations, until `count` writes are acknowledged or pending, or one has an unknown outcome. Null restores the usual load. */
+  /**
+   * Lets only the clients of `node` start operations, until `count` writes are acknowledged or
+   * pending, or one has an unknown outcome. Null restores the usual load.
+   */
   restrict(limit: { readonly node: string; readonly count: number } | null): void;
   acknowledgedWrites(): number;
 }
@@ -47,12 +56,15 @@ export interface ChosenFault {
   readonly fault: Fault;
 }
 
-/** Determines when a nemesis injects faults: either repeatedly, or once at a fixed time. Each fault lasts `forMs`. */
+/**
+ * Determines when a nemesis injects faults: either repeatedly, or once at a fixed time. Each fault
+ * lasts `forMs`.
+ */
 export type Schedule = RecurringSchedule | { readonly atMs: number; readonly forMs: number };
 
 /**
- * A schedule of recurring faults. Start times are randomized, averaging `everyMs` apart, so that faults from different nemeses overlap in different
- * ways.
+ * A schedule of recurring faults. Start times are randomized, averaging `everyMs` apart, so that
+ * faults from different nemeses overlap in different ways.
  */
 export interface RecurringSchedule {
   readonly everyMs: number;
@@ -60,29 +72,38 @@ export interface RecurringSchedule {
   /**
    * The event that triggers each fault. Absent if faults start at random times.
    *
-   * - `election`: a fault starts shortly after the previous one ends. It lasts until another node becomes leader, or at most `forMs`.
-   * - `write`: a fault starts as soon as every node has acknowledged a write since the previous one.
-   * - A kind of step, such as `snapshot`: a fault starts when a node takes that step. That node is the first one chosen as a target.
+   * - `election`: a fault starts shortly after the previous one ends. It lasts until another node
+   *   becomes leader, or at most `forMs`.
+   * - `write`: a fault starts as soon as every node has acknowledged a write since the previous
+   *   one.
+   * - A kind of step, such as `snapshot`: a fault starts when a node takes that step. That node is
+   *   the first one chosen as a target.
    *
    * When `trigger` is set, faults have no fixed interval, and `everyMs` is simply set to `forMs`.
    */
   readonly trigger?: 'election' | 'write' | StepKind;
-  /** The number of faults after which the nemesis is finished. Absent if it runs until the time limit. */
+  /**
+   * The number of faults after which the nemesis is finished. Absent if it runs until the time
+   * limit.
+   */
   readonly times?: number;
-  /** The part of the run in which faults occur, in milliseconds since its start. By default, all of it. */
+  /**
+   * The part of the run in which faults occur, in milliseconds since its start. By default, all of
+   * it.
+   */
   readonly fromMs?: number;
   readonly untilMs?: number;
 }
 
 /**
- * A fault's target as JSON, resolved to concrete nodes. The target and the nemesis kind are enough to inject the same fault again. The `note` field
- * is shown in the report.
+ * A fault's target as JSON, resolved to concrete nodes. The target and the nemesis kind are enough
+ * to inject the same fault again. The `note` field is shown in the report.
  */
 export type FaultTarget = Readonly<Record<string, unknown>>;
 
 /**
- * Chooses the next fault's target. `first` is the node to target first, if already known. `round` is the fault's one-based number. The function may
- * be called more than once for the same fault.
+ * Chooses the next fault's target. `first` is the node to target first, if already known. `round`
+ * is the fault's one-based number. The function may be called more than once for the same fault.
  */
 export type ChooseTarget = (cluster: Cluster, first?: string, round?: number) => Promise<FaultTarget>;
 
@@ -90,13 +111,17 @@ export type ChooseTarget = (cluster: Cluster, first?: string, round?: number) =>
 export interface Fault {
   /** A description for reports, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
-  /** Whether a majority of the nodes can still communicate and work, so that some node must be able to serve clients. */
+  /**
+   * Whether a majority of the nodes can still communicate and work, so that some node must be able
+   * to serve clients.
+   */
   readonly leavesQuorum: boolean;
   /** The nodes that the fault disables or cuts off from the largest group. */
   readonly hit: readonly string[];
   /**
-   * The node that holds a partially connected group together, such as the middle node of a `bridge` partition. It reaches every node outside `hit`,
-   * but some of those cannot reach each other. Absent if they all can.
+   * The node that holds a partially connected group together, such as the middle node of a `bridge`
+   * partition. It reaches every node outside `hit`, but some of those cannot reach each other.
+   * Absent if they all can.
    */
   readonly hub?: string;
   /** Starts the fault. `fault` is the name that the cluster uses to identify it. */
@@ -118,25 +143,38 @@ export interface Evidence {
 export interface NemesisKind {
   readonly name: string;
   readonly summary: string;
-  /** The nemesis's options, each with a description. On the command line, options follow the nemesis name, separated by colons. */
+  /**
+   * The nemesis's options, each with a description. On the command line, options follow the nemesis
+   * name, separated by colons.
+   */
   readonly options: Readonly<Record<string, string>>;
   /** Whether the nemesis needs more than one node. */
   readonly needsMultipleNodes?: true;
-  /** Parses the options and returns a function that chooses targets. Throws a UsageError for an invalid value. */
+  /**
+   * Parses the options and returns a function that chooses targets. Throws a UsageError for an
+   * invalid value.
+   */
   create(options: NemesisOptions, context: NemesisContext): ChooseTarget;
-  /** Returns the sequence of faults that these options ask for, if any. Throws a UsageError for an invalid value. */
+  /**
+   * Returns the sequence of faults that these options ask for, if any. Throws a UsageError for an
+   * invalid value.
+   */
   createSequence?(options: NemesisOptions, context: NemesisContext): FaultSequence | undefined;
-  /** The `administration` function that this nemesis calls on the system under test, such as `changeMembers`. */
+  /**
+   * The `administration` function that this nemesis calls on the system under test, such as
+   * `changeMembers`.
+   */
   readonly requiredAdminAction?: keyof Administration;
   /**
-   * Whether the nemesis injects disk faults or power cuts. If so, each node in Docker is started through a wrapper program that lets the harness
-   * intercept its disk calls.
+   * Whether the nemesis injects disk faults or power cuts. If so, each node in Docker is started
+   * through a wrapper program that lets the harness intercept its disk calls.
    */
   readonly needsDiskFaults?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */
   isInjectable?(cluster: Cluster, options: NemesisOptions): boolean;
   /**
-   * Creates a fault for the given target, which may come from another run's history. Throws a UsageError if the target does not match this cluster.
+   * Creates a fault for the given target, which may come from another run's history. Throws a
+   * UsageError if the target does not match this cluster.
    */
   createFault(target: FaultTarget, cluster: Cluster): Fault;
   /** Returns random options for a swarm run. Absent if swarms do not use this nemesis. */
@@ -156,5 +194,8 @@ export interface NemesisContext {
   readonly hosts?: readonly (readonly string[])[];
 }
 
-/** The options that the user passed to a nemesis, keyed by name. Unknown names have already been rejected. */
+/**
+ * The options that the user passed to a nemesis, keyed by name. Unknown names have already been
+ * rejected.
+ */
 export type NemesisOptions = ReadonlyMap<string, string>;

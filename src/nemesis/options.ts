@@ -2,7 +2,10 @@ import { UsageError, unknownNameError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import type { NemesisOptions } from './nemesis.ts';
 
-/** Returns the choice with the given name. If there is none, throws a UsageError that lists the valid choices. */
+/**
+ * Returns the choice with the given name. If there is none, throws a UsageError that lists the
+ * valid choices.
+ */
 export function parseChoice<T extends string>(name: unknown, choices: readonly T[], option: string): T {
   const choice = choices.find((candidate) => candidate === name);
   if (choice !== undefined) {
@@ -12,15 +15,18 @@ export function parseChoice<T extends string>(name: unknown, choices: readonly T
 }
 
 /**
- * Returns the values that a nemesis may use for an option: the value the user specified, or all choices if the option is unset. Throws a UsageError
- * for an unknown value.
+ * Returns the values that a nemesis may use for an option: the value the user specified, or all
+ * choices if the option is unset. Throws a UsageError for an unknown value.
  */
 export function allowedChoices<T extends string>(options: NemesisOptions, option: string, choices: readonly T[]) {
   const value = options.get(option);
   return value === undefined ? choices : [parseChoice(value, choices, option)];
 }
 
-/** Parses a numeric nemesis option. Throws a UsageError unless the value is a number between `min` and `max`, inclusive. */
+/**
+ * Parses a numeric nemesis option. Throws a UsageError unless the value is a number between `min`
+ * and `max`, inclusive.
+ */
 export function parseNumberOption(nemesis: string, option: string, text: string, min: number, max: number): number {
   const value = text.trim() === '' ? Number.NaN : Number(text);
   if (value >= min && value <= max) {
@@ -42,7 +48,10 @@ export class ShuffledCycle<T> {
     this.#random = random;
   }
 
-  /** Moves a choice to the front so that `next` returns it. Ignores values that are not among the choices. */
+  /**
+   * Moves a choice to the front so that `next` returns it. Ignores values that are not among the
+   * choices.
+   */
   moveToFront(choice: T): void {
     if (!this.#choices.includes(choice)) {
       return;

@@ -13,18 +13,25 @@ import { getNemesisKind } from './spec.ts';
 
 /** A fault from an earlier run, to be replayed at the same point in a new run. */
 export interface PlannedFault extends NamedFault {
-  /** The start times of the fault's injection and healing, in nanoseconds since the start of the run. */
+  /**
+   * The start times of the fault's injection and healing, in nanoseconds since the start of the
+   * run.
+   */
   readonly startNs: number;
   readonly stopNs: number;
 }
 
-/** Injects each fault in a plan at its scheduled time. `originNs` is the run's start time on the cluster's clock. */
+/**
+ * Injects each fault in a plan at its scheduled time. `originNs` is the run's start time on the
+ * cluster's clock.
+ */
 export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, originNs: number): RunningNemesis {
   const { clock } = ports.cluster;
   const sleeper = cancellableSleep(clock);
   const sleepUntil = (timeNs: number): Promise<void> => sleeper.sleep(toDelayMs(originNs + timeNs - clock.nowNs()));
   const runFault = async (planned: PlannedFault): Promise<void> => {
-    // If finding the leader requires querying the nodes, start the query early enough for it to finish before the fault is due.
+    // If finding the leader requires querying the nodes, start the query early enough for it to
+    // finish before the fault is due.
     if (ports.cluster.inspectLeader === null) {
       await sleepUntil(planned.startNs - leaderTimeoutMs * 1e6);
     } else {
@@ -42,7 +49,8 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
 }
 
 /**
- * Extracts the faults from a run's history. A fault with no recorded end lasts until the end of the run. Throws a UsageError if details are missing.
+ * Extracts the faults from a run's history. A fault with no recorded end lasts until the end of the
+ * run. Throws a UsageError if details are missing.
  */
 export function extractFaultPlan(history: readonly Operation[]): readonly PlannedFault[] {
   const nemesisOps = history.filter(({ process, type }) => process === 'nemesis' && type === 'invoke');

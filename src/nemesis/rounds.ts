@@ -26,7 +26,10 @@ export interface FaultDeps {
   readonly record: (operation: Pick<Operation, 'type' | 'f' | 'value'>) => void;
   /** The test of the run's first failover, or undefined if the run has no such test. */
   readonly failoverTest?: FailoverTest | undefined;
-  /** Tracks acknowledged writes. Needed by nemeses with `every=write`, which inject a fault once every node has acknowledged one. */
+  /**
+   * Tracks acknowledged writes. Needed by nemeses with `every=write`, which inject a fault once
+   * every node has acknowledged one.
+   */
   readonly writes?: WriteMonitor;
   /** Needed by sequences of faults. */
   readonly load?: LoadControl;
@@ -36,23 +39,33 @@ export interface FaultDeps {
 export interface WriteMonitor {
   /** The maximum time to wait for all nodes to acknowledge a write, in milliseconds. */
   readonly timeoutMs: number;
-  /** Whether every node that serves clients has acknowledged a write that began after the last fault was healed. */
+  /**
+   * Whether every node that serves clients has acknowledged a write that began after the last fault
+   * was healed.
+   */
   haveAllWritten(): boolean;
   acknowledgedWrites(): number;
 }
 
 /**
- * Gives the cluster one undisturbed chance to fail over. The run's first fault stays active until clients are served again or `timeoutMs` has
- * passed. No other fault starts in the meantime. If the fault were healed sooner, a slow failover would look the same as one that never happens.
+ * Gives the cluster one undisturbed chance to fail over. The run's first fault stays active until
+ * clients are served again or `timeoutMs` has passed. No other fault starts in the meantime. If the
+ * fault were healed sooner, a slow failover would look the same as one that never happens.
  */
 export interface FailoverTest {
-  /** The maximum time to keep the first fault active while waiting for clients to be served, in milliseconds. */
+  /**
+   * The maximum time to keep the first fault active while waiting for clients to be served, in
+   * milliseconds.
+   */
   readonly timeoutMs: number;
-  /** Whether the nodes unaffected by the fault are serving their clients. `sinceNs` is the fault's start time. */
+  /**
+   * Whether the nodes unaffected by the fault are serving their clients. `sinceNs` is the fault's
+   * start time.
+   */
   isServed(sinceNs: number, hit: readonly string[]): boolean;
   /**
-   * Whether the failover test is finished, so that other faults may start. Set once the run's first fault is healed, even if that fault left no
-   * majority and so tested no failover.
+   * Whether the failover test is finished, so that other faults may start. Set once the run's first
+   * fault is healed, even if that fault left no majority and so tested no failover.
    */
   isDone: boolean;
 }
@@ -69,16 +82,20 @@ export interface RunningNemesis {
 export interface FaultWindow {
   readonly beginNs: number;
   readonly endNs: number;
-  /** Whether this nemesis injects the run's first fault. That fault starts early, overlaps no other fault, and preserves a majority if possible. */
+  /**
+   * Whether this nemesis injects the run's first fault. That fault starts early, overlaps no other
+   * fault, and preserves a majority if possible.
+   */
   readonly injectsFirstFault: boolean;
 }
 
 /**
  * Computes the period in which each nemesis in a run may inject faults.
  *
- * The earliest nemesis's first fault starts early, overlaps no other fault, and preserves a majority if possible. This gives every run at least one
- * fault from which the cluster must recover. The other nemeses start afterwards, unless the run is too short. Faults with a fixed time (`at`) are not
- * rescheduled.
+ * The earliest nemesis's first fault starts early, overlaps no other fault, and preserves a
+ * majority if possible. This gives every run at least one fault from which the cluster must
+ * recover. The other nemeses start afterwards, unless the run is too short. Faults with a fixed
+ * time (`at`) are not rescheduled.
  */
 export function faultWindows(
   schedules: readonly Schedule[],
@@ -108,20 +125,25 @@ const writePollMs = 2;
 const sequencePollMs = 20;
 
 /**
- * Returns a random delay of up to `maxMs` milliseconds between a triggering event, such as an election, and its fault. Short delays are strongly
- * favored, because randomly timed faults rarely hit the brief window after such an event. Just after an election, for example, some nodes do not yet
- * have the new leader's first entry.
+ * Returns a random delay of up to `maxMs` milliseconds between a triggering event, such as an
+ * election, and its fault. Short delays are strongly favored, because randomly timed faults rarely
+ * hit the brief window after such an event. Just after an election, for example, some nodes do not
+ * yet have the new leader's first entry.
  */
 function triggerDelayMs(random: Random, maxMs: number): number {
   return maxMs * random.fraction() * random.fraction() * random.fraction();
 }
 
 const maxElectionDelayMs = 100;
-/** The maximum delay between a node's step and the fault that it triggers, in milliseconds. This is roughly how long a few disk writes take. */
+/**
+ * The maximum delay between a node's step and the fault that it triggers, in milliseconds. This is
+ * roughly how long a few disk writes take.
+ */
 const maxStepDelayMs = 20;
 /**
- * How long the first fault waits for a node to take its triggering step, such as a catch-up, in milliseconds. After that, the fault starts without
- * the trigger. Some steps occur only as the result of a fault, so the wait might otherwise never end.
+ * How long the first fault waits for a node to take its triggering step, such as a catch-up, in
+ * milliseconds. After that, the fault starts without the trigger. Some steps occur only as the
+ * result of a fault, so the wait might otherwise never end.
  */
 const firstStepTimeoutMs = 1000;
 
@@ -130,8 +152,9 @@ function minGapMs({ everyMs, forMs }: RecurringSchedule): number {
 }
 
 /**
- * Runs one nemesis, injecting either a single fault at a fixed time or repeated faults with healthy gaps between them. A fault starts only if its
- * full duration fits before the end of the run. `name` must be unique within the run, and the faults are named `name-1`, `name-2` and so on.
+ * Runs one nemesis, injecting either a single fault at a fixed time or repeated faults with healthy
+ * gaps between them. A fault starts only if its full duration fits before the end of the run.
+ * `name` must be unique within the run, and the faults are named `name-1`, `name-2` and so on.
  */
 export function scheduleNemesis(
   name: string,
@@ -143,11 +166,15 @@ export function scheduleNemesis(
   const { clock } = cluster;
   const { schedule } = nemesis;
   const sleeper = cancellableSleep(clock);
-  /** The most recent wait for a triggering step, kept so that `stop` can cancel it. Null before the first wait. */
+  /**
+   * The most recent wait for a triggering step, kept so that `stop` can cancel it. Null before the
+   * first wait.
+   */
   let stepSleeper: CancellableSleep | null = null;
   /**
-   * Waits until a fault that hit the leader may end. The fault lasts its full duration, or up to twice that if no new leader has been elected by
-   * then. If the old leader came back before being replaced, the failover would go untested.
+   * Waits until a fault that hit the leader may end. The fault lasts its full duration, or up to
+   * twice that if no new leader has been elected by then. If the old leader came back before being
+   * replaced, the failover would go untested.
    */
   const waitForFailover = async (leader: string): Promise<void> => {
     const minEndNs = clock.nowNs() + schedule.forMs * 1e6;
@@ -224,20 +251,26 @@ export function scheduleNemesis(
     });
   };
   const slackMs = ({ forMs }: RecurringSchedule): number => (endNs - clock.nowNs()) / 1e6 - forMs;
-  /** Waits for the next step that should trigger a fault. Resolves to the node that took the step, or to null on timeout. */
+  /**
+   * Waits for the next step that should trigger a fault. Resolves to the node that took the step,
+   * or to null on timeout.
+   */
   const waitForTrigger = async (kind: StepKind, timeoutMs: number): Promise<string | null> => {
     if (sleeper.isCancelled) {
       return null;
     }
     stepSleeper = cancellableSleep(clock);
-    // One catch-up is reported as three steps: the leader sends a snapshot, the follower receives it, and the follower resumes from it. Skip zero to
-    // two of these reports at random, so that a fault can strike at any of the three points.
+    // One catch-up is reported as three steps: the leader sends a snapshot, the follower receives
+    // it, and the follower resumes from it. Skip zero to two of these reports at random, so that a
+    // fault can strike at any of the three points.
     const skipCount = kind === 'catch-up' ? random.integer(0, 2) : 0;
     const node = await waitForStep(cluster, kind, stepSleeper, Math.max(0, timeoutMs), skipCount);
     await sleeper.sleep(triggerDelayMs(random, maxStepDelayMs));
     return node;
   };
-  /** Waits until all nodes have acknowledged a write. Resolves to false if they have not in time. */
+  /**
+   * Waits until all nodes have acknowledged a write. Resolves to false if they have not in time.
+   */
   const waitForWrites = async (timeoutMs: number): Promise<boolean> => {
     const writes = present(ports.writes, 'every=write requires a write monitor');
     const deadlineNs = clock.nowNs() + Math.min(timeoutMs, writes.timeoutMs) * 1e6;
@@ -308,7 +341,10 @@ export function scheduleNemesis(
   return { run, stop };
 }
 
-/** The maximum number of random faults that a nemesis tries when looking for one that leaves a working majority. */
+/**
+ * The maximum number of random faults that a nemesis tries when looking for one that leaves a
+ * working majority.
+ */
 const maxAttempts = 10;
 
 async function chooseQuorumPreserving(
@@ -325,7 +361,10 @@ async function chooseQuorumPreserving(
   }
 }
 
-/** The leader at the time a fault started. Null if there was no leader, and absent if the leader was not queried. */
+/**
+ * The leader at the time a fault started. Null if there was no leader, and absent if the leader was
+ * not queried.
+ */
 interface LeaderInfo {
   readonly leader?: string | null;
 }
@@ -346,11 +385,13 @@ export interface NamedFault {
 }
 
 /**
- * Injects one fault, awaits the `waitForEnd` callback, and heals the fault. `waitForEnd` receives the leader's name if the fault hits the leader and
- * the other nodes can elect a new one, and null otherwise.
+ * Injects one fault, awaits the `waitForEnd` callback, and heals the fault. `waitForEnd` receives
+ * the leader's name if the fault hits the leader and the other nodes can elect a new one, and null
+ * otherwise.
  *
- * The history gets two operations, each with an invocation and a completion. For the `kill` nemesis, they are `start-kill` and `stop-kill`. All four
- * records carry the fault's name in their `fault` field. The first also holds the target, which is enough to replay the fault.
+ * The history gets two operations, each with an invocation and a completion. For the `kill`
+ * nemesis, they are `start-kill` and `stop-kill`. All four records carry the fault's name in their
+ * `fault` field. The first also holds the target, which is enough to replay the fault.
  */
 export async function injectAndHeal(
   ports: FaultDeps,

@@ -3,8 +3,9 @@ import { isRecord } from '../base/value-checks.ts';
 import type { NemesisSpec } from './spec.ts';
 
 /**
- * One fault in a handwritten schedule: the nemesis, its start time, its duration and its options. Times are either numbers of seconds or strings such
- * as `500ms`. `raft-chaos list nemeses` lists the options.
+ * One fault in a handwritten schedule: the nemesis, its start time, its duration and its options.
+ * Times are either numbers of seconds or strings such as `500ms`. `raft-chaos list nemeses` lists
+ * the options.
  *
  * Example: `{ nemesis: 'kill', nodes: ['n2'], at: 12, for: 2 }`
  */
@@ -15,17 +16,25 @@ export interface ScheduledFault {
   readonly [option: string]: number | string | readonly string[] | undefined;
 }
 
-/** Defines a schedule of faults for `runChaos` or `raft-chaos run --nemesis FILE`. Targets such as `leader` are resolved when a fault begins. */
+/**
+ * Defines a schedule of faults for `runChaos` or `raft-chaos run --nemesis FILE`. Targets such as
+ * `leader` are resolved when a fault begins.
+ */
 export function defineSchedule(faults: readonly ScheduledFault[]): readonly ScheduledFault[] {
   return faults;
 }
 
-/** Converts the fault schedule from a file to nemesis specs. Throws a UsageError if it is malformed. */
+/**
+ * Converts the fault schedule from a file to nemesis specs. Throws a UsageError if it is malformed.
+ */
 export function parseScheduleFile(schedule: readonly unknown[], file: string): readonly NemesisSpec[] {
   return schedule.map((fault, index) => parseFault(fault, `${file}: fault ${index + 1}`, ['at', 'for']));
 }
 
-/** Converts a fault such as `{ nemesis: 'kill', nodes: ['n2'] }`. Throws a UsageError that begins with `label` if it is malformed. */
+/**
+ * Converts a fault such as `{ nemesis: 'kill', nodes: ['n2'] }`. Throws a UsageError that begins
+ * with `label` if it is malformed.
+ */
 export function parseFault(fault: unknown, label: string, required: readonly string[] = []): NemesisSpec {
   const usageError = (problem: string) =>
     new UsageError('bad-schedule', `${label} ${problem}`, {

@@ -16,13 +16,19 @@ export const scheduleOptions: Readonly<Record<string, string>> = {
 
 const defaultEveryMs = 10_000;
 
-/** Returns the default value of the `every` option. A run shorter than 10 seconds gets one short fault. */
+/**
+ * Returns the default value of the `every` option. A run shorter than 10 seconds gets one short
+ * fault.
+ */
 export function defaultEvery(timeLimitMs: number): string {
   return String(Math.min(defaultEveryMs, timeLimitMs) / 1000);
 }
 
 const defaultForMs = 5000;
-/** The default duration of a fault triggered by a node's step, in milliseconds. Most systems elect a new leader within this time. */
+/**
+ * The default duration of a fault triggered by a node's step, in milliseconds. Most systems elect a
+ * new leader within this time.
+ */
 const defaultTriggeredForMs = 1000;
 
 /** Throws a UsageError if the run is too short to fit a fault from this schedule. */
@@ -49,7 +55,10 @@ export function checkFitsTimeLimit(spec: string, schedule: Schedule, timeLimitMs
   }
 }
 
-/** Parses the `every`, `at`, `for` and `times` options. Throws a UsageError if they leave no gap between faults. */
+/**
+ * Parses the `every`, `at`, `for` and `times` options. Throws a UsageError if they leave no gap
+ * between faults.
+ */
 export function parseSchedule(options: NemesisOptions): Schedule {
   const durationMs = (option: string, defaultMs: number): number =>
     parseDurationMs(options.get(option) ?? String(defaultMs / 1000), `nemesis option ${option}`);

@@ -46,7 +46,10 @@ export function nemesisSpec(name: string, options: Readonly<Record<string, strin
   return { name, options: Object.fromEntries(Object.entries(options).map(([key, value]) => [key, String(value)])) };
 }
 
-/** Parses a string such as `partition:shape=halves:every=10`. Throws a UsageError for bad syntax. `createNemesis` checks the names and values. */
+/**
+ * Parses a string such as `partition:shape=halves:every=10`. Throws a UsageError for bad syntax.
+ * `createNemesis` checks the names and values.
+ */
 export function parseNemesis(text: string): NemesisSpec {
   const [name = '', ...pairs] = text.split(':');
   const options = new Map<string, string>();
@@ -72,12 +75,18 @@ export function formatNemeses(specs: readonly NemesisSpec[]): string {
   return specs.length === 0 ? 'none' : specs.map(formatNemesis).join(',');
 }
 
-/** Whether `name` refers to user code, such as `./fill-memory.ts`, rather than to something built in. */
+/**
+ * Whether `name` refers to user code, such as `./fill-memory.ts`, rather than to something built
+ * in.
+ */
 export function isModule(name: string): boolean {
   return /[./\\<]/.test(name);
 }
 
-/** Whether a cluster of this size is large enough for a built-in nemesis. A partition, for example, needs at least two nodes. */
+/**
+ * Whether a cluster of this size is large enough for a built-in nemesis. A partition, for example,
+ * needs at least two nodes.
+ */
 export function fitsClusterSize({ name }: NemesisSpec, nodeCount: number): boolean {
   return nodeCount > 1 || getNemesisKind(name).needsMultipleNodes !== true;
 }
@@ -119,7 +128,10 @@ export function isInjectable(spec: NemesisSpec, cluster: Cluster, userNemeses?: 
   return kind.isInjectable?.(cluster, options) ?? true;
 }
 
-/** The number of faults that these nemeses are to inject together, or null unless each has the option `times`. */
+/**
+ * The number of faults that these nemeses are to inject together, or null unless each has the
+ * option `times`.
+ */
 export function requestedFaultCount(specs: readonly NemesisSpec[]): number | null {
   const sum = specs.reduce((count, { options }) => count + Number(options['times']), 0);
   return sum > 0 ? sum : null;

@@ -8,10 +8,12 @@ const statusTimeoutMs = 300;
 const pollIntervalMs = 10;
 
 /**
- * Waits up to `timeoutMs` for a node to take a step of the given kind, such as `snapshot`. Resolves to that node, or to null on timeout.
+ * Waits up to `timeoutMs` for a node to take a step of the given kind, such as `snapshot`. Resolves
+ * to that node, or to null on timeout.
  *
- * The first `skipCount` matching steps are ignored, unless steps have to be detected by polling. The caller can cancel `sleeper` to end the wait early
- * with null. This function always cancels `sleeper` before it returns.
+ * The first `skipCount` matching steps are ignored, unless steps have to be detected by polling.
+ * The caller can cancel `sleeper` to end the wait early with null. This function always cancels
+ * `sleeper` before it returns.
  */
 export async function waitForStep(
   cluster: Cluster,
@@ -40,7 +42,9 @@ export async function waitForStep(
   return node;
 }
 
-/** Detects steps by polling the nodes' statuses, so each step is noticed a few milliseconds late. */
+/**
+ * Detects steps by polling the nodes' statuses, so each step is noticed a few milliseconds late.
+ */
 async function pollForStep(
   cluster: Cluster,
   kind: StepKind,
@@ -66,8 +70,8 @@ async function pollForStep(
 }
 
 /**
- * For each kind of step, a predicate that reports whether a node took that step between two status readings. It returns false if the system does not
- * report enough information.
+ * For each kind of step, a predicate that reports whether a node took that step between two status
+ * readings. It returns false if the system does not report enough information.
  */
 const stepDetectors: Readonly<Record<StepKind, (before: NodeStatus, current: NodeStatus) => boolean>> = {
   candidacy: (before, current) => current.leader === null && before.leader !== null,

@@ -17,7 +17,10 @@ export const targetOption = {
   ...nodesOption,
 };
 
-/** Returns the nodes listed in the `nodes` option, or undefined if the option is unset. Throws a UsageError for unknown or duplicate nodes. */
+/**
+ * Returns the nodes listed in the `nodes` option, or undefined if the option is unset. Throws a
+ * UsageError for unknown or duplicate nodes.
+ */
 export function parseNodesOption(options: NemesisOptions, nemesis: string, { nodes }: Pick<NemesisContext, 'nodes'>) {
   const named = options.get('nodes')?.split('+');
   const unknown = named?.find((node, index) => !nodes.includes(node) || named.indexOf(node) !== index);
@@ -29,12 +32,15 @@ export function parseNodesOption(options: NemesisOptions, nemesis: string, { nod
   });
 }
 
-/** The targets that a nemesis cycles through if the user specifies none. `all` is excluded because it leaves no node to serve clients. */
+/**
+ * The targets that a nemesis cycles through if the user specifies none. `all` is excluded because
+ * it leaves no node to serve clients.
+ */
 const defaultTargets = ['one', 'minority', 'majority', 'leader'] as const;
 
 /**
- * Chooses a nemesis's `target` option for a randomized run. Half of these runs omit the option, so the nemesis cycles through the default targets.
- * The rest use a single target, which may be `all`.
+ * Chooses a nemesis's `target` option for a randomized run. Half of these runs omit the option, so
+ * the nemesis cycles through the default targets. The rest use a single target, which may be `all`.
  */
 export function randomTargetOption(random: Random): Readonly<Record<string, string>> {
   return random.integer(1, 2) === 1 ? {} : { target: random.pick(targets) };
@@ -50,7 +56,10 @@ const leaderTimeoutMs = 1000;
 const electionWaitMs = 3000;
 const noLeaderNote = 'no leader found';
 
-/** Chooses which nodes a nemesis targets, spreading its faults across all nodes, including the leader. */
+/**
+ * Chooses which nodes a nemesis targets, spreading its faults across all nodes, including the
+ * leader.
+ */
 export class TargetSelector<Choice extends string> {
   readonly #cycle: ShuffledCycle<Choice>;
   readonly #leaderChoice: Choice;
@@ -58,8 +67,8 @@ export class TargetSelector<Choice extends string> {
   #skipsLeader = false;
 
   /**
-   * `choices` are the targets (such as `minority`) or partition shapes to cycle through. `leaderChoice` is the one that hits the leader, such as
-   * `isolate-leader`.
+   * `choices` are the targets (such as `minority`) or partition shapes to cycle through.
+   * `leaderChoice` is the one that hits the leader, such as `isolate-leader`.
    */
   constructor(choices: readonly Choice[], leaderChoice: Choice, random: Random) {
     this.#cycle = new ShuffledCycle(choices, random);
@@ -76,8 +85,8 @@ export class TargetSelector<Choice extends string> {
   }
 
   /**
-   * Finds the current leader so that a fault can target it. If there is no leader, returns `fallback` instead and makes the next fault try the leader
-   * again.
+   * Finds the current leader so that a fault can target it. If there is no leader, returns
+   * `fallback` instead and makes the next fault try the leader again.
    */
   async leaderOrFallback(
     fallback: string,
@@ -90,7 +99,8 @@ export class TargetSelector<Choice extends string> {
     if (leader !== null) {
       return { node: leader };
     }
-    // If the system under test defines no `status`, its leader is never known, so there is no point in reporting a missing leader.
+    // If the system under test defines no `status`, its leader is never known, so there is no point
+    // in reporting a missing leader.
     if (cluster.system.status === undefined) {
       return { node: fallback };
     }
@@ -104,10 +114,12 @@ export class TargetSelector<Choice extends string> {
   }
 
   /**
-   * On every other call, moves the leader to the end of `nodes`, so that a fault on a majority spares it.
+   * On every other call, moves the leader to the end of `nodes`, so that a fault on a majority
+   * spares it.
    *
-   * Targets are taken from the front of the list, which holds the least-hit nodes. A newly elected leader escaped the previous fault, so it is among
-   * them. Left there, it would be hit by every fault on a majority.
+   * Targets are taken from the front of the list, which holds the least-hit nodes. A newly elected
+   * leader escaped the previous fault, so it is among them. Left there, it would be hit by every
+   * fault on a majority.
    */
   async orderLeaderLast(nodes: readonly string[], cluster: Cluster): Promise<readonly string[]> {
     this.#skipsLeader = !this.#skipsLeader;
@@ -134,7 +146,10 @@ export class NodeTargets {
   readonly #nemesis: string;
   readonly #named: readonly string[] | undefined;
 
-  /** Parses the `target` and `nodes` options. `allowed` lists the allowed values of `target`. Throws a UsageError if the options are invalid. */
+  /**
+   * Parses the `target` and `nodes` options. `allowed` lists the allowed values of `target`. Throws
+   * a UsageError if the options are invalid.
+   */
   constructor(options: NemesisOptions, nemesis: string, context: NemesisContext, allowed: readonly Target[] = targets) {
     const option = options.get('target');
     const defaults = defaultTargets.filter((target) => allowed.includes(target));
@@ -152,8 +167,9 @@ export class NodeTargets {
   }
 
   /**
-   * Chooses the nodes for the next fault, normally preferring nodes that are running. If `first` is given, that node goes to the front of the
-   * candidates instead. No node is asked whether it is running in that case, because asking would delay the fault.
+   * Chooses the nodes for the next fault, normally preferring nodes that are running. If `first` is
+   * given, that node goes to the front of the candidates instead. No node is asked whether it is
+   * running in that case, because asking would delay the fault.
    */
   async choose(cluster: Cluster, first?: string): Promise<ChosenNodes & { readonly target: Target | 'named' }> {
     if (this.#named !== undefined) {
@@ -193,7 +209,10 @@ export function nodeTargetChooser(options: NemesisOptions, nemesis: string, cont
   return async (cluster, first) => ({ ...(await targets.choose(cluster, first)) });
 }
 
-/** Extracts a fault's nodes from its recorded target. Throws a UsageError if they do not belong to this cluster. */
+/**
+ * Extracts a fault's nodes from its recorded target. Throws a UsageError if they do not belong to
+ * this cluster.
+ */
 export function targetedNodes({ nodes }: FaultTarget, cluster: Cluster): readonly string[] {
   if (isNodeList(nodes, cluster) && nodes.length > 0) {
     return nodes;
@@ -215,7 +234,9 @@ export function moveFirst(first: string, nodes: readonly string[]): readonly str
   return [first, ...nodes.filter((node) => node !== first)];
 }
 
-/** Moves paused and dead nodes to the end of the list, because a fault would have no effect on them. */
+/**
+ * Moves paused and dead nodes to the end of the list, because a fault would have no effect on them.
+ */
 async function runningFirst(cluster: Cluster, nodes: readonly string[]): Promise<readonly string[]> {
   const states = await Promise.all(nodes.map(async (node) => (await cluster.observe(node)).state));
   const running = nodes.filter((_, index) => states[index] === 'running');
@@ -223,8 +244,9 @@ async function runningFirst(cluster: Cluster, nodes: readonly string[]): Promise
 }
 
 /**
- * Whether the nodes outside `hit` can make progress. They must form a majority. Every service that they depend on, such as a database, must also be
- * outside `hit`, and their links to it must not be in `cut`.
+ * Whether the nodes outside `hit` can make progress. They must form a majority. Every service that
+ * they depend on, such as a database, must also be outside `hit`, and their links to it must not be
+ * in `cut`.
  */
 export function leavesQuorum(cluster: Cluster, hit: readonly string[], cut: readonly Link[] = []): boolean {
   const serving = servingNodes(cluster);

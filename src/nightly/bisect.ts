@@ -20,16 +20,25 @@ export interface BisectRequest {
   /** A commit with the failure. */
   readonly bad: string;
   readonly build: string;
-  /** The number of valid runs required to mark a commit as good. Null to derive it from the failure rate. */
+  /**
+   * The number of valid runs required to mark a commit as good. Null to derive it from the failure
+   * rate.
+   */
   readonly times: number | null;
   readonly interrupt: Interrupt;
-  /** Executes runs in another process. `distFolder` is the folder of another build of raft-chaos to use. */
+  /**
+   * Executes runs in another process. `distFolder` is the folder of another build of raft-chaos to
+   * use.
+   */
   readonly execute: (options: BatchOptions, location: { cwd: string; distFolder?: string }) => Promise<BatchResult>;
   readonly log: (line: string) => void;
 }
 
 export interface BisectResult {
-  /** The first commit with the failure. If commits just before it could not be tested, this lists every candidate. */
+  /**
+   * The first commit with the failure. If commits just before it could not be tested, this lists
+   * every candidate.
+   */
   readonly commits: readonly string[];
   /** The subject line of the first of these commits. */
   readonly subject: string;
@@ -39,13 +48,15 @@ const rateSampleSize = 20;
 const maxRuns = 500;
 
 /**
- * Uses `git bisect` in a separate worktree to find the commit that introduced a failure. Each commit gets enough runs that even a rare failure is
- * unlikely to be missed. Commits that cannot be built or run are skipped.
+ * Uses `git bisect` in a separate worktree to find the commit that introduced a failure. Each
+ * commit gets enough runs that even a rare failure is unlikely to be missed. Commits that cannot be
+ * built or run are skipped.
  */
 export async function bisect(request: BisectRequest): Promise<BisectResult> {
   const root = await git(process.cwd(), 'rev-parse', '--show-toplevel');
   const worktree = realpathSync(mkdtempSync(join(tmpdir(), 'raft-chaos-bisect-')));
-  // Resolve commit names in the user's worktree, because `HEAD` refers to a different commit in the temporary one.
+  // Resolve commit names in the user's worktree, because `HEAD` refers to a different commit in the
+  // temporary one.
   const resolveCommit = (name: string): Promise<string> => git(root, 'rev-parse', '--verify', `${name}^{commit}`);
   const good = await resolveCommit(request.good);
   const bad = await resolveCommit(request.bad);
@@ -110,7 +121,10 @@ class Bisection {
     }
   }
 
-  /** Builds a commit and runs the test up to `count` times. Stops at the first failure unless `measureRate` is set. */
+  /**
+   * Builds a commit and runs the test up to `count` times. Stops at the first failure unless
+   * `measureRate` is set.
+   */
   async #testCommit(commit: string, count: number, measureRate: boolean): Promise<CommitResult> {
     const { interrupt, log } = this.#request;
     await git(this.#worktree, 'checkout', '--quiet', '--force', '--detach', commit);
@@ -142,8 +156,8 @@ class Bisection {
 
   async #runTests(count: number, measureRate: boolean): Promise<CommitResult> {
     const options = this.#runOptions();
-    // The number of runs per process. Simulated runs all share one process. Docker runs execute one at a time, so that testing can stop at the first
-    // failure.
+    // The number of runs per process. Simulated runs all share one process. Docker runs execute one
+    // at a time, so that testing can stop at the first failure.
     const batchSize = options.backend === 'sim' ? count : 1;
     let failed = 0;
     let checked = 0;
@@ -169,7 +183,10 @@ class Bisection {
     return { failed, checked, skipReason: null };
   }
 
-  /** Returns the original options, with paths inside the repository rewritten to point into the temporary worktree. */
+  /**
+   * Returns the original options, with paths inside the repository rewritten to point into the
+   * temporary worktree.
+   */
   #runOptions(): RunOptions {
     const entries = Object.entries(this.#request.options).map(([name, value]) => {
       const isInside = typeof value === 'string' && value.startsWith(`${this.#root}/`);
@@ -179,8 +196,8 @@ class Bisection {
   }
 
   /**
-   * Picks the build of raft-chaos that tests a commit. This is normally the one that is running now. If the repository being bisected is raft-chaos
-   * itself, it is the commit's own build.
+   * Picks the build of raft-chaos that tests a commit. This is normally the one that is running
+   * now. If the repository being bisected is raft-chaos itself, it is the commit's own build.
    */
   #distFolder(): { readonly distFolder?: string } {
     const path = join(this.#worktree, 'package.json');
@@ -195,7 +212,10 @@ class Bisection {
   }
 }
 
-/** Runs git and returns its output. `git bisect` may exit with a non-zero status even when it has found the commit. */
+/**
+ * Runs git and returns its output. `git bisect` may exit with a non-zero status even when it has
+ * found the commit.
+ */
 async function git(directory: string, ...args: readonly string[]): Promise<string> {
   try {
     return (await promisify(execFile)('git', args, { cwd: directory })).stdout.trim();

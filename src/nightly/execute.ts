@@ -11,7 +11,10 @@ export interface NightlyExecution {
   /** The number of Docker clusters to run concurrently. Null to adapt to the machine's load. */
   readonly parallel: number | null;
   readonly interrupt: Interrupt;
-  /** Executes runs in another process, so that a crash does not affect this one. Stops them after `timeoutMs`. */
+  /**
+   * Executes runs in another process, so that a crash does not affect this one. Stops them after
+   * `timeoutMs`.
+   */
   readonly execute: (options: BatchOptions, timeoutMs: number) => Promise<BatchResult>;
   /** Adds the causes of a batch's failures, and shrinks them. */
   readonly investigate: (record: BatchRecord) => Promise<BatchRecord>;
@@ -21,14 +24,16 @@ export interface NightlyExecution {
 type Backend = TestCase['backend'];
 
 /**
- * A nightly run alternates between periods of Docker runs and periods of simulated runs. Each period lasts for the remaining time divided by this
- * number. Shorter periods would waste time, because each switch leaves part of the machine idle for a few seconds.
+ * A nightly run alternates between periods of Docker runs and periods of simulated runs. Each
+ * period lasts for the remaining time divided by this number. Shorter periods would waste time,
+ * because each switch leaves part of the machine idle for a few seconds.
  */
 const timeSlices = 4;
 
 /**
- * Executes runs until time is up, no work remains, or the nightly run is interrupted. Docker runs and simulations take turns, and each get half of
- * the time. Several Docker clusters run in parallel. Simulated batches run one at a time, because each already uses every core.
+ * Executes runs until time is up, no work remains, or the nightly run is interrupted. Docker runs
+ * and simulations take turns, and each get half of the time. Several Docker clusters run in
+ * parallel. Simulated batches run one at a time, because each already uses every core.
  */
 export async function executeSchedule(execution: NightlyExecution): Promise<void> {
   const usedMs = { docker: 0, sim: 0 };
@@ -50,7 +55,8 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
       return batch === null
         ? null
         : runBatch(execution, batch).then(async (record) => {
-            // Do not record an interrupted batch that has no results. It is repeated when the nightly run is resumed.
+            // Do not record an interrupted batch that has no results. It is repeated when the
+            // nightly run is resumed.
             if (execution.interrupt.requested && record.valid + record.invalid === 0) {
               return;
             }
@@ -68,16 +74,17 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
 }
 
 /**
- * A batch's expected duration in milliseconds: one run's time limit, plus time for a Docker cluster to start and stop. A batch of simulated runs
- * may take longer. It then ends at the deadline, and its completed runs count.
+ * A batch's expected duration in milliseconds: one run's time limit, plus time for a Docker cluster
+ * to start and stop. A batch of simulated runs may take longer. It then ends at the deadline, and
+ * its completed runs count.
  */
 export function estimateDurationMs({ timeLimitMs }: TestCase): number {
   return timeLimitMs + 15_000;
 }
 
 /**
- * Runs up to `limit` tasks concurrently. `next` starts a task and returns its promise, or returns null if there are no more. Resolves to the number
- * of tasks started.
+ * Runs up to `limit` tasks concurrently. `next` starts a task and returns its promise, or returns
+ * null if there are no more. Resolves to the number of tasks started.
  */
 async function runConcurrently(limiter: { readonly limit: number }, next: () => Promise<void> | null): Promise<number> {
   const running = new Set<Promise<void>>();
@@ -95,8 +102,8 @@ async function runConcurrently(limiter: { readonly limit: number }, next: () => 
 }
 
 /**
- * Adapts the number of parallel clusters to the machine's load. The limit drops by one when overload affects a run, and rises by one when there is
- * spare capacity.
+ * Adapts the number of parallel clusters to the machine's load. The limit drops by one when
+ * overload affects a run, and rises by one when there is spare capacity.
  */
 class AdaptiveLimiter {
   limit: number;
@@ -120,7 +127,10 @@ class AdaptiveLimiter {
   }
 }
 
-/** The time that this takes counts towards the nightly run's budget, but says nothing about how long the next batch takes. */
+/**
+ * The time that this takes counts towards the nightly run's budget, but says nothing about how long
+ * the next batch takes.
+ */
 async function investigate(execution: NightlyExecution, record: BatchRecord): Promise<BatchRecord> {
   const investigated = await execution.investigate(record);
   return { ...investigated, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 };

@@ -12,7 +12,10 @@ import type { Shard, TestCase } from './scheduler.ts';
 import type { NightlyMetadata } from './triage.ts';
 
 export const nightlyFiles = {
-  /** The file that holds the nightly run's options. Together with the batch results, it is enough to resume the run or summarize it again. */
+  /**
+   * The file that holds the nightly run's options. Together with the batch results, it is enough to
+   * resume the run or summarize it again.
+   */
   manifest: 'manifest.json',
   /** The file that holds the batch results, one per line. */
   batches: 'batches.jsonl',
@@ -53,20 +56,25 @@ export function createNightly(nightlyDir: string, manifest: NightlyManifest): St
   return nightly;
 }
 
-/** Rewrites the batch file. When a nightly run is resumed after a crash, this also removes any incomplete last line. */
+/**
+ * Rewrites the batch file. When a nightly run is resumed after a crash, this also removes any
+ * incomplete last line.
+ */
 export function writeBatches({ folder, batches }: StoredNightly): void {
   wrapWriteErrors(folder, () => replaceFile(join(folder, nightlyFiles.batches), batches.map(toJsonLine)));
 }
 
 /**
- * Locks a nightly run so that two processes cannot execute the same runs. Resolves to a function that releases the lock. The lock is also released
- * when this process exits. Rejects with an `already-running` UsageError if another process holds the lock.
+ * Locks a nightly run so that two processes cannot execute the same runs. Resolves to a function
+ * that releases the lock. The lock is also released when this process exits. Rejects with an
+ * `already-running` UsageError if another process holds the lock.
  */
 export async function lockNightly({
   folder,
   manifest,
 }: Pick<StoredNightly, 'folder' | 'manifest'>): Promise<() => void> {
-  // The lock is a socket. It lives outside the nightly run's folder, because people copy and upload that folder, and sockets cannot be copied.
+  // The lock is a socket. It lives outside the nightly run's folder, because people copy and upload
+  // that folder, and sockets cannot be copied.
   const directory = join(tmpdir(), `raft-chaos-nightly-${manifest.id}`);
   wrapWriteErrors(directory, () => mkdirSync(directory, { recursive: true }), null);
   const lock = await new Promise<Outcome<DirectoryLock>>((resolve) => lockDirectory(directory, resolve));
@@ -107,12 +115,18 @@ export function readNightly(folder: string): StoredNightly {
   };
 }
 
-/** Keeps only the latest record of each batch. A batch has several records if it was interrupted and then repeated. */
+/**
+ * Keeps only the latest record of each batch. A batch has several records if it was interrupted and
+ * then repeated.
+ */
 export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRecord[] {
   return [...new Map(batches.map((batch) => [JSON.stringify([batch.test, batch.index]), batch])).values()];
 }
 
-/** Combines two attempts at one shard, which share a folder. Each batch counts once: the one with more failures, or else that of a finished attempt. */
+/**
+ * Combines two attempts at one shard, which share a folder. Each batch counts once: the one with
+ * more failures, or else that of a finished attempt.
+ */
 export function mergeAttempts(a: StoredNightly, b: StoredNightly): StoredNightly {
   const [other, preferred] = b.manifest.isFinished ? [a, b] : [b, a];
   const batches = dedupeBatches([...other.batches, ...preferred.batches].sort((x, y) => x.invalid - y.invalid));
@@ -159,7 +173,9 @@ export function timeUsedMs(batches: readonly BatchRecord[]): number {
   return usedMs;
 }
 
-/** Merges a nightly run's shards into one folder. Copies their runs and returns all their batches. */
+/**
+ * Merges a nightly run's shards into one folder. Copies their runs and returns all their batches.
+ */
 export function copyShards(shards: readonly StoredNightly[], folder: string): readonly BatchRecord[] {
   return shards.flatMap(({ folder: from, manifest, batches }) => {
     const shardPath = `${nightlyFiles.runs}/shard-${manifest.shard.number}`;
@@ -204,7 +220,10 @@ function parseJson<T>(path: string, text: string): T {
   }
 }
 
-/** Calls `write`, and converts any error to a user-facing one that suggests choosing another path with `flag`. */
+/**
+ * Calls `write`, and converts any error to a user-facing one that suggests choosing another path
+ * with `flag`.
+ */
 export function wrapWriteErrors(
   path: string,
   write: (path: string) => void,

@@ -21,7 +21,10 @@ interface Investigation {
 /** Shrinking one failure takes a quarter of the remaining time, within these limits. */
 const shrinkBudgetMs = { min: 2000, max: 30_000 };
 
-/** Adds the cause from its report to each failed run of a batch, and shrinks one simulated run for each failure that has not been tried yet. */
+/**
+ * Adds the cause from its report to each failed run of a batch, and shrinks one simulated run for
+ * each failure that has not been tried yet.
+ */
 export async function investigate(batch: BatchRecord, investigation: Investigation): Promise<BatchRecord> {
   const { folder, manifest } = investigation.nightly;
   const runs = batch.runs.map((run) => (run.valid === false ? withCause(run, folder) : run));

@@ -39,8 +39,9 @@ import { BatchScheduler, type TestCase } from './scheduler.ts';
 export type NightlyValues = WithDefaults<typeof nightlyOptions>;
 
 /**
- * Runs tests until the time budget ends, and groups their failures. Run options in `options` override those of the tests. Those in `defaults`, which
- * come from the configuration file, apply only where a test has none.
+ * Runs tests until the time budget ends, and groups their failures. Run options in `options`
+ * override those of the tests. Those in `defaults`, which come from the configuration file, apply
+ * only where a test has none.
  */
 export async function runNightly(
   options: NightlyOptions,
@@ -81,7 +82,10 @@ export async function runNightly(
   }
 }
 
-/** The options that may differ when a nightly run is resumed, because they do not affect what it tests. */
+/**
+ * The options that may differ when a nightly run is resumed, because they do not affect what it
+ * tests.
+ */
 const resumeOverridable = ['resume', 'parallel', 'knownFailures', 'nightlyDir'];
 
 function requireSameOptions({ folder, manifest }: StoredNightly, options: NightlyOptions): void {
@@ -112,7 +116,8 @@ export async function createManifest(
   const isJob = values.shards !== undefined;
   const { budgetMs, shard } = values;
   const { definition: system } = await loadSystem(values.system);
-  // A system that needs Docker is tested even if no engine responds. The report then shows the problem.
+  // A system that needs Docker is tested even if no engine responds. The report then shows the
+  // problem.
   const mayUseDocker = canRunInDocker(system) && !isKubernetesPods(system.image) && values.backend !== 'sim' && !isJob;
   const needsContainers = !canBeSimulated(system) || (values.kubernetes !== undefined && !isJob);
   const hasDocker = needsContainers || (mayUseDocker && (await detectBackend(loggerOf(context))) === 'docker');
@@ -138,7 +143,8 @@ export async function createManifest(
       'raft-chaos nightly',
       ...argsOf(nightlyOptions, parseOptions(nightlyOptions, options)).map(shellQuote),
     ].join(' '),
-    // The default seed is today's date, so the machines of one nightly run get the same seed without coordinating.
+    // The default seed is today's date, so the machines of one nightly run get the same seed
+    // without coordinating.
     seed: values.seed ?? Number(start.startedAt.slice(0, 10).replaceAll('-', '')),
     runsPerTest: values.seeds ?? null,
     missingShards: [],
@@ -156,7 +162,10 @@ export function describeStart(): Pick<NightlyManifest, 'id' | 'startedAt' | 'ver
   return { id: startedAt.replaceAll(/[-:]/g, ''), startedAt, versions: versions(), machines };
 }
 
-/** The options that the tests share. The seed is not one of them: each batch gets its own. Nor is the cluster of a Job. */
+/**
+ * The options that the tests share. The seed is not one of them: each batch gets its own. Nor is
+ * the cluster of a Job.
+ */
 function pickRunOptions(options: NightlyOptions, isJob: boolean): RunOptions {
   const names = optionNames(runOptions).filter((name) => name !== 'seed' && !(isJob && name === 'kubernetes'));
   return Object.fromEntries(
@@ -194,7 +203,10 @@ async function regressionTests(
   return tests;
 }
 
-/** Executes the remaining runs, and resolves to all batches. If one cannot be stored, waits for the runs in progress and then rejects. */
+/**
+ * Executes the remaining runs, and resolves to all batches. If one cannot be stored, waits for the
+ * runs in progress and then rejects.
+ */
 export async function executeBatches(
   nightly: StoredNightly,
   parallel: number | null,

@@ -27,7 +27,10 @@ export interface BatchRecord {
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
   /** Whether machine overload affected any run. */
   readonly wasOverloaded: boolean;
-  /** Whether the batch was interrupted. If so, its runs are repeated when the nightly run is resumed. */
+  /**
+   * Whether the batch was interrupted. If so, its runs are repeated when the nightly run is
+   * resumed.
+   */
   readonly wasInterrupted: boolean;
 }
 
@@ -133,7 +136,8 @@ function summarizeSwarm(
 ): Outcome {
   const invalid = notValid.filter(({ valid }) => valid === false);
   const inconclusive = notValid.filter(({ valid }) => valid !== false);
-  // Ineffective faults are kept apart, because a fault that had no effect in one batch usually has one in the next.
+  // Ineffective faults are kept apart, because a fault that had no effect in one batch usually has
+  // one in the next.
   const ineffectiveFaults = warnings.flatMap(({ ineffectiveFault }) => ineffectiveFault ?? []);
   const persistent = warnings
     .filter(({ ineffectiveFault }) => ineffectiveFault === undefined)

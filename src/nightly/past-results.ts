@@ -11,14 +11,15 @@ import type { KnownFailure, NightlyRecord, NightlyRef, PastNightly } from './rec
 import { toPastNightly } from './triage.ts';
 
 /**
- * The file that stores earlier nightly runs' results for trend reporting. It sits next to the nightly run folders. Known failures are kept in a
- * separate file, so that they can be checked into version control.
+ * The file that stores earlier nightly runs' results for trend reporting. It sits next to the
+ * nightly run folders. Known failures are kept in a separate file, so that they can be checked into
+ * version control.
  */
 const historyFile = 'history.jsonl';
 
 /**
- * Checks that the results file and the known-failures file are writable. Called before the nightly run starts, so that a problem does not surface
- * only after hours of runs.
+ * Checks that the results file and the known-failures file are writable. Called before the nightly
+ * run starts, so that a problem does not surface only after hours of runs.
  */
 export function checkWritable(nightlyDir: string, knownFailuresPath: string): void {
   makeDirectories(nightlyDir, '--nightly-dir');
@@ -33,7 +34,10 @@ export function readPastNightlies(nightlyDir: string): readonly PastNightly[] {
   return lines.map(tryParseJson).filter((nightly): nightly is PastNightly => v.is(pastNightlySchema, nightly));
 }
 
-/** Adds a nightly run to the stored results, replacing any existing entry if the nightly run has been summarized again. */
+/**
+ * Adds a nightly run to the stored results, replacing any existing entry if the nightly run has
+ * been summarized again.
+ */
 export function saveToHistory(nightlyDir: string, nightly: NightlyRecord): void {
   const entries = [...readPastNightlies(nightlyDir).filter(({ id }) => id !== nightly.id), toPastNightly(nightly)];
   const lines = entries
@@ -48,10 +52,12 @@ export function regressionTestName({ fingerprint, command }: KnownFailure): stri
 }
 
 /**
- * Updates the list of known failures after a nightly run. A failure that did not recur is credited with its test's valid runs, and counts as fixed
- * once it has `cleanRunsNeeded` of them. Returns the remaining failures and the fixed ones.
+ * Updates the list of known failures after a nightly run. A failure that did not recur is credited
+ * with its test's valid runs, and counts as fixed once it has `cleanRunsNeeded` of them. Returns
+ * the remaining failures and the fixed ones.
  *
- * An unfinished nightly run (`isComplete` is false) earns no credit, because its runs would be counted again when it is resumed.
+ * An unfinished nightly run (`isComplete` is false) earns no credit, because its runs would be
+ * counted again when it is resumed.
  */
 export function updateKnownFailures(
   known: readonly KnownFailure[],
@@ -61,8 +67,8 @@ export function updateKnownFailures(
   const ref: NightlyRef = { id: current.id, startedAt: current.startedAt, commit: current.commit };
   const seen = groups.flatMap(({ fingerprint, runs, firstSeen, rate }): KnownFailure[] => {
     const previous = known.find((failure) => failure.fingerprint === fingerprint);
-    // If the failure recurred only in the test that reruns its known seed, keep the earlier estimate of the failure rate. Repeating a single seed
-    // says nothing about the rate.
+    // If the failure recurred only in the test that reruns its known seed, keep the earlier
+    // estimate of the failure rate. Repeating a single seed says nothing about the rate.
     const { test, cleanRunsNeeded } =
       previous !== undefined && rate.test === regressionTestName(previous) ? previous : rate;
     return runs.slice(0, 1).map(({ command }) => ({
@@ -93,7 +99,10 @@ interface KnownFailuresFile {
   readonly failures: readonly KnownFailure[];
 }
 
-/** Reads the known failures. Returns an empty list if the file does not exist. Throws a UsageError if it is malformed. */
+/**
+ * Reads the known failures. Returns an empty list if the file does not exist. Throws a UsageError
+ * if it is malformed.
+ */
 export function readKnownFailures(path: string): readonly KnownFailure[] {
   if (!existsSync(path)) {
     return [];

@@ -14,7 +14,10 @@ import { canBeSimulated } from '../system/definition.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';
 import type { TestCase } from './scheduler.ts';
 
-/** The options shared by all tests of a nightly run. A test's own options take precedence over `defaults`, and `overrides` over both. */
+/**
+ * The options shared by all tests of a nightly run. A test's own options take precedence over
+ * `defaults`, and `overrides` over both.
+ */
 export interface SharedOptions {
   readonly defaults: RunOptions;
   readonly overrides: RunOptions;
@@ -33,7 +36,10 @@ export async function expandTests(matrices: readonly Matrix[] | undefined, share
   return [...tests.values()];
 }
 
-/** The default nightly tests: in Docker, each workload under the default faults and each fault alone; a simulated swarm; and any that the system adds. */
+/**
+ * The default nightly tests: in Docker, each workload under the default faults and each fault
+ * alone; a simulated swarm; and any that the system adds.
+ */
 async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<readonly Matrix[]> {
   const request = await loadRequest(parseOptions(runOptions, shared));
   const system = request.system.definition;
@@ -53,7 +59,10 @@ async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<rea
   return all.filter(({ backend }) => (backend === 'docker' ? hasDocker : hasSimulator));
 }
 
-/** Expands a matrix into the options of each combination. For example, `{ nodes: [3, 5] }` yields two. */
+/**
+ * Expands a matrix into the options of each combination. For example, `{ nodes: [3, 5] }` yields
+ * two.
+ */
 function expandMatrix(matrix: Matrix, { defaults, overrides }: SharedOptions): readonly RunOptions[] {
   let all: readonly RunOptions[] = [{}];
   for (const [name, setting] of Object.entries(matrix)) {
@@ -109,7 +118,9 @@ export async function createTestCase(options: RunOptions, hasDocker: boolean): P
 
 type NameField = 'backend' | 'system' | 'workload' | 'nemesis' | 'nodes' | 'bug';
 
-/** Returns a unique name for a test, such as `redis register, 3 nodes, partition,kill, rate 500`. */
+/**
+ * Returns a unique name for a test, such as `redis register, 3 nodes, partition,kill, rate 500`.
+ */
 function nameOf(test: Pick<TestCase, NameField>, options: RunOptions): string {
   const { backend, system, workload, nemesis, nodes, bug } = test;
   const others = Object.entries(options).flatMap(([name, value]) => {

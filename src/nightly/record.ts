@@ -1,8 +1,9 @@
 import type { Validity } from '../checker/verdict.ts';
 
 /**
- * A nightly run's results, stored as `nightly.json`. The schema is `docs/nightly.schema.json`. The nightly run's page, `junit.xml` and `summary.md`
- * are generated from this record and from earlier nightly runs' results.
+ * A nightly run's results, stored as `nightly.json`. The schema is `docs/nightly.schema.json`. The
+ * nightly run's page, `junit.xml` and `summary.md` are generated from this record and from earlier
+ * nightly runs' results.
  */
 export interface NightlyRecord {
   readonly format: 1;
@@ -18,12 +19,18 @@ export interface NightlyRecord {
   /** The repository commit that the nightly run ran on. Null outside a repository. */
   readonly commit: string | null;
   readonly versions: Readonly<Record<string, string>>;
-  /** Machine descriptions, such as `2 cores, 24 GB`. A nightly run merged from shards may have several. */
+  /**
+   * Machine descriptions, such as `2 cores, 24 GB`. A nightly run merged from shards may have
+   * several.
+   */
   readonly machines: readonly string[];
   /** A command that starts an equivalent nightly run. */
   readonly command: string;
   readonly tests: readonly NightlyTest[];
-  /** Planned tests that had no runs, either because time ran out or because they belong to another shard. */
+  /**
+   * Planned tests that had no runs, either because time ran out or because they belong to another
+   * shard.
+   */
   readonly skippedTests: readonly string[];
   /** Shards that were missing when the nightly run was merged, such as `2/4`. */
   readonly missingShards: readonly string[];
@@ -48,9 +55,15 @@ export interface NightlyTest {
   /** The name of the bug that was deliberately enabled with `--bug`. Null if there is none. */
   readonly bug: string | null;
   readonly counts: RunCounts;
-  /** For each checked run, the time from the last fault until every node served clients again, in milliseconds. */
+  /**
+   * For each checked run, the time from the last fault until every node served clients again, in
+   * milliseconds.
+   */
   readonly recoveryMs: readonly number[];
-  /** For each kind of fault, how many operations clients started during it and how many of those succeeded. */
+  /**
+   * For each kind of fault, how many operations clients started during it and how many of those
+   * succeeded.
+   */
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
   /** Links to the reports for this test's runs, with non-valid runs first. */
   readonly reports: readonly ReportLink[];
@@ -59,7 +72,10 @@ export interface NightlyTest {
 export interface RunCounts {
   readonly valid: number;
   readonly invalid: number;
-  /** Runs that had no verdict, because the machine was too busy, the harness failed, or there were too few operations. */
+  /**
+   * Runs that had no verdict, because the machine was too busy, the harness failed, or there were
+   * too few operations.
+   */
   readonly inconclusive: number;
 }
 
@@ -71,22 +87,31 @@ export interface SuccessTally {
 export interface ReportLink {
   readonly seed: number;
   readonly valid: Validity;
-  /** The slash-separated path relative to the nightly run's folder, such as `runs/redis-register-partition/20261218T230102.123Z/report.html`. */
+  /**
+   * The slash-separated path relative to the nightly run's folder, such as
+   * `runs/redis-register-partition/20261218T230102.123Z/report.html`.
+   */
   readonly path: string;
 }
 
 /** Runs with the same failure. */
 export interface FailureGroup {
   /**
-   * Identifies the failure across nightly runs. Consists of the system and the name of a violated invariant or a finding. If a bug was deliberately
-   * enabled with `--bug`, its name is used instead.
+   * Identifies the failure across nightly runs. Consists of the system and the name of a violated
+   * invariant or a finding. If a bug was deliberately enabled with `--bug`, its name is used
+   * instead.
    */
   readonly fingerprint: string;
-  /** The system and what broke in the first of `runs`, such as `redis: 196 of 2,595 acknowledged writes were lost`. */
+  /**
+   * The system and what broke in the first of `runs`, such as
+   * `redis: 196 of 2,595 acknowledged writes were lost`.
+   */
   readonly title: string;
   /** The step that caused the failure in the first of `runs`. Null if its report shows none. */
   readonly cause: string | null;
-  /** The number of runs with this failure, in all tests. Every invalid run is in exactly one group. */
+  /**
+   * The number of runs with this failure, in all tests. Every invalid run is in exactly one group.
+   */
   readonly failedRuns: number;
   readonly system: string;
   /** The name of the bug that was deliberately enabled with `--bug`. Null if there is none. */
@@ -118,8 +143,8 @@ export interface FailureRate {
   /** The 95% confidence interval for the rate, with bounds between 0 and 1. */
   readonly interval: readonly [low: number, high: number];
   /**
-   * The number of consecutive valid runs after which the failure is considered fixed. If it were still present, the probability of that many valid
-   * runs would be at most 1%.
+   * The number of consecutive valid runs after which the failure is considered fixed. If it were
+   * still present, the probability of that many valid runs would be at most 1%.
    */
   readonly cleanRunsNeeded: number;
 }
@@ -130,7 +155,10 @@ export interface NightlyRef {
   readonly commit: string | null;
 }
 
-/** A run that the nightly run's results list individually, because it was invalid or has a report to link to. Other runs are only counted. */
+/**
+ * A run that the nightly run's results list individually, because it was invalid or has a report to
+ * link to. Other runs are only counted.
+ */
 export interface RunSummary {
   /** The name of the test. */
   readonly test: string;
@@ -141,18 +169,29 @@ export interface RunSummary {
   /** The first anomaly of each kind. */
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
   readonly findings: readonly FindingSummary[];
-  /** The step that caused the first finding. Absent if the run has no report, or that shows none. */
+  /**
+   * The step that caused the first finding. Absent if the run has no report, or that shows none.
+   */
   readonly cause?: string;
-  /** The folder of the run that this one was shrunk to, relative like `folder`. Null if shrinking found none, and absent if it was not tried. */
+  /**
+   * The folder of the run that this one was shrunk to, relative like `folder`. Null if shrinking
+   * found none, and absent if it was not tried.
+   */
   readonly shrunk?: string | null;
   /** The command that repeats the run. */
   readonly command: string;
-  /** The slash-separated path to the run's folder, relative to the nightly run's folder. Null if the folder was not kept. */
+  /**
+   * The slash-separated path to the run's folder, relative to the nightly run's folder. Null if the
+   * folder was not kept.
+   */
   readonly folder: string | null;
 }
 
 export interface FindingSummary {
-  /** The name that runs with the same bug share: the family of the finding's kind, such as `isolation`, or the error of a crash. */
+  /**
+   * The name that runs with the same bug share: the family of the finding's kind, such as
+   * `isolation`, or the error of a crash.
+   */
   readonly name: string;
   readonly title: string;
 }
@@ -167,7 +206,10 @@ export interface InconclusiveReason {
   readonly tests: readonly string[];
 }
 
-/** The subset of a nightly run's results that is kept for trend reporting. Stored as one line of `nightly-runs/history.jsonl`. */
+/**
+ * The subset of a nightly run's results that is kept for trend reporting. Stored as one line of
+ * `nightly-runs/history.jsonl`.
+ */
 export interface PastNightly extends NightlyRef {
   readonly valid: Validity;
   readonly counts: RunCounts;
@@ -177,7 +219,10 @@ export interface PastNightly extends NightlyRef {
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
 }
 
-/** A failure that later nightly runs retest first. Stored as one entry in `raft-chaos.failures.json`. */
+/**
+ * A failure that later nightly runs retest first. Stored as one entry in
+ * `raft-chaos.failures.json`.
+ */
 export interface KnownFailure {
   readonly fingerprint: string;
   /** The command that repeats the failed run. */

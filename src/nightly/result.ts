@@ -26,7 +26,10 @@ export interface NightlyResult {
 
 type NightlyOutput = WithDefaults<typeof nightlyOutputOptions>;
 
-/** Summarizes a nightly run, writes its report, and records its failures for later ones. `isComplete` means that all its shards have finished. */
+/**
+ * Summarizes a nightly run, writes its report, and records its failures for later ones.
+ * `isComplete` means that all its shards have finished.
+ */
 export function finalizeNightly(
   { folder, manifest, batches }: StoredNightly,
   { isComplete, wasInterrupted }: { readonly isComplete: boolean; readonly wasInterrupted: boolean },
@@ -47,7 +50,10 @@ export function finalizeNightly(
   return { status: exitStatusOf(record.valid), report: join(folder, nightlyFiles.page), record };
 }
 
-/** Merges the shards of a nightly run into a new folder. Throws a UsageError if they do not belong together. */
+/**
+ * Merges the shards of a nightly run into a new folder. Throws a UsageError if they do not belong
+ * together.
+ */
 export function mergeShards(
   unsorted: readonly StoredNightly[],
   output: NightlyOutput,

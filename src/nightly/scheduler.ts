@@ -9,9 +9,15 @@ export interface TestCase extends Omit<NightlyTest, 'counts' | 'recoveryMs' | 'd
   readonly options: RunOptions;
   /** How long each run applies load. */
   readonly timeLimitMs: number;
-  /** The seed that triggered a known failure, if this test replays one. Such a test has only one run. */
+  /**
+   * The seed that triggered a known failure, if this test replays one. Such a test has only one
+   * run.
+   */
   readonly seed?: number;
-  /** Set if the test is a swarm of exactly this many consecutive seeds, which begin with the nightly run's. */
+  /**
+   * Set if the test is a swarm of exactly this many consecutive seeds, which begin with the nightly
+   * run's.
+   */
   readonly swarmSize?: number;
 }
 
@@ -30,15 +36,25 @@ export interface Shard {
   readonly count: number;
 }
 
-/** The most simulated runs per batch. A batch is a swarm, which steers by coverage only after its first 50 runs, so it must be much longer. */
+/**
+ * The most simulated runs per batch. A batch is a swarm, which steers by coverage only after its
+ * first 50 runs, so it must be much longer.
+ */
 const simBatchSize = 200;
-/** The size of a simulated test's first batch if only time limits its runs. It is small, so that every test runs even on a short budget. */
+/**
+ * The size of a simulated test's first batch if only time limits its runs. It is small, so that
+ * every test runs even on a short budget.
+ */
 const firstSimBatchSize = 20;
 /**
- * A test that has failed is repeated until it has this many checked runs. That is enough for a rough failure rate, for example to tell 50% from 20%.
+ * A test that has failed is repeated until it has this many checked runs. That is enough for a
+ * rough failure rate, for example to tell 50% from 20%.
  */
 const rateSampleSize = 20;
-/** A test is abandoned after this many consecutive runs that had no verdict, for example because the machine was overloaded. */
+/**
+ * A test is abandoned after this many consecutive runs that had no verdict, for example because the
+ * machine was overloaded.
+ */
 const maxInconclusiveStreak = 3;
 
 interface TestProgress {
@@ -50,8 +66,8 @@ interface TestProgress {
 }
 
 /**
- * Decides which runs a nightly run executes next. The order is determined by the nightly run's seed and the results so far, so a nightly run can be
- * resumed or split across several machines.
+ * Decides which runs a nightly run executes next. The order is determined by the nightly run's seed
+ * and the results so far, so a nightly run can be resumed or split across several machines.
  */
 export class BatchScheduler {
   readonly #tests: readonly TestCase[];
@@ -77,14 +93,15 @@ export class BatchScheduler {
   }
 
   /**
-   * Picks the next batch and marks it as started. Returns null if there is nothing to do. `fits` reports whether a test can finish in the remaining
-   * time.
+   * Picks the next batch and marks it as started. Returns null if there is nothing to do. `fits`
+   * reports whether a test can finish in the remaining time.
    */
   next(backend: TestCase['backend'], fits: (test: TestCase) => boolean): Batch | null {
     const eligible = this.#order.filter(
       (test) => test.backend === backend && fits(test) && this.#nextBatchIndex(test) !== null,
     );
-    // If some tests have failed but have too few runs to estimate their failure rate, give every second batch to one of them.
+    // If some tests have failed but have too few runs to estimate their failure rate, give every
+    // second batch to one of them.
     const failing = eligible.filter((test) => this.#needsMoreSamples(test));
     const candidates = failing.length > 0 && this.#picks++ % 2 === 1 ? failing : eligible;
     const indexOf = (test: TestCase): number => present(this.#nextBatchIndex(test), 'the test has no runs left');
@@ -97,7 +114,10 @@ export class BatchScheduler {
     return batch;
   }
 
-  /** Records a batch's results. The batch may have been executed by this process or by an earlier one. */
+  /**
+   * Records a batch's results. The batch may have been executed by this process or by an earlier
+   * one.
+   */
   recordResult({ test, index, valid, invalid }: BatchRecord): void {
     const progress = present(this.#progress.get(test), 'the batch belongs to an unknown test');
     progress.started.add(index);
@@ -116,8 +136,8 @@ export class BatchScheduler {
   }
 
   /**
-   * Returns the index of the test's next batch on this machine. Returns null if the test has had all its runs, or was abandoned because several
-   * batches in a row had no verdict.
+   * Returns the index of the test's next batch on this machine. Returns null if the test has had
+   * all its runs, or was abandoned because several batches in a row had no verdict.
    */
   #nextBatchIndex(test: TestCase): number | null {
     const { started, inconclusiveStreak } = this.#progressOf(test);
@@ -125,7 +145,8 @@ export class BatchScheduler {
       return null;
     }
     const { number, count } = this.#shard;
-    // A test's batches are assigned to machines round-robin, starting with a different machine for each test.
+    // A test's batches are assigned to machines round-robin, starting with a different machine for
+    // each test.
     let index = (number - 1 - (this.#tests.indexOf(test) % count) + count) % count;
     while (started.has(index)) {
       index += count;

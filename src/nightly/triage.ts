@@ -33,8 +33,9 @@ export interface NightlyMetadata
 const maxExamples = 10;
 
 /**
- * Summarizes a nightly run's results and groups its failures. The result depends only on the arguments, so merging the shards from several machines
- * gives the same result as running on one. `pastRuns` lists earlier nightly runs, oldest first.
+ * Summarizes a nightly run's results and groups its failures. The result depends only on the
+ * arguments, so merging the shards from several machines gives the same result as running on one.
+ * `pastRuns` lists earlier nightly runs, oldest first.
  */
 export function triage(
   metadata: NightlyMetadata,
@@ -46,7 +47,8 @@ export function triage(
     .map((test) => summarizeTest(test, batches))
     .filter(({ counts }) => counts.valid + counts.invalid + counts.inconclusive > 0);
   const listedRuns = batches.flatMap(({ runs }) => runs);
-  // The names of the tests that rerun known failures. These tests reuse the failing seed, so they say nothing about the failure rate.
+  // The names of the tests that rerun known failures. These tests reuse the failing seed, so they
+  // say nothing about the failure rate.
   const regressionTests = new Set(testCases.filter(({ seed }) => seed !== undefined).map(({ name }) => name));
   const groups = groupByCause(listedRuns, testCases)
     .map((runs) => toFailureGroup(runs, tests, regressionTests, metadata, pastRuns))
@@ -114,8 +116,9 @@ function summarizeTest(test: TestCase, allBatches: readonly BatchRecord[]): Nigh
 }
 
 /**
- * Groups the failed runs by probable cause, across the workloads and faults of a system. Runs with a planted bug (`--bug`) are grouped by that bug.
- * Other runs are grouped if they share a finding, even indirectly: runs with the findings {A}, {A, B} and {B} form one group.
+ * Groups the failed runs by probable cause, across the workloads and faults of a system. Runs with
+ * a planted bug (`--bug`) are grouped by that bug. Other runs are grouped if they share a finding,
+ * even indirectly: runs with the findings {A}, {A, B} and {B} form one group.
  */
 export function groupByCause(
   allRuns: readonly RunSummary[],
@@ -138,8 +141,9 @@ export function groupByCause(
 }
 
 /**
- * The names that identify why a run failed. Violations of Raft's invariants explain all findings, and one inside a node also explains later
- * violations. A lack of progress is a symptom of many bugs, so it counts only if there is nothing else.
+ * The names that identify why a run failed. Violations of Raft's invariants explain all findings,
+ * and one inside a node also explains later violations. A lack of progress is a symptom of many
+ * bugs, so it counts only if there is nothing else.
  */
 function rootCauseKinds({ anomalies, findings }: RunSummary): readonly string[] {
   const rules = anomalies.map(({ kind }) => kind).filter(isProtocolRule);
@@ -169,8 +173,9 @@ function toFailureGroup(
   const { system = '', bug = null } = affected[0] ?? {};
   const causes = byFrequency(runs.flatMap(rootCauseKinds));
   const prefix = `${system}: `;
-  // One bug may show different anomaly kinds from run to run. So build a candidate fingerprint from each kind that may be the cause, and prefer
-  // one that an earlier nightly run has used. This keeps the failure from being reported as new.
+  // One bug may show different anomaly kinds from run to run. So build a candidate fingerprint from
+  // each kind that may be the cause, and prefer one that an earlier nightly run has used. This
+  // keeps the failure from being reported as new.
   const candidates = (bug === null ? causes : [bug]).map((name) => prefix + name);
   const known = pastRuns
     .flatMap(({ groups }) => groups)
@@ -225,8 +230,9 @@ function highestRate(runs: readonly RunSummary[], tests: readonly NightlyTest[])
 }
 
 /**
- * The number of consecutive valid runs required to consider a failure fixed. If the failure were still present, such a streak would have a
- * probability of at most 1%. `low` is the lower bound on the failure rate.
+ * The number of consecutive valid runs required to consider a failure fixed. If the failure were
+ * still present, such a streak would have a probability of at most 1%. `low` is the lower bound on
+ * the failure rate.
  */
 export function cleanRunsNeeded([low]: readonly [low: number, high: number]): number {
   return Math.ceil(Math.log(0.01) / Math.log(1 - low));
@@ -242,7 +248,10 @@ export function isUnknownTest({ name, counts }: NightlyTest, inconclusive: reado
   return wasAborted || counts.inconclusive > counts.valid + counts.invalid;
 }
 
-/** Whether runs were aborted, possibly because of a bug in the tested code, such as an endless loop. Other runs do not make up for them. */
+/**
+ * Whether runs were aborted, possibly because of a bug in the tested code, such as an endless loop.
+ * Other runs do not make up for them.
+ */
 function isAbort({ code }: InconclusiveReason): boolean {
   return [
     'simulation-failed',
@@ -294,7 +303,10 @@ function summaryOf(
   return `${pluralize(groups.length, 'failure')} in ${formatCount(failed)} of ${plural(checked, 'run')}.${others}`;
 }
 
-/** Lists everything that was planned but not done, so that an incomplete nightly run is not mistaken for a complete one. */
+/**
+ * Lists everything that was planned but not done, so that an incomplete nightly run is not mistaken
+ * for a complete one.
+ */
 function describeGaps(
   skippedTests: readonly string[],
   { missingShards, wasInterrupted }: NightlyMetadata,

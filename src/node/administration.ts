@@ -3,7 +3,10 @@ import type { Administration, NodeDescriptor } from '../system/definition.ts';
 import { post } from './clients.ts';
 import { peerPort } from './program/settings.ts';
 
-/** Performs membership changes and leadership transfers on this project's Raft nodes through their client API (src/node/program/client-api.ts). */
+/**
+ * Performs membership changes and leadership transfers on this project's Raft nodes through their
+ * client API (src/node/program/client-api.ts).
+ */
 export const raftAdministration: Administration = {
   changeMembers: (node, { voters, learners }) =>
     post(node, '/members', { voters: addressesOf(voters), learners: addressesOf(learners) }),

@@ -12,27 +12,42 @@ import type { ActiveFaults, MonitorContext } from '../system/observer.ts';
 import type { NodeObserver, ProtocolObserver } from './program/node-observer.ts';
 import { adminTimeoutMs, type NodeTiming, requestTimeoutMs } from './program/settings.ts';
 
-/** The error codes on which the Raft library retries a request. A caller sees them only when its timeout expires. */
+/**
+ * The error codes on which the Raft library retries a request. A caller sees them only when its
+ * timeout expires.
+ */
 const retriedCodes = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'timeout'];
-/** The error codes caused by the request itself or by the log's contents, not by unavailability. Other monitors check them. */
+/**
+ * The error codes caused by the request itself or by the log's contents, not by unavailability.
+ * Other monitors check them.
+ */
 const requestErrorCodes = ['session-expired', 'already-acknowledged', 'not-a-voter', 'bad-membership'];
-/** The grace period for the nodes' initial connections, and the interval between cluster health checks, in milliseconds. */
+/**
+ * The grace period for the nodes' initial connections, and the interval between cluster health
+ * checks, in milliseconds.
+ */
 const startupMs = 1000;
 const checkIntervalMs = 20;
 const largeMessageBytes = 32 * 1024;
 
 /**
- * Checks that every error, election and delay in a simulated cluster is explained by a fault. The simulator reports which nodes and links have faults.
+ * Checks that every error, election and delay in a simulated cluster is explained by a fault. The
+ * simulator reports which nodes and links have faults.
  *
- * A node or link is healthy once its last fault ended long enough ago for the connections to be replaced. A member is serving if it is healthy, has a
- * healthy link to the leader, and has caught up. The cluster is stable while the serving members are a majority. Then a call to a serving member must
- * succeed promptly, and none of them may time out. Leadership transfers and membership changes among serving members do not end that state.
+ * A node or link is healthy once its last fault ended long enough ago for the connections to be
+ * replaced. A member is serving if it is healthy, has a healthy link to the leader, and has caught
+ * up. The cluster is stable while the serving members are a majority. Then a call to a serving
+ * member must succeed promptly, and none of them may time out. Leadership transfers and membership
+ * changes among serving members do not end that state.
  */
 export class AvailabilityMonitor {
   readonly #check: (violation: RuleViolation) => void;
   readonly #nowMs: () => number;
   readonly #states = new Map<NodeId, State>();
-  /** The time from which a node, or a pair of nodes (see `pairOf`), is healthy. Infinity during a fault. */
+  /**
+   * The time from which a node, or a pair of nodes (see `pairOf`), is healthy. Infinity during a
+   * fault.
+   */
   readonly #healthyFromMs = new Map<string, number>();
   readonly #recoveryMs: number;
   readonly #maxElectionTimeoutMs: number;
@@ -40,26 +55,42 @@ export class AvailabilityMonitor {
   readonly #timerStartMs = new Map<NodeId, number>();
   /** The maximum latency of a client request in a stable cluster, in milliseconds. */
   readonly #maxCallLatencyMs: number;
-  /** Whether the configured timeouts are long enough, given the network and disk latencies, for heartbeats and client requests, and for an election. */
+  /**
+   * Whether the configured timeouts are long enough, given the network and disk latencies, for
+   * heartbeats and client requests, and for an election.
+   */
   readonly #areTimeoutsLongEnough: { readonly heartbeats: boolean; readonly elections: boolean };
   /** The leader of the latest term, or the target of its transfer. */
   #leader: { readonly node: NodeId; readonly term: number } | null = null;
-  /** The leader that last transferred leadership, and the time until which members may still wait for its responses. */
+  /**
+   * The leader that last transferred leadership, and the time until which members may still wait
+   * for its responses.
+   */
   #predecessor = { node: '', untilMs: 0 };
   /** For each healthy, caught-up member, the time from which its client requests must succeed. */
   readonly #serving = new Map<NodeId, number>();
   #stableSinceMs = Number.POSITIVE_INFINITY;
   #lastCheckMs = 0;
-  /** The last time at which the load exceeded the limits of the leader, so that calls had to queue. */
+  /**
+   * The last time at which the load exceeded the limits of the leader, so that calls had to queue.
+   */
   #lastOverloadMs = Number.NEGATIVE_INFINITY;
-  /** When a message was last so large that it needed several round trips, and when a snapshot was last being sent. */
+  /**
+   * When a message was last so large that it needed several round trips, and when a snapshot was
+   * last being sent.
+   */
   #lastLargeMessageMs = Number.NEGATIVE_INFINITY;
   #lastSnapshotMs = Number.NEGATIVE_INFINITY;
   /** For each healthy but lagging follower, its replication progress and when that last changed. */
   readonly #lagging = new Map<NodeId, { readonly progress: string; readonly sinceMs: number }>();
-  /** For each direction of each link, one sampled in-flight message, which is checked for arrival. */
+  /**
+   * For each direction of each link, one sampled in-flight message, which is checked for arrival.
+   */
   readonly #inTransit = new Map<string, { readonly id: string; readonly kind: string; readonly sentMs: number }>();
-  /** For each node, the last time that its membership changed, that it installed a snapshot, and that one of its calls failed. */
+  /**
+   * For each node, the last time that its membership changed, that it installed a snapshot, and
+   * that one of its calls failed.
+   */
   readonly #lastEventMs = new Map<NodeId, { configured: number; installed: number; failed: number }>();
   readonly #admin = { active: 0, overlappedMs: Number.NEGATIVE_INFINITY };
 
@@ -163,7 +194,10 @@ export class AvailabilityMonitor {
     }
   }
 
-  /** Checks that a pre-candidate's election timeout is within the configured range. Backoff does not apply to pre-candidates. */
+  /**
+   * Checks that a pre-candidate's election timeout is within the configured range. Backoff does not
+   * apply to pre-candidates.
+   */
   #checkTimer(node: NodeId, { term }: State): void {
     const setMs = this.#timerStartMs.get(node) ?? 0;
     const waitedMs = Math.round(this.#nowMs() - setMs);
@@ -205,7 +239,10 @@ export class AvailabilityMonitor {
     }
   }
 
-  /** Records the start of a call to a node's client API, such as `POST /write`. Returns the function that checks its outcome. */
+  /**
+   * Records the start of a call to a node's client API, such as `POST /write`. Returns the function
+   * that checks its outcome.
+   */
   #onCall(node: NodeId, route: string): (error: RaftError | null) => void {
     const startMs = this.#nowMs();
     const isAdmin = route === 'POST /members' || route === 'POST /transfer';
@@ -218,7 +255,8 @@ export class AvailabilityMonitor {
       if (isAdmin && --this.#admin.active === 0 && !isOnlyAdminCall) {
         this.#admin.overlappedMs = nowMs;
       }
-      // `already-acknowledged` is legitimate only for `POST /broadcast`, where the client chooses the sequence numbers and may resend an old one.
+      // `already-acknowledged` is legitimate only for `POST /broadcast`, where the client chooses
+      // the sequence numbers and may resend an old one.
       if (error?.code === 'already-acknowledged' && route !== 'POST /broadcast') {
         const sentence = `${route} on ${node} ${describeFailure(error)}, although the client had not acknowledged that message`;
         this.#check({ rule: 'spurious-error', nodes: [node], sentence });
@@ -246,7 +284,8 @@ export class AvailabilityMonitor {
     const nowMs = this.#nowMs();
     const { installed, failed } = this.#lastEventsOf(node);
     const elapsedMs = Math.round(nowMs - startMs);
-    // Skip the check if an earlier request in the node's session failed, which may fail this one too, or if the node was restoring a snapshot.
+    // Skip the check if an earlier request in the node's session failed, which may fail this one
+    // too, or if the node was restoring a snapshot.
     if (Math.max(failed, installed + this.#recoveryMs) >= startMs) {
       return;
     }
@@ -266,7 +305,8 @@ export class AvailabilityMonitor {
       }
       return;
     }
-    // A request sent before the cluster was stable may have been lost. But after a definite failure, the library should have retried it.
+    // A request sent before the cluster was stable may have been lost. But after a definite
+    // failure, the library should have retried it.
     const isExpected =
       (hasQueued && elapsedMs >= requestTimeoutMs - 1) || (wasLarge && error.code === 'leadership-lost');
     if ((fromMs <= startMs && !isExpected) || (isLate && error.definite)) {
@@ -274,7 +314,10 @@ export class AvailabilityMonitor {
     }
   }
 
-  /** Records `node` as the expected leader of `term`. After an unplanned change, the cluster counts as unstable until the members catch up. */
+  /**
+   * Records `node` as the expected leader of `term`. After an unplanned change, the cluster counts
+   * as unstable until the members catch up.
+   */
   #expectLeader(node: NodeId, term: number, isPlanned: boolean): void {
     this.#leader = { node, term };
     this.#lagging.clear();
@@ -293,7 +336,10 @@ export class AvailabilityMonitor {
     );
   }
 
-  /** Recomputes which members are healthy, connected to the leader and caught up, and whether they form a majority. */
+  /**
+   * Recomputes which members are healthy, connected to the leader and caught up, and whether they
+   * form a majority.
+   */
   #checkProgress(): void {
     const nowMs = this.#nowMs();
     this.#lastCheckMs = nowMs;
@@ -358,7 +404,9 @@ export class AvailabilityMonitor {
     this.#check({ rule, nodes: [node], sentence });
   }
 
-  /** The time since which the node has been serving in a stable cluster, or Infinity if it is not. */
+  /**
+   * The time since which the node has been serving in a stable cluster, or Infinity if it is not.
+   */
   #checkedFromMs(node: NodeId): number {
     return Math.max(this.#stableSinceMs, this.#serving.get(node) ?? Number.POSITIVE_INFINITY);
   }
@@ -394,7 +442,10 @@ export class AvailabilityMonitor {
     return this.#isLinked(first, other, sinceMs) && isSettled(first) && isSettled(other);
   }
 
-  /** Whether there has been no fault, overload or snapshot transfer since `sinceMs`. A transfer or a membership change may need every node. */
+  /**
+   * Whether there has been no fault, overload or snapshot transfer since `sinceMs`. A transfer or a
+   * membership change may need every node.
+   */
   #isQuiescentSince(sinceMs: number): boolean {
     const isHealthy = [...this.#healthyFromMs.values()].every((fromMs) => fromMs <= sinceMs);
     return (
@@ -430,7 +481,10 @@ function describeFailure({ code, definite }: RaftError): string {
   return `${definite ? 'fails' : 'ends with an unknown outcome'} (${code})`;
 }
 
-/** Whether a healthy follower lacks more entries than the leader may send without waiting for an acknowledgement. */
+/**
+ * Whether a healthy follower lacks more entries than the leader may send without waiting for an
+ * acknowledgement.
+ */
 function isWindowFull(state: State, { progress }: Leader, serving: ReadonlyMap<NodeId, unknown>): boolean {
   const { maxInflightMessages, id: self } = state.config;
   return latestConfiguration(state).some(({ id }, index) => {

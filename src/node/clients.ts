@@ -4,7 +4,10 @@ import { Refused, ResponseError, type TestedNode } from '../system/tested-node.t
 import type { ApiError } from './program/api-context.ts';
 import type { MicroOperation } from './program/commands.ts';
 
-/** The clients for this project's Raft node. Each operation is one request to the node's HTTP API (src/node/program/client-api.ts). */
+/**
+ * The clients for this project's Raft node. Each operation is one request to the node's HTTP API
+ * (src/node/program/client-api.ts).
+ */
 export const raftClients: SystemClients = {
   broadcast: broadcastClient,
   sessions: (node) => ({
@@ -75,8 +78,8 @@ async function transact<Operations>(node: TestedNode, operations: Operations): P
 }
 
 /**
- * Adapts an operation's result to register semantics. For a key that was never written, the node returns an empty list, whereas a register reads as
- * null.
+ * Adapts an operation's result to register semantics. For a key that was never written, the node
+ * returns an empty list, whereas a register reads as null.
  */
 function toRegisterOp([f, key, value]: MicroOperation) {
   return [f, key, f === 'r' && Array.isArray(value) ? null : value] as never;
@@ -90,7 +93,10 @@ export function post<Body>(node: TestedNode, path: string, body: unknown): Promi
   return unwrapResponse(node.post<Body>(path, body));
 }
 
-/** Awaits a response from the node. An error response becomes a rejection, which is a `Refused` if the request definitely had no effect. */
+/**
+ * Awaits a response from the node. An error response becomes a rejection, which is a `Refused` if
+ * the request definitely had no effect.
+ */
 async function unwrapResponse<Body>(response: Promise<Body>): Promise<Body> {
   try {
     return await response;

@@ -3,7 +3,10 @@ import { decodeIdentity } from '../raft/storage/identity.ts';
 import type { StoredFiles } from '../system/observer.ts';
 import { simulatedDirectory } from './simulated-log.ts';
 
-/** Whether every other node has recorded the ids of this node's data directory and of its latest incarnation. */
+/**
+ * Whether every other node has recorded the ids of this node's data directory and of its latest
+ * incarnation.
+ */
 export function isKnownToPeers(node: string, disks: ReadonlyMap<string, StoredFiles>): boolean {
   const identity = readIdentity(disks.get(node));
   if (identity === null) {

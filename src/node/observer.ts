@@ -13,7 +13,10 @@ import { allRareStates } from './rare-states.ts';
 import { hasFullSegment, logCorruption, storedLog } from './simulated-log.ts';
 import { withStepListener } from './steps.ts';
 
-/** Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare states and explains traces. */
+/**
+ * Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare
+ * states and explains traces.
+ */
 export function raftObserver(): SystemObserver {
   return {
     createMonitor: (onViolation, onStep, cluster) => {

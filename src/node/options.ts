@@ -66,7 +66,8 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     },
     application: parse('application', choiceType(applications)),
     paddingBytes: parse('padding', integerType(0, maxPaddingBytes)),
-    // Some entries are kept, so that a follower that is slightly behind can catch up without the snapshot.
+    // Some entries are kept, so that a follower that is slightly behind can catch up without the
+    // snapshot.
     compaction: snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) },
     limits: rawValue('limits') === 'none' ? {} : parseLimits(rawValue('limits')),
   };
@@ -82,10 +83,16 @@ function parseLimits(text: string): Partial<NodeLimits> {
   }
 }
 
-/** The smallest spread of election timeouts that worked in the Raft paper's measurements (Figure 16). */
+/**
+ * The smallest spread of election timeouts that worked in the Raft paper's measurements (Figure
+ * 16).
+ */
 const minElectionSpreadMs = 5;
 
-/** Throws a UsageError if options conflict, or if the run's timeouts are too short for any correct cluster. Such a run would raise false alarms. */
+/**
+ * Throws a UsageError if options conflict, or if the run's timeouts are too short for any correct
+ * cluster. Such a run would raise false alarms.
+ */
 export function validateRaftOptions(options: SystemOptions, run: RunConditions): void {
   const { timing, application, bug } = raftSettings(options);
   const { electionTimeoutMs, heartbeatIntervalMs, leaseClockDrift = 0 } = timing;
@@ -132,8 +139,8 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
   if (maxLatencyUs === null) {
     return;
   }
-  // An election takes one round trip and two writes: the candidate persists its own vote before requesting votes, and each voter persists its vote
-  // before responding.
+  // An election takes one round trip and two writes: the candidate persists its own vote before
+  // requesting votes, and each voter persists its vote before responding.
   const roundTripMs = (2 * maxLatencyUs.link) / 1000;
   const writesMs = (2 * maxLatencyUs.sync) / 1000;
   if (roundTripMs >= minMs || roundTripMs + writesMs >= maxMs) {

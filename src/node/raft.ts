@@ -15,13 +15,14 @@ import { simulatedDirectory } from './simulated-log.ts';
 import { raftTuning } from './tuning.ts';
 
 /**
- * The directory of `pure-rand`, the built-in node's only dependency. It is located via its `package.json` because the package root cannot be
- * resolved.
+ * The directory of `pure-rand`, the built-in node's only dependency. It is located via its
+ * `package.json` because the package root cannot be resolved.
  */
 const pureRandFolder = dirname(createRequire(import.meta.url).resolve('pure-rand/package.json'));
 
 /**
- * Defines the built-in Raft node as an ordinary system under test. Its image is built from `program`, the directory that holds the compiled package.
+ * Defines the built-in Raft node as an ordinary system under test. Its image is built from
+ * `program`, the directory that holds the compiled package.
  */
 export function raftSystem(program = builtFolder): SystemDefinition {
   const settingsOf = (node: string, cluster: ClusterInfo, dataDirectory: string): NodeSettings => {

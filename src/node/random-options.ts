@@ -6,7 +6,10 @@ import { type ApplicationKind, formatLimits } from './program/settings.ts';
 
 type Nemeses = SwarmRunInfo['nemeses'];
 
-/** Chooses random timeouts. The election timeout follows from the heartbeat interval, which the user may have set. */
+/**
+ * Chooses random timeouts. The election timeout follows from the heartbeat interval, which the user
+ * may have set.
+ */
 export function randomTiming(random: Random, options: SystemOptions): SystemOptions {
   const { heartbeatIntervalMs } = raftSettings(options).timing;
   const heartbeatMs = 'heartbeat' in options ? heartbeatIntervalMs : random.fork('heartbeat').pick([20, 40, 75, 100]);
@@ -16,7 +19,8 @@ export function randomTiming(random: Random, options: SystemOptions): SystemOpti
 
 export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOptions {
   const { nemeses, operations, bug } = run;
-  // Runs with a planted bug use the `memory` application, because the others may not include the buggy code.
+  // Runs with a planted bug use the `memory` application, because the others may not include the
+  // buggy code.
   const application = bug === null ? randomApplication(random.fork('application'), nemeses) : 'memory';
   const paddingBytes = randomPaddingBytes(random.fork('padding'), operations, nemeses);
   const snapshotEvery = randomSnapshotEvery(random.fork('snapshots'), operations, waitsForSnapshots(nemeses));
@@ -31,9 +35,9 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
 }
 
 /**
- * Chooses a random application for the nodes to run. Favors `disk`, which keeps its own data on disk, if the run has disk faults or
- * snapshot-triggered faults. Those faults test less in the other applications, which do not notice a faulty disk and take identical snapshots on all
- * nodes.
+ * Chooses a random application for the nodes to run. Favors `disk`, which keeps its own data on
+ * disk, if the run has disk faults or snapshot-triggered faults. Those faults test less in the
+ * other applications, which do not notice a faulty disk and take identical snapshots on all nodes.
  */
 function randomApplication(random: Random, nemeses: Nemeses): ApplicationKind {
   const stressesDisk = waitsForSnapshots(nemeses) || nemeses.some(({ name }) => name === 'disk');
@@ -48,8 +52,9 @@ function waitsForSnapshots(nemeses: Nemeses): boolean {
 const weightedApplications: readonly ApplicationKind[] = ['memory', 'memory', 'memory', 'disk', 'deliveries'];
 
 /**
- * Chooses a random limit for message padding, in bytes. Two thirds of runs use no padding. The rest use up to 3 KB, or up to 1 MB if there are few
- * enough messages to keep the run fast. Power cuts between disk calls always get padding, because only a write of several sectors can be torn.
+ * Chooses a random limit for message padding, in bytes. Two thirds of runs use no padding. The rest
+ * use up to 3 KB, or up to 1 MB if there are few enough messages to keep the run fast. Power cuts
+ * between disk calls always get padding, because only a write of several sectors can be torn.
  */
 function randomPaddingBytes(random: Random, messages: number, nemeses: Nemeses): number {
   const maxSizes = [3000, ...(messages <= 1000 ? [30_000] : []), ...(messages <= 100 ? [1_000_000] : [])];
@@ -58,8 +63,9 @@ function randomPaddingBytes(random: Random, messages: number, nemeses: Nemeses):
 }
 
 /**
- * Randomly decides whether leaders serve reads under a lease, without contacting other nodes. Leases require clocks that run at nearly the same rate,
- * so they are disabled if a nemesis changes the clocks.
+ * Randomly decides whether leaders serve reads under a lease, without contacting other nodes.
+ * Leases require clocks that run at nearly the same rate, so they are disabled if a nemesis changes
+ * the clocks.
  */
 function randomLeases(random: Random, nemeses: Nemeses): SystemOptions {
   const isDrifting = nemeses.some(({ name }) => name === 'clock');
@@ -67,10 +73,12 @@ function randomLeases(random: Random, nemeses: Nemeses): SystemOptions {
 }
 
 /**
- * Chooses a random snapshot interval, in log entries, or null for no snapshots. The interval is long enough that a node takes at most a few hundred
- * snapshots per run. Each snapshot contains every message so far, so taking more would dominate CPU time.
+ * Chooses a random snapshot interval, in log entries, or null for no snapshots. The interval is
+ * long enough that a node takes at most a few hundred snapshots per run. Each snapshot contains
+ * every message so far, so taking more would dominate CPU time.
  *
- * `isNeeded` means that some fault is triggered by snapshots. In that case, the result is one of the two shortest allowed intervals.
+ * `isNeeded` means that some fault is triggered by snapshots. In that case, the result is one of
+ * the two shortest allowed intervals.
  */
 function randomSnapshotEvery(random: Random, messages: number, isNeeded: boolean): number | null {
   if (random.integer(1, 4) === 1 && !isNeeded) {
@@ -82,11 +90,12 @@ function randomSnapshotEvery(random: Random, messages: number, isNeeded: boolean
 }
 
 /**
- * Chooses random overrides for a node's limits. Half of the runs keep the defaults. The rest use small log files, small snapshot chunks, and few
- * entries per message.
+ * Chooses random overrides for a node's limits. Half of the runs keep the defaults. The rest use
+ * small log files, small snapshot chunks, and few entries per message.
  *
- * The chosen limits leave room for more than three times the in-flight log entries. Runs with snapshot-triggered faults or with sessions always get
- * small limits, because with the defaults most snapshots fit in a single chunk and no session expires.
+ * The chosen limits leave room for more than three times the in-flight log entries. Runs with
+ * snapshot-triggered faults or with sessions always get small limits, because with the defaults
+ * most snapshots fit in a single chunk and no session expires.
  */
 function randomLimits(
   random: Random,
@@ -108,7 +117,8 @@ function randomLimits(
     segmentBytes: random.pick([2000, 10_000, 50_000]),
     chunkBytes: random.pick([500, 5000]),
     maxUncommittedBytes: random.pick([1000, 10_000, 1_000_000]),
-    // With the `disk` application, each node opens its own session, so the session limit must be high.
+    // With the `disk` application, each node opens its own session, so the session limit must be
+    // high.
     maxSessions: application === 'disk' ? 1000 : random.fork('sessions').pick([1, 2, 4, 1000]),
     // If none of the reduced per-message limits can carry this run's load, keep the defaults.
     ...(messageLimits.length === 0 ? {} : random.pick(messageLimits)),

@@ -15,11 +15,12 @@ export interface NodeStep {
 type IsReached = (step: NodeStep) => boolean;
 
 /**
- * Situations, such as a split vote, that have exposed bugs in Raft implementations but that many runs never reach. A run can find such a bug only if
- * it reaches the situation, so a swarm counts the runs that reach each one.
+ * Situations, such as a split vote, that have exposed bugs in Raft implementations but that many
+ * runs never reach. A run can find such a bug only if it reaches the situation, so a swarm counts
+ * the runs that reach each one.
  *
- * The predicates are grouped by a part of the node's state, such as `log` or `termAndRole` (term and role name). A group is evaluated only after a step
- * that changed that part.
+ * The predicates are grouped by a part of the node's state, such as `log` or `termAndRole` (term
+ * and role name). A group is evaluated only after a step that changed that part.
  */
 const rareStates = {
   termAndRole: {
@@ -52,7 +53,8 @@ const rareStates = {
     'a follower rejects entries because its log conflicts': ({ before, after }) => {
       const previous = asLeader(before)?.progress;
       const current = asLeader(after)?.progress;
-      // `progress` has one item per member, in configuration order, so items are comparable only if the configuration is unchanged.
+      // `progress` has one item per member, in configuration order, so items are comparable only if
+      // the configuration is unchanged.
       if (previous === undefined || latestConfiguration(before) !== latestConfiguration(after)) {
         return false;
       }
@@ -98,18 +100,22 @@ export type RareState =
   | (typeof otherStates)[keyof typeof otherStates];
 
 /**
- * Rare states that are detected when a node restarts. Each predicate compares the node's last state before it went down with the state recovered from
- * disk.
+ * Rare states that are detected when a node restarts. Each predicate compares the node's last state
+ * before it went down with the state recovered from disk.
  */
 const restartStates = {
   'a crash loses unsynced log entries': (last: State, recovered: State) => recovered.log.last < last.log.last,
   'a node restarts from a snapshot': (_: State, recovered: State) => recovered.logStart.index > 0,
-  // The node went down after storing a snapshot from the leader, but before it had durably reset its log to start after that snapshot.
+  // The node went down after storing a snapshot from the leader, but before it had durably reset
+  // its log to start after that snapshot.
   'a node crashes while installing a snapshot': ({ log, logStart, unsynced }: State) =>
     logStart.index > 0 && log.last === logStart.index && unsynced.length > 0,
 } as const;
 
-/** Rarely reached Raft scenarios that are detected from a node's files, operator notices and received messages. */
+/**
+ * Rarely reached Raft scenarios that are detected from a node's files, operator notices and
+ * received messages.
+ */
 const otherStates = {
   fullSegment: 'a log segment is full',
   tornWrite: 'a node drops a torn write when it starts',
@@ -126,7 +132,10 @@ export const allRareStates = [
 /** Records which rare states the nodes of a simulated cluster reach. */
 export class StateCoverage {
   readonly #reached = new Set<RareState>();
-  /** For each node that discarded a torn write at startup, its last log index after recovery. Null until its first protocol step. */
+  /**
+   * For each node that discarded a torn write at startup, its last log index after recovery. Null
+   * until its first protocol step.
+   */
   readonly #tornWriteIndexes = new Map<NodeId, number | null>();
   /** The rare Raft scenarios (coverage targets) that no node has reached yet. */
   readonly #unreached = Object.entries(rareStates).map(([part, states]) => ({
@@ -134,7 +143,10 @@ export class StateCoverage {
     states: new Map(Object.entries<IsReached>(states) as [RareState, IsReached][]),
   }));
 
-  /** Returns the rare states reached so far, in `allRareStates` order. Pass true for `hasFullSegment` if any node has a full log file. */
+  /**
+   * Returns the rare states reached so far, in `allRareStates` order. Pass true for
+   * `hasFullSegment` if any node has a full log file.
+   */
   states(hasFullSegment: boolean): readonly RareState[] {
     return allRareStates.filter(
       (state) => this.#reached.has(state) || (state === otherStates.fullSegment && hasFullSegment),
@@ -142,8 +154,8 @@ export class StateCoverage {
   }
 
   /**
-   * Records the rare states detected when a node restarts. `last` is the node's state before it went down, and `recovered` is the state recovered from
-   * disk.
+   * Records the rare states detected when a node restarts. `last` is the node's state before it
+   * went down, and `recovered` is the state recovered from disk.
    */
   onRestart(node: NodeId, last: State, recovered: State): void {
     const tornIndex = this.#tornWriteIndexes.get(node);

@@ -8,7 +8,10 @@ import type { CorruptionObserver, FlippedBit, StoredFiles } from '../system/obse
 /** The log directory on a simulated node's disk. */
 export const simulatedDirectory = 'data';
 
-/** Corrupts a simulated node's log. The node must detect the corruption and exit with a `corrupt-log` error. */
+/**
+ * Corrupts a simulated node's log. The node must detect the corruption and exit with a
+ * `corrupt-log` error.
+ */
 export const logCorruption: CorruptionObserver = {
   chooseByte: (files, fraction) => {
     const segments = readSegments(files);
@@ -24,8 +27,9 @@ export const logCorruption: CorruptionObserver = {
   },
 
   /**
-   * Whether a node's `corrupt-log` error was caused by the injected bit flips rather than by a bug. The error must point to a sector that contains a
-   * flipped bit, and the log must be valid once all flips are undone.
+   * Whether a node's `corrupt-log` error was caused by the injected bit flips rather than by a bug.
+   * The error must point to a sector that contains a flipped bit, and the log must be valid once
+   * all flips are undone.
    */
   isExpectedError: (error, readFlips, currentFlips, files) => {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') {
@@ -43,8 +47,8 @@ export const logCorruption: CorruptionObserver = {
 };
 
 /**
- * Whether any log file (segment) is full. A segment counts as full once the next one contains entries. It is not enough for the next segment to
- * exist, because it may be created ahead of time.
+ * Whether any log file (segment) is full. A segment counts as full once the next one contains
+ * entries. It is not enough for the next segment to exist, because it may be created ahead of time.
  */
 export function hasFullSegment(files: StoredFiles): boolean {
   return segmentNumbers(files.names(simulatedDirectory)).some(
@@ -52,7 +56,10 @@ export function hasFullSegment(files: StoredFiles): boolean {
   );
 }
 
-/** The log that a node would read from its disk if it restarted now. Null if the log is damaged, as it is after a fault has flipped a bit. */
+/**
+ * The log that a node would read from its disk if it restarted now. Null if the log is damaged, as
+ * it is after a fault has flipped a bit.
+ */
 export function storedLog(files: StoredFiles): LogView | null {
   const replay = replayLog(files, []);
   if (replay === null) {

@@ -3,7 +3,10 @@ import type { State } from '../raft/protocol/state.ts';
 import type { StepKind, TriggerStep } from '../system/observer.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 
-/** Returns an observer that calls `onStep` on each protocol event that a nemesis can use as a fault trigger. Forwards all events to `trace`. */
+/**
+ * Returns an observer that calls `onStep` on each protocol event that a nemesis can use as a fault
+ * trigger. Forwards all events to `trace`.
+ */
 export function withStepListener(node: string, trace: NodeObserver, onStep: (step: TriggerStep) => void): NodeObserver {
   onStep({ kind: 'start', node });
   return {
@@ -37,7 +40,10 @@ function stepBetween(before: State, after: State): StepKind | null {
   return null;
 }
 
-/** Whether a membership change is in progress: either new members are catching up, or the cluster is in joint consensus. */
+/**
+ * Whether a membership change is in progress: either new members are catching up, or the cluster is
+ * in joint consensus.
+ */
 function isChanging(state: State): boolean {
   return (state.role.name === 'leader' && state.role.change !== null) || isJoint(latestConfiguration(state));
 }

@@ -3,7 +3,10 @@ import { raftOptions, raftSettings, validateRaftOptions } from './options.ts';
 import { plantedBugs } from './program/bugs.ts';
 import { randomNodeOptions, randomTiming } from './random-options.ts';
 
-/** A nemesis that isolates every new leader and delays messages until a later term. This stresses Raft, and random tests rarely combine the two. */
+/**
+ * A nemesis that isolates every new leader and delays messages until a later term. This stresses
+ * Raft, and random tests rarely combine the two.
+ */
 export const raftStressNemesis = 'network:fault=reorder,partition:shape=isolate-leader:every=election';
 
 export const raftTuning: SystemTuning = {
@@ -28,7 +31,10 @@ function hasLeases(options: SystemOptions): boolean {
   return raftSettings(options).timing.leaseClockDrift !== undefined;
 }
 
-/** Lists simpler node options to try when shrinking a failure: the defaults, no snapshots, or more frequent ones, which need fewer operations. */
+/**
+ * Lists simpler node options to try when shrinking a failure: the defaults, no snapshots, or more
+ * frequent ones, which need fewer operations.
+ */
 function simplify(options: SystemOptions): readonly (readonly SystemOptions[])[] {
   const changed = (['application', 'padding', 'limits'] as const).filter(
     (name) => options[name] !== raftOptions[name].default,

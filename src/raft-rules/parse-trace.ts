@@ -13,19 +13,28 @@ import {
 } from '../base/value-checks.ts';
 import type { TraceEvent, TraceLine } from './trace.ts';
 
-/** Parses a line of `trace.jsonl`. Returns null if the line is malformed. Only fields that are actually used are validated. */
+/**
+ * Parses a line of `trace.jsonl`. Returns null if the line is malformed. Only fields that are
+ * actually used are validated.
+ */
 export function parseTraceLine(line: string): TraceEvent | null {
   const value = tryParseJson(line);
   return isTraceEvent(value) ? value : null;
 }
 
-/** A line that is JSON, but no event. Unlike a torn line, it shows a mistake in the program that wrote it. */
+/**
+ * A line that is JSON, but no event. Unlike a torn line, it shows a mistake in the program that
+ * wrote it.
+ */
 export interface InvalidLine extends TraceLine {
   readonly event: 'invalid';
   readonly line: string;
 }
 
-/** Parses a line that another Raft implementation wrote on `node`, and fills in its optional fields. Returns null if it is not a JSON object. */
+/**
+ * Parses a line that another Raft implementation wrote on `node`, and fills in its optional fields.
+ * Returns null if it is not a JSON object.
+ */
 export function parseForeignLine(line: string, node: string): TraceEvent | InvalidLine | null {
   const fields = tryParseJson(line);
   if (!isRecord(fields)) {

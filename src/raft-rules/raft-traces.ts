@@ -40,7 +40,10 @@ class PartialTraceMonitor implements TraceChecker {
   readonly #onViolation: (violation: RuleViolation) => void;
   readonly #nodes: readonly string[];
   readonly #seen = new Set<string>();
-  /** The node that led a term, or got another's vote in it. Unlike the rules about logs, these need no `recovered` line. */
+  /**
+   * The node that led a term, or got another's vote in it. Unlike the rules about logs, these need
+   * no `recovered` line.
+   */
   readonly #chosen = new Map<string, string>();
   /** For each node that has traced its recovery, the last entry that it has appended since. */
   readonly #logEnds = new Map<string, { readonly index: number; readonly term: number }>();
@@ -67,7 +70,8 @@ class PartialTraceMonitor implements TraceChecker {
       return;
     }
     this.#seen.add(event.event);
-    // A vote without `granted`, or an acknowledgment without `index`, can be drawn but decides nothing.
+    // A vote without `granted`, or an acknowledgment without `index`, can be drawn but decides
+    // nothing.
     if (event.event === 'send' && (event.kind === 'vote' ? event.granted : event.index) != null) {
       this.#seen.add(event.kind);
     }
@@ -85,7 +89,8 @@ class PartialTraceMonitor implements TraceChecker {
     if (event.event === 'append') {
       this.#logEnds.set(node, { index: event.index + event.entries.length - 1, term: event.entries.at(-1)?.term ?? 0 });
     }
-    // A node may learn a commit index before it has replaced its stale entries. It has none left once its log ends in the current term.
+    // A node may learn a commit index before it has replaced its stale entries. It has none left
+    // once its log ends in the current term.
     if (event.event === 'commit' && (end.term !== event.term || end.index < event.commitIndex)) {
       return;
     }
@@ -115,7 +120,10 @@ class PartialTraceMonitor implements TraceChecker {
   }
 }
 
-/** The clauses of an explanation that conclude something from the absence of an event, which proves nothing in a partial trace. */
+/**
+ * The clauses of an explanation that conclude something from the absence of an event, which proves
+ * nothing in a partial trace.
+ */
 const unprovenClause = / with 1 of \d+ votes|, (although|because|despite) (?!.*(is also leader|already voted)).*/g;
 
 const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
@@ -136,7 +144,9 @@ const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
   };
 };
 
-/** Reads the traces of other Raft implementations, in the format of docs/reference/raft-traces.md. */
+/**
+ * Reads the traces of other Raft implementations, in the format of docs/reference/raft-traces.md.
+ */
 export const foreignTraceObserver: TraceObserver = {
   parse: parseForeignLine,
   check: (onViolation, nodes) => new PartialTraceMonitor(onViolation, nodes),

@@ -2,7 +2,10 @@ import type { CommitPoint, Milestone, NodeTrace, RoleChange, TraceGap } from '..
 import { type parseForeignLine, parseTraceLine } from './parse-trace.ts';
 import { formatTracedMembers, type TraceEvent } from './trace.ts';
 
-/** The shortest gap in a node's trace that the report shows, in nanoseconds. A follower receives several heartbeats in this interval. */
+/**
+ * The shortest gap in a node's trace that the report shows, in nanoseconds. A follower receives
+ * several heartbeats in this interval.
+ */
 const minGapNs = 1e9;
 const commitStepNs = 20e6;
 /** The maximum number of role changes kept per node. A chart could not show any more. */
@@ -31,7 +34,10 @@ export class TraceCollector {
     this.#node = node;
   }
 
-  /** Adds a line from the trace file. Unreadable lines are only counted, since a killed node may leave a partial line. */
+  /**
+   * Adds a line from the trace file. Unreadable lines are only counted, since a killed node may
+   * leave a partial line.
+   */
   addLine(line: string): void {
     const event = this.#parse(line, this.#node);
     if (event === null || event.event === 'invalid') {
@@ -47,7 +53,8 @@ export class TraceCollector {
     this.#trackActivity(time, boot);
     switch (event.event) {
       case 'start':
-        // Every Raft node starts as a follower. The trace has no separate line for this initial role.
+        // Every Raft node starts as a follower. The trace has no separate line for this initial
+        // role.
         this.#push(this.#roles, maxRoleChanges, { time, boot, role: 'follower', term: null });
         return;
       case 'role':
@@ -139,8 +146,9 @@ export class TraceCollector {
     const last = this.#commits.at(-1);
     const before = this.#skippedCommit;
     if (last === undefined || point.time - last.time >= commitStepNs || point.commitIndex < last.commitIndex) {
-      // Commit index samples are thinned out for the chart. Before adding this one, also add the last point that was skipped. The chart then shows an idle
-      // period as a flat line, followed by a jump.
+      // Commit index samples are thinned out for the chart. Before adding this one, also add the
+      // last point that was skipped. The chart then shows an idle period as a flat line, followed
+      // by a jump.
       if (before !== null) {
         this.#push(this.#commits, maxCommits, before);
       }

@@ -1,6 +1,6 @@
 /**
- * A line in a node's `trace.jsonl` file. Each line is a JSON object. `time` is in nanoseconds, read from the node's monotonic clock or the simulated
- * clock.
+ * A line in a node's `trace.jsonl` file. Each line is a JSON object. `time` is in nanoseconds, read
+ * from the node's monotonic clock or the simulated clock.
  */
 export interface TraceLine {
   readonly time: number;
@@ -16,7 +16,9 @@ export interface StartTrace extends TraceLine {
   readonly wallMs: number;
 }
 
-/** The role, term or known leader has changed. The line contains the current values of all three. */
+/**
+ * The role, term or known leader has changed. The line contains the current values of all three.
+ */
 export interface RoleTrace extends TraceLine {
   readonly event: 'role';
   readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader';
@@ -34,8 +36,8 @@ export interface CommitTrace extends TraceLine {
 }
 
 /**
- * A message was sent, received, or dropped before sending. `id` is unique within a run and is the same for sender and receiver. `index` is the log
- * index that the message refers to, if any.
+ * A message was sent, received, or dropped before sending. `id` is unique within a run and is the
+ * same for sender and receiver. `index` is the log index that the message refers to, if any.
  */
 export interface MessageTrace extends TraceLine {
   readonly event: 'send' | 'receive' | 'drop';
@@ -45,15 +47,18 @@ export interface MessageTrace extends TraceLine {
   readonly kind: string;
   readonly term: number;
   readonly index: number | null;
-  /** The number of log entries in the message, the last of which is at `index`. Absent if there are none. */
+  /**
+   * The number of log entries in the message, the last of which is at `index`. Absent if there are
+   * none.
+   */
   readonly entries?: number;
   /** Whether the vote was granted. */
   readonly granted?: boolean;
 }
 
 /**
- * The state that the node recovered from disk at startup. `index` and `lastTerm` identify the last log entry. `snapshot` is the last index covered by
- * the snapshot, or 0 if there is no snapshot.
+ * The state that the node recovered from disk at startup. `index` and `lastTerm` identify the last
+ * log entry. `snapshot` is the last index covered by the snapshot, or 0 if there is no snapshot.
  */
 export interface RecoveredTrace extends TraceLine {
   readonly event: 'recovered';
@@ -62,9 +67,15 @@ export interface RecoveredTrace extends TraceLine {
   readonly index: number;
   readonly lastTerm: number;
   readonly snapshot: number;
-  /** The log's terms as (index, term) pairs: one for the entry just before the start of the log, and one for each change of term. */
+  /**
+   * The log's terms as (index, term) pairs: one for the entry just before the start of the log, and
+   * one for each change of term.
+   */
   readonly terms: readonly (readonly [number, number])[];
-  /** The last committed configuration (list of members) and all later ones in the log, each with its log index. */
+  /**
+   * The last committed configuration (list of members) and all later ones in the log, each with its
+   * log index.
+   */
   readonly configurations: readonly { readonly index: number; readonly members: readonly TracedMember[] }[];
 }
 
@@ -81,8 +92,8 @@ export interface AppendTrace extends TraceLine {
 }
 
 /**
- * A log entry in a trace. `summary` is a prefix of the client's command or, for other entries, the entry kind. Configuration entries also have
- * `members`.
+ * A log entry in a trace. `summary` is a prefix of the client's command or, for other entries, the
+ * entry kind. Configuration entries also have `members`.
  */
 export interface TracedEntry {
   readonly term: number;
@@ -102,7 +113,9 @@ export interface DurableTrace extends TraceLine {
   readonly index: number;
 }
 
-/** A snapshot was stored. `installed` means that the leader sent it because this node was behind. */
+/**
+ * A snapshot was stored. `installed` means that the leader sent it because this node was behind.
+ */
 export interface SnapshotTrace extends TraceLine {
   readonly event: 'snapshot';
   readonly index: number;

@@ -11,8 +11,8 @@ export function wrapCallbacks(
     onNotice: (message: string, code: NoticeCode, count: number): void =>
       invokeCallback('onNotice', () => config.onNotice?.(message, { code, count })),
     /**
-     * Notifies the user that the node has failed. If `onFailure` is not set, emits a process warning instead, because the application may never
-     * inspect request errors.
+     * Notifies the user that the node has failed. If `onFailure` is not set, emits a process
+     * warning instead, because the application may never inspect request errors.
      */
     onFailure: (error: ChaosError): void => {
       const { self, onFailure } = config;
@@ -22,7 +22,10 @@ export function wrapCallbacks(
         warn(`Raft node ${self} stopped: ${error.message}`, error);
       }
     },
-    /** Notifies the user of a leader change. The callback runs after the effects of the step that caused the change. */
+    /**
+     * Notifies the user of a leader change. The callback runs after the effects of the step that
+     * caused the change.
+     */
     onLeaderChange: (change: LeaderChange): void => {
       const { onLeaderChange } = config;
       if (onLeaderChange !== undefined) {
@@ -32,7 +35,9 @@ export function wrapCallbacks(
   };
 }
 
-/** Invokes a user callback. If it throws, emits a process warning and lets the node keep running. */
+/**
+ * Invokes a user callback. If it throws, emits a process warning and lets the node keep running.
+ */
 function invokeCallback(name: string, call: () => unknown): void {
   const onError = (thrown: unknown): void => {
     const reason = thrown instanceof Error ? thrown.message : String(thrown);

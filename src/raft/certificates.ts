@@ -8,11 +8,17 @@ export const certificateReloadIntervalMs = 10_000;
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
-/** Expiry warnings begin when this fraction of a certificate's validity period remains, but never more than `maxExpiryWarningDays` days before expiry. */
+/**
+ * Expiry warnings begin when this fraction of a certificate's validity period remains, but never
+ * more than `maxExpiryWarningDays` days before expiry.
+ */
 const expiryWarningFraction = 0.2;
 const maxExpiryWarningDays = 30;
 
-/** Manages a node's certificates. They can be replaced while the node is running, and a notice warns when they are about to expire. */
+/**
+ * Manages a node's certificates. They can be replaced while the node is running, and a notice warns
+ * when they are about to expire.
+ */
 export class Certificates {
   readonly #clock: Clock;
   readonly #network: TlsNetwork;
@@ -28,8 +34,8 @@ export class Certificates {
   }
 
   /**
-   * Switches to new certificates, if any, and warns about certificates that expire soon. Called every `certificateReloadIntervalMs`. `loaded` is the result of
-   * reloading the certificates.
+   * Switches to new certificates, if any, and warns about certificates that expire soon. Called
+   * every `certificateReloadIntervalMs`. `loaded` is the result of reloading the certificates.
    */
   reload(loaded: Outcome<TlsOptions>): void {
     try {
@@ -38,8 +44,8 @@ export class Certificates {
       }
       this.#install(loaded.value);
     } catch (error) {
-      // Keep using the old certificates, and only emit a notice. The error may be temporary: the certificate and key files do not match while an
-      // operator replaces them one at a time.
+      // Keep using the old certificates, and only emit a notice. The error may be temporary: the
+      // certificate and key files do not match while an operator replaces them one at a time.
       const { message } = asChaosError(error, 'tls');
       this.#notices.report(`cannot reload certificates, keeping the current ones: ${message}`, 'bad-certificate');
     }
@@ -71,8 +77,8 @@ export class Certificates {
 }
 
 /**
- * Formats a duration for a notice, in whole days or hours. A notice is repeated only when its text changes, so this coarse rounding limits an expiry
- * warning to once per day or hour.
+ * Formats a duration for a notice, in whole days or hours. A notice is repeated only when its text
+ * changes, so this coarse rounding limits an expiry warning to once per day or hour.
  */
 function formatDuration(ms: number): string {
   const [count, unit] = ms < 2 * dayMs ? [Math.floor(ms / hourMs), 'hour'] : [Math.floor(ms / dayMs), 'day'];

@@ -36,7 +36,10 @@ const configKeys = [
 /** A validated configuration with defaults filled in and function-valued options omitted. */
 export type ResolvedRaftConfig = Readonly<ReturnType<typeof resolveConfig>>;
 
-/** Validates a node's configuration and fills in the defaults. Throws `bad-config` if anything is invalid. */
+/**
+ * Validates a node's configuration and fills in the defaults. Throws `bad-config` if anything is
+ * invalid.
+ */
 export function resolveConfig(config: RaftConfig) {
   checkKeys('the configuration', config, configKeys);
   const { path, clusterId = 'raft', join = false, requestTimeoutMs = 10_000 } = config;
@@ -140,7 +143,10 @@ export function checkTimeout(option: string, timeoutMs: number): void {
   check(isNumber(timeoutMs) && timeoutMs > 0, option, timeoutMs, 'Pass a positive number of milliseconds.');
 }
 
-/** Throws if `name` is invalid. An empty name is invalid because the log stores an empty string to mean that the node has not voted. */
+/**
+ * Throws if `name` is invalid. An empty name is invalid because the log stores an empty string to
+ * mean that the node has not voted.
+ */
 export function checkName(option: string, name: string): void {
   const isName = typeof name === 'string' && /^[^\p{C}]{1,255}$/u.test(name);
   check(isName, option, name, 'Use 1 to 255 characters, without control characters.');
@@ -198,7 +204,10 @@ function resolveTiming(params: Partial<Timing> = {}): Timing {
   return { electionTimeoutMs: [minMs, maxMs], heartbeatIntervalMs: heartbeatMs };
 }
 
-/** The maximum election timeout in milliseconds. This is the longest delay that a timer supports, about 25 days. */
+/**
+ * The maximum election timeout in milliseconds. This is the longest delay that a timer supports,
+ * about 25 days.
+ */
 const maxTimerMs = 0x7fff_ffff;
 
 function validateDrift(
@@ -253,7 +262,10 @@ function checkStateMachine(machine: AnyStateMachine | undefined): void {
   }
 }
 
-/** Returns the certificates, or throws if they are invalid. If `tls` is a function, it is called to load them. */
+/**
+ * Returns the certificates, or throws if they are invalid. If `tls` is a function, it is called to
+ * load them.
+ */
 export function loadTls(tls: NonNullable<RaftConfig['tls']>): TlsOptions {
   const options = typeof tls === 'function' ? tls() : tls;
   for (const name of tlsKeys) {

@@ -7,68 +7,91 @@ import type { NodeId } from './protocol/messages.ts';
 
 export interface RaftConfig<Result = unknown> {
   /**
-   * The cluster's initial members, as either a list of `host:port` addresses or an object that maps names to addresses. Must be the same on all
-   * initial members. A node with `join` set only needs to list itself. The names are persisted on first start, so changing them here later has no
+   * The cluster's initial members, as either a list of `host:port` addresses or an object that maps
+   * names to addresses. Must be the same on all initial members. A node with `join` set only needs
+   * to list itself. The names are persisted on first start, so changing them here later has no
    * effect.
    */
   readonly peers: readonly string[] | Readonly<Record<NodeId, string>>;
   /** This node's name in `peers`, or its address if `peers` is a list of addresses. */
   readonly self: NodeId;
   /**
-   * The directory for the log and snapshots. It is created if it does not exist. It belongs to this node permanently, and only one process can use it
-   * at a time.
+   * The directory for the log and snapshots. It is created if it does not exist. It belongs to this
+   * node permanently, and only one process can use it at a time.
    */
   readonly path: string;
-  /** The timeouts, by default 300 to 600 ms for elections and 75 ms for heartbeats. Must be the same on all nodes. */
+  /**
+   * The timeouts, by default 300 to 600 ms for elections and 75 ms for heartbeats. Must be the same
+   * on all nodes.
+   */
   readonly params?: Partial<Timing>;
-  /** The cluster name, `raft` by default. Must be the same on all nodes. Connections from other clusters are rejected. */
+  /**
+   * The cluster name, `raft` by default. Must be the same on all nodes. Connections from other
+   * clusters are rejected.
+   */
   readonly clusterId?: string;
   /** The `host:port` address to listen on, if it differs from the address that peers connect to. */
   readonly listen?: string;
   /**
-   * The address at which clients can reach the application on this node, such as `http://10.0.0.1:8080`. Other nodes report it in `status`, which
-   * lets them redirect clients to the leader, for example. At most 255 characters.
+   * The address at which clients can reach the application on this node, such as
+   * `http://10.0.0.1:8080`. Other nodes report it in `status`, which lets them redirect clients to
+   * the leader, for example. At most 255 characters.
    */
   readonly clientAddress?: string;
-  /** Whether this node is joining an existing cluster. To add it, call `changeMembership` on one of the cluster's nodes. */
+  /**
+   * Whether this node is joining an existing cluster. To add it, call `changeMembership` on one of
+   * the cluster's nodes.
+   */
   readonly join?: boolean;
   /**
-   * The state machine that applies messages. If omitted, read messages from `deliveries` instead; in that case, the log grows until you call `trim`.
+   * The state machine that applies messages. If omitted, read messages from `deliveries` instead;
+   * in that case, the log grows until you call `trim`.
    */
   readonly stateMachine?: AnyStateMachine<Result>;
-  /** Controls when the log is compacted into a snapshot and how much of it stays in memory. Defaults to `defaultCompaction`. Set to null to disable snapshots. */
+  /**
+   * Controls when the log is compacted into a snapshot and how much of it stays in memory. Defaults
+   * to `defaultCompaction`. Set to null to disable snapshots.
+   */
   readonly compaction?: Compaction | null;
   /** The default request timeout in milliseconds. Defaults to 10 seconds. */
   readonly requestTimeoutMs?: number;
   /**
-   * Enables mutual TLS between peers. Each node's certificate must contain the node's name. If this is a function, it is called every 10 seconds so
-   * that renewed certificates take effect without a restart. The function may read files, but must return promptly.
+   * Enables mutual TLS between peers. Each node's certificate must contain the node's name. If this
+   * is a function, it is called every 10 seconds so that renewed certificates take effect without a
+   * restart. The function may read files, but must return promptly.
    */
   readonly tls?: TlsOptions | (() => TlsOptions);
   /**
-   * Enables lease reads, which the leader serves without contacting other nodes. The value is the maximum difference in clock rate between any two
-   * nodes, such as 0.1 for 10%. Must be the same on all nodes.
+   * Enables lease reads, which the leader serves without contacting other nodes. The value is the
+   * maximum difference in clock rate between any two nodes, such as 0.1 for 10%. Must be the same
+   * on all nodes.
    *
-   * Lease reads are safe only if that bound holds and a node's clock keeps running while its process is paused. The default, null, disables leases,
-   * so reads are linearizable regardless of clock behavior.
+   * Lease reads are safe only if that bound holds and a node's clock keeps running while its
+   * process is paused. The default, null, disables leases, so reads are linearizable regardless of
+   * clock behavior.
    */
   readonly leaseClockDrift?: number | null;
   /**
-   * The seed for randomized election timeouts, as an unsigned 32-bit integer. Use it to make tests reproducible. Nodes may share a seed, because each
-   * mixes in its name and boot count.
+   * The seed for randomized election timeouts, as an unsigned 32-bit integer. Use it to make tests
+   * reproducible. Nodes may share a seed, because each mixes in its name and boot count.
    */
   readonly seed?: number;
   /**
-   * Receives notices for operators, such as a rejected peer connection. `message` is a human-readable message. Base alerts on `notice.code`, which is
-   * stable across versions, rather than on that text.
+   * Receives notices for operators, such as a rejected peer connection. `message` is a
+   * human-readable message. Base alerts on `notice.code`, which is stable across versions, rather
+   * than on that text.
    */
   readonly onNotice?: (message: string, notice: Notice) => void;
   /**
-   * Called when the node has stopped because its disk failed, an invariant was violated or the state machine threw. The error has a `code` and a
-   * `remedy`. If this callback is not set, a process warning is emitted instead. A warning is also emitted if any callback throws.
+   * Called when the node has stopped because its disk failed, an invariant was violated or the
+   * state machine threw. The error has a `code` and a `remedy`. If this callback is not set, a
+   * process warning is emitted instead. A warning is also emitted if any callback throws.
    */
   readonly onFailure?: (error: ChaosError) => void;
-  /** Called shortly after this node sees a new leader or term. The leader is null if this node does not know of one. */
+  /**
+   * Called shortly after this node sees a new leader or term. The leader is null if this node does
+   * not know of one.
+   */
   readonly onLeaderChange?: (change: LeaderChange) => void;
 }
 
@@ -76,14 +99,21 @@ export interface RaftConfig<Result = unknown> {
 export interface Compaction {
   /** The number of log entries after which a node takes a snapshot. */
   readonly snapshotEvery: number;
-  /** The total message size, in bytes, that triggers a snapshot even if there are only a few entries. Defaults to 64 MiB. */
+  /**
+   * The total message size, in bytes, that triggers a snapshot even if there are only a few
+   * entries. Defaults to 64 MiB.
+   */
   readonly snapshotBytes?: number;
   /**
-   * The number of entries to keep in memory after a snapshot has covered them, for followers that are slightly behind. Ten times as many are kept for
-   * a follower that is responsive but further behind.
+   * The number of entries to keep in memory after a snapshot has covered them, for followers that
+   * are slightly behind. Ten times as many are kept for a follower that is responsive but further
+   * behind.
    */
   readonly keptEntries: number;
-  /** The maximum total size of the messages in the entries kept in memory, in bytes. Defaults to 64 MiB. */
+  /**
+   * The maximum total size of the messages in the entries kept in memory, in bytes. Defaults to 64
+   * MiB.
+   */
   readonly keptBytes?: number;
 }
 
@@ -93,7 +123,9 @@ export const defaultCompaction: Compaction = { snapshotEvery: 50_000, keptEntrie
 export interface Notice {
   /** The kind of notice. Codes are stable across versions. */
   readonly code: NoticeCode;
-  /** The number of events that this notice covers. Frequent events of the same kind are coalesced. */
+  /**
+   * The number of events that this notice covers. Frequent events of the same kind are coalesced.
+   */
   readonly count: number;
 }
 
@@ -102,52 +134,64 @@ export interface LeaderChange {
   readonly leader: NodeId | null;
 }
 
-/** The members' names and addresses. `voters` elect leaders and commit messages; `learners` only receive the log. */
+/**
+ * The members' names and addresses. `voters` elect leaders and commit messages; `learners` only
+ * receive the log.
+ */
 export interface Membership {
   readonly voters: Readonly<Record<NodeId, string>>;
   readonly learners?: Readonly<Record<NodeId, string>>;
 }
 
 export interface StopOptions {
-  /** Whether to wait for in-flight requests and transfer leadership before stopping. Defaults to true. */
+  /**
+   * Whether to wait for in-flight requests and transfer leadership before stopping. Defaults to
+   * true.
+   */
   readonly graceful?: boolean;
 }
 
 /**
- * A replicated state machine. It must be deterministic: the same messages lead to the same state on every node. If one of
- * its methods throws, the node stops with `state-machine-failed`.
+ * A replicated state machine. It must be deterministic: the same messages lead to the same state on
+ * every node. If one of its methods throws, the node stops with `state-machine-failed`.
  */
 export interface StateMachine<Result = unknown> {
   /**
-   * Applies a message. Called once per message, in order. Must not return a promise. If the message was broadcast on this node, the result is
-   * returned to the caller of `Raft.apply` or `Session.apply`.
+   * Applies a message. Called once per message, in order. Must not return a promise. If the message
+   * was broadcast on this node, the result is returned to the caller of `Raft.apply` or
+   * `Session.apply`.
    */
   apply(message: DeliveredMessage): Result;
   /** Returns the entire state. The returned bytes must not be modified afterward. */
   snapshot(): Uint8Array;
-  /** Replaces the state with a snapshot taken after the message at `position`. The snapshot may come from any node. */
+  /**
+   * Replaces the state with a snapshot taken after the message at `position`. The snapshot may come
+   * from any node.
+   */
   restore(snapshot: Uint8Array, position: number): void;
 }
 
 export type AnyStateMachine<Result = unknown> = StateMachine<Result> | StreamedStateMachine<Result>;
 
 /**
- * Like `StateMachine`, but snapshots are streamed in chunks while the node keeps running. Use this if two copies of the state would not fit in
- * memory, or if the state has its own on-disk storage.
+ * Like `StateMachine`, but snapshots are streamed in chunks while the node keeps running. Use this
+ * if two copies of the state would not fit in memory, or if the state has its own on-disk storage.
  */
 export interface StreamedStateMachine<Result = unknown> {
   apply(message: DeliveredMessage): Result;
   /**
-   * Returns the state as of this call, in chunks of any size. Messages continue to be applied while the chunks are read, and must not affect them.
-   * Copy data before modifying it, or use a database read transaction.
+   * Returns the state as of this call, in chunks of any size. Messages continue to be applied while
+   * the chunks are read, and must not affect them. Copy data before modifying it, or use a database
+   * read transaction.
    */
   snapshot(): AsyncIterable<Uint8Array>;
   /** Like `StateMachine.restore`. No messages are applied until the promise resolves. */
   restoreFrom(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void>;
   /**
-   * For a state machine with its own on-disk storage, returns the position of the last stored message, or 0 if there is none. Called at startup;
-   * messages up to that position are not reapplied. The node stops with `cluster-mismatch` if the cluster has fewer messages or a different log. Until
-   * that is checked, no other method is called, and reads and broadcasts wait.
+   * For a state machine with its own on-disk storage, returns the position of the last stored
+   * message, or 0 if there is none. Called at startup; messages up to that position are not
+   * reapplied. The node stops with `cluster-mismatch` if the cluster has fewer messages or a
+   * different log. Until that is checked, no other method is called, and reads and broadcasts wait.
    */
   storedPosition?(): number | StoredPosition;
 }
@@ -156,8 +200,8 @@ export interface StreamedStateMachine<Result = unknown> {
 export interface StoredPosition {
   readonly position: number;
   /**
-   * The `logId` that `status` reported when the message was stored, or null if unknown. It lets the node reliably detect a position that belongs to a
-   * different cluster.
+   * The `logId` that `status` reported when the message was stored, or null if unknown. It lets the
+   * node reliably detect a position that belongs to a different cluster.
    */
   readonly logId: number | null;
 }

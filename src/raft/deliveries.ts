@@ -5,14 +5,19 @@ import { Sequence } from './protocol/sequence.ts';
 import { Waiters } from './requests/waiters.ts';
 
 export interface DeliveredMessage {
-  /** The message's position, which is the same on all nodes. Positions start at 1 and have no gaps. */
+  /**
+   * The message's position, which is the same on all nodes. Positions start at 1 and have no gaps.
+   */
   readonly position: number;
   readonly payload: Uint8Array;
 }
 
 type IteratorStep = IteratorResult<DeliveredMessage, undefined>;
 
-/** Holds the delivered messages that are still in memory, so readers can iterate over them at their own pace. */
+/**
+ * Holds the delivered messages that are still in memory, so readers can iterate over them at their
+ * own pace.
+ */
 export class Deliveries {
   /** The delivered messages that are still in memory, by position. */
   #retained: Sequence<Delivery> = Sequence.of(1);
@@ -55,8 +60,9 @@ export class Deliveries {
   }
 
   /**
-   * Iterates over the messages starting at position `from`. The iterator is written by hand so that `return` ends it immediately. An async generator
-   * that is waiting for a message would not handle `return` until that message arrived.
+   * Iterates over the messages starting at position `from`. The iterator is written by hand so that
+   * `return` ends it immediately. An async generator that is waiting for a message would not handle
+   * `return` until that message arrived.
    */
   iterateFrom(from: number, signal: AbortSignal | null): AsyncIterableIterator<DeliveredMessage> {
     let position = from;
@@ -98,7 +104,10 @@ export class Deliveries {
     };
   }
 
-  /** Returns the message at this position, or null if it has not been delivered yet. Throws if this node can no longer deliver it. */
+  /**
+   * Returns the message at this position, or null if it has not been delivered yet. Throws if this
+   * node can no longer deliver it.
+   */
   #read(position: number): DeliveredMessage | null {
     if (position > this.#retained.last) {
       if (this.#endError !== null) {

@@ -2,12 +2,16 @@ import { brandErrorClass, ChaosError } from '../base/errors.ts';
 import type { RequestErrorCode, RequestReply } from './protocol/messages.ts';
 
 /**
- * The error for a failed request to the cluster. Its code is either a `RequestErrorCode` or one of `timeout`, `stopped`, `overloaded`, `too-large`,
- * `bad-message`, `bad-config`, `compacted`, `result-unknown`, `removed`, `stale-directory` and `cluster-mismatch`.
+ * The error for a failed request to the cluster. Its code is either a `RequestErrorCode` or one of
+ * `timeout`, `stopped`, `overloaded`, `too-large`, `bad-message`, `bad-config`, `compacted`,
+ * `result-unknown`, `removed`, `stale-directory` and `cluster-mismatch`.
  */
 export class RaftError extends ChaosError {
   override readonly name = 'RaftError';
-  /** True if the request did not and will never take effect. If false, it may have taken effect or may still do so. */
+  /**
+   * True if the request did not and will never take effect. If false, it may have taken effect or
+   * may still do so.
+   */
   readonly definite: boolean;
   /** The position of the committed message if the code is `result-unknown`, otherwise null. */
   readonly position: number | null;
@@ -24,14 +28,18 @@ export class RaftError extends ChaosError {
   }
 
   /**
-   * The HTTP status to respond with: 503 if the request definitely had no effect and is safe to retry, 504 if it may have taken effect, and 400 or
-   * 413 if the request itself is invalid. Express, Koa and Fastify use this property automatically.
+   * The HTTP status to respond with: 503 if the request definitely had no effect and is safe to
+   * retry, 504 if it may have taken effect, and 400 or 413 if the request itself is invalid.
+   * Express, Koa and Fastify use this property automatically.
    */
   get statusCode(): number {
     return httpStatusByCode[this.code] ?? (this.definite ? 503 : 504);
   }
 
-  /** Returns a copy of this error with `definite` set to false. Used when an earlier attempt at the request may have taken effect. */
+  /**
+   * Returns a copy of this error with `definite` set to false. Used when an earlier attempt at the
+   * request may have taken effect.
+   */
   toIndefinite(): RaftError {
     const { code, message, remedy, cause } = this;
     return new RaftError(code, message, false, { remedy, cause });
@@ -44,7 +52,10 @@ export class RaftError extends ChaosError {
 
 const httpStatusByCode: Readonly<Record<string, number>> = { 'bad-config': 400, 'bad-message': 400, 'too-large': 413 };
 
-/** Creates the error for requests to a stopped node. `failure` is the cause, or null if the user stopped the node. */
+/**
+ * Creates the error for requests to a stopped node. `failure` is the cause, or null if the user
+ * stopped the node.
+ */
 export function stoppedError(failure: ChaosError | null, definite: boolean): RaftError {
   if (failure === null) {
     return new RaftError('stopped', 'the node was stopped', definite);
@@ -53,7 +64,10 @@ export function stoppedError(failure: ChaosError | null, definite: boolean): Raf
   return new RaftError('stopped', `the node has stopped: ${message}`, definite, { remedy, cause: failure });
 }
 
-/** The reason the other members permanently reject this node: either it was removed, or its directory is a copy or an old backup. */
+/**
+ * The reason the other members permanently reject this node: either it was removed, or its
+ * directory is a copy or an old backup.
+ */
 export type ExclusionReason = 'removed' | 'stale-directory';
 
 export function exclusionError(exclusion: ExclusionReason, definite: boolean): RaftError {
@@ -68,7 +82,9 @@ export function exclusionError(exclusion: ExclusionReason, definite: boolean): R
   });
 }
 
-/** Creates the error for an application database that contains messages the cluster does not have. */
+/**
+ * Creates the error for an application database that contains messages the cluster does not have.
+ */
 export function databaseMismatchError(detail: string): RaftError {
   const summary = "the application's database belongs to another cluster, or to an earlier state of this one";
   return new RaftError('cluster-mismatch', `${summary}: ${detail}`, true, {
@@ -123,7 +139,10 @@ export function withDiskRemedy(error: ChaosError): ChaosError {
   return new ChaosError(code, message, { remedy, cause: error });
 }
 
-/** Creates the error for a state that the protocol should never reach. Either this library has a bug, or the disk has lost synced data. */
+/**
+ * Creates the error for a state that the protocol should never reach. Either this library has a
+ * bug, or the disk has lost synced data.
+ */
 export function invariantError(thrown: unknown): ChaosError {
   return new ChaosError('invariant-violation', thrown instanceof Error ? thrown.message : String(thrown), {
     remedy:

@@ -2,7 +2,10 @@
 
 export type { Callback, Outcome } from '../base/errors.ts';
 export { ChaosError } from '../base/errors.ts';
-/** A node's building blocks, such as the disk, network and protocol. They are exported for users who supply their own storage or transport. */
+/**
+ * A node's building blocks, such as the disk, network and protocol. They are exported for users who
+ * supply their own storage or transport.
+ */
 export type { Clock, Timer } from '../base/ports/clock.ts';
 export type { DirectoryLock, Disk, DiskFile } from '../base/ports/disk.ts';
 export type {

@@ -14,7 +14,10 @@ export interface AppliedMessage<Result> {
   readonly result: Result;
 }
 
-/** Hands committed messages to user code: the state machine, readers of `deliveries`, and callers waiting for a message. */
+/**
+ * Hands committed messages to user code: the state machine, readers of `deliveries`, and callers
+ * waiting for a message.
+ */
 export class LocalApplication<Result> implements Application {
   readonly deliveries: Deliveries;
   readonly restoreFrom?: NonNullable<Application['restoreFrom']>;
@@ -24,17 +27,21 @@ export class LocalApplication<Result> implements Application {
   readonly #waiters: Waiters;
   /** The position of the last message in the state machine's own storage at startup. */
   #stored: StoredPosition = { position: 0, logId: null };
-  /** The highest position passed to `trim`. The user no longer needs the messages up to this position. Used only when there is no state machine. */
+  /**
+   * The highest position passed to `trim`. The user no longer needs the messages up to this
+   * position. Used only when there is no state machine.
+   */
   #trimmedPosition = 0;
   #endError: RaftError | null = null;
   /**
-   * The broadcasts whose callers are waiting for the state machine's result, oldest first. `startPosition` is the position of the last applied message when
-   * the broadcast began.
+   * The broadcasts whose callers are waiting for the state machine's result, oldest first.
+   * `startPosition` is the position of the last applied message when the broadcast began.
    */
   readonly #calls = new Set<{ readonly startPosition: number }>();
   /**
-   * The state machine's results, keyed by message position. A message may be applied before its caller learns its position, so it is not yet known
-   * which results will be needed. Every result is therefore kept, back to the start of the oldest call that is still waiting.
+   * The state machine's results, keyed by message position. A message may be applied before its
+   * caller learns its position, so it is not yet known which results will be needed. Every result
+   * is therefore kept, back to the start of the oldest call that is still waiting.
    */
   readonly #results = new Map<number, Result>();
 
@@ -60,7 +67,10 @@ export class LocalApplication<Result> implements Application {
     return this.deliveries.position;
   }
 
-  /** Reads the position that the state machine has persisted in its own storage. Called at startup, before any other method. */
+  /**
+   * Reads the position that the state machine has persisted in its own storage. Called at startup,
+   * before any other method.
+   */
   loadStoredPosition(): StoredPosition {
     this.#stored = this.#machine?.storedPosition() ?? this.#stored;
     return this.#stored;
@@ -73,7 +83,10 @@ export class LocalApplication<Result> implements Application {
     return count;
   }
 
-  /** Applies messages in order until `shouldYield` returns true. Returns the number of applied messages. */
+  /**
+   * Applies messages in order until `shouldYield` returns true. Returns the number of applied
+   * messages.
+   */
   #apply(machine: GuardedStateMachine<Result>, deliveries: readonly Delivery[], shouldYield: () => boolean): number {
     let count = 0;
     for (const delivery of deliveries) {
@@ -112,8 +125,9 @@ export class LocalApplication<Result> implements Application {
   }
 
   /**
-   * Yields an empty snapshot, which lets a node without a state machine compact its log. The real state is in the user's own database. Compaction
-   * discards the messages up to `position`, so this first waits until the user has released them by calling `trim`.
+   * Yields an empty snapshot, which lets a node without a state machine compact its log. The real
+   * state is in the user's own database. Compaction discards the messages up to `position`, so this
+   * first waits until the user has released them by calling `trim`.
    */
   async *#emptySnapshotAfterTrim(position: number): AsyncGenerator<Uint8Array> {
     await this.#waiters.until(() => this.#trimmedPosition >= position || null);
@@ -130,9 +144,13 @@ export class LocalApplication<Result> implements Application {
     this.#waiters.check();
   }
 
-  /** Resolves once the message at `position` has been applied on this node or is covered by a restored snapshot. */
+  /**
+   * Resolves once the message at `position` has been applied on this node or is covered by a
+   * restored snapshot.
+   */
   async waitUntilApplied(position: number, timeoutMs: number): Promise<void> {
-    // Also wait for the database's stored position. Until this node reaches it, the caller could read a state that is ahead of the cluster.
+    // Also wait for the database's stored position. Until this node reaches it, the caller could
+    // read a state that is ahead of the cluster.
     const target = Math.max(position, this.#stored.position);
     const poll = () => {
       if (target <= this.position) {

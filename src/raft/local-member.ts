@@ -59,10 +59,16 @@ export class LocalMember {
   #driver: RaftDriver | null = null;
   #transport: PeerTransport | null = null;
   #boot = 0;
-  /** The reason the other members gave for rejecting this node. Reset to null once a leader contacts this node. */
+  /**
+   * The reason the other members gave for rejecting this node. Reset to null once a leader contacts
+   * this node.
+   */
   #exclusion: ExclusionReason | null = null;
   #starting: Promise<void> | null = null;
-  /** The promise that `stop` awaits while in-flight requests drain. Null until `stop` is called. Once it is set, the node accepts no new requests. */
+  /**
+   * The promise that `stop` awaits while in-flight requests drain. Null until `stop` is called.
+   * Once it is set, the node accepts no new requests.
+   */
   #draining: Promise<void> | null = null;
   /** Whether the node was stopped by its user or by a failure. */
   #stopped = false;
@@ -82,7 +88,8 @@ export class LocalMember {
     const { clock, disk, network } = ports;
     this.#diskWatchdog = new DiskWatchdog(clock, disk, (message, code) => events.onNotice(message, code, 1));
     const stopError = () => (this.#stopped ? stoppedError(this.#failure, true) : null);
-    // Retry outside the disk watchdog, so that waiting for a free file descriptor is not reported as a hung disk.
+    // Retry outside the disk watchdog, so that waiting for a free file descriptor is not reported
+    // as a hung disk.
     const retryingDisk = withDescriptorRetry(clock, this.#diskWatchdog.disk, events.onNotice, stopError);
     this.#ports = { ...ports, disk: retryingDisk, network: this.#metrics.instrumentNetwork(network) };
     const { tls } = settings;
@@ -134,7 +141,8 @@ export class LocalMember {
       if (difference !== null) {
         this.#events.onNotice(difference, 'peers-mismatch', 1);
       }
-      // Issue a read now, so that the node stops if the application's database is ahead of the cluster, even if the application never reads.
+      // Issue a read now, so that the node stops if the application's database is ahead of the
+      // cluster, even if the application never reads.
       if (!positionCheck.hasPassed) {
         void readWithRetries(clock, () => this.read(this.#settings.requestTimeoutMs));
       }
@@ -150,7 +158,10 @@ export class LocalMember {
     return mustWait ? this.#submitAfterCheck(positionCheck, request, options) : this.#requests.submit(request, options);
   }
 
-  /** Submits a request once the application's database is known not to be ahead of the cluster. If it were, it would silently skip the message. */
+  /**
+   * Submits a request once the application's database is known not to be ahead of the cluster. If
+   * it were, it would silently skip the message.
+   */
   async #submitAfterCheck(
     positionCheck: StoredPositionCheck,
     request: Request,
@@ -183,7 +194,8 @@ export class LocalMember {
     this.#driverForRequest();
     const condition = leaderCondition(to);
     const request = { type: 'transfer-leadership', to } as const;
-    // Do not retry: that would start another leadership transfer, and each one blocks writes for up to an election timeout.
+    // Do not retry: that would start another leadership transfer, and each one blocks writes for up
+    // to an election timeout.
     const submit = () => this.#requests.submitChange(condition, request, { timeoutMs, isIdempotent: false });
     await this.#requests.submitAndAwait(condition, timeoutMs, submit);
   }
@@ -235,8 +247,9 @@ export class LocalMember {
     if (driver !== null) {
       await toPromise<void>(this.#ports.clock, (done) => driver.stop(done));
     }
-    // There is no driver to stop yet, so wait for any `start` call in progress. That call sees that the node was stopped and unlocks the directory.
-    // Its error goes to its own caller, so ignore it here.
+    // There is no driver to stop yet, so wait for any `start` call in progress. That call sees that
+    // the node was stopped and unlocks the directory. Its error goes to its own caller, so ignore
+    // it here.
     else {
       await this.#starting?.catch(() => {});
     }
@@ -248,11 +261,15 @@ export class LocalMember {
     await this.stepDown();
   }
 
-  /** If this node is the leader, transfers leadership to the most up-to-date follower. Resolves when the transfer has succeeded or failed. */
+  /**
+   * If this node is the leader, transfers leadership to the most up-to-date follower. Resolves when
+   * the transfer has succeeded or failed.
+   */
   async stepDown(): Promise<void> {
     const driver = this.#driver;
     const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
-    // A node that has not started, or has stopped because of a failure, has no leadership to transfer.
+    // A node that has not started, or has stopped because of a failure, has no leadership to
+    // transfer.
     if ((driver?.state ?? null) === null || driver === null || this.#stopped) {
       return;
     }
@@ -263,11 +280,15 @@ export class LocalMember {
     const request = { type: 'transfer-leadership', to } as const;
     const submit = () =>
       toPromise<LogPosition>(this.#ports.clock, (done) => driver.request(request, maxElectionMs, done));
-    // A failed transfer can be ignored, because the other nodes will elect a leader after an election timeout.
+    // A failed transfer can be ignored, because the other nodes will elect a leader after an
+    // election timeout.
     await this.#requests.submitAndAwait(leaderCondition(to), maxElectionMs, submit).catch(() => {});
   }
 
-  /** Marks the node as stopped and fails its pending requests. `failure` is the cause, or null if the user requested the stop. */
+  /**
+   * Marks the node as stopped and fails its pending requests. `failure` is the cause, or null if
+   * the user requested the stop.
+   */
   #markStopped(failure: ChaosError | null): void {
     if (!this.#stopped) {
       this.#failure = failure;
@@ -282,7 +303,9 @@ export class LocalMember {
     this.#runningDriver();
   }
 
-  /** Returns the driver for a new request. Throws `stopped` if the node no longer accepts requests. */
+  /**
+   * Returns the driver for a new request. Throws `stopped` if the node no longer accepts requests.
+   */
   #driverForRequest(): RaftDriver {
     if (this.#draining !== null) {
       throw new RaftError('stopped', 'the node is shutting down', true);
@@ -313,7 +336,8 @@ export class LocalMember {
       onNotice: (message, code, count) => {
         if (code === 'removed' || code === 'stale-directory') {
           this.#exclusion = code;
-          // The other members reject this node, so fail its pending requests now rather than wait for a leader that will never respond.
+          // The other members reject this node, so fail its pending requests now rather than wait
+          // for a leader that will never respond.
           this.#requests.retryNow();
         }
         this.#events.onNotice(message, code, count);

@@ -16,14 +16,18 @@ import { defaultSizes, FileStorage } from './storage/file-storage.ts';
 import { newId } from './storage/identity.ts';
 import { PeerTransport } from './transport/peer-transport.ts';
 
-/** The default memory limit, in bytes, for pending requests, retained log entries and uncommitted entries. */
+/**
+ * The default memory limit, in bytes, for pending requests, retained log entries and uncommitted
+ * entries.
+ */
 export const defaultMemoryLimitBytes = 64 * 1024 * 1024;
 
 /**
  * A node's limits. Tests lower them so that a light load can reach them.
  *
- * `maxSessions` must be the same on all nodes and must never change. It decides when a session is evicted, and an evicted session's messages are not
- * delivered. Nodes with different values would therefore deliver different messages.
+ * `maxSessions` must be the same on all nodes and must never change. It decides when a session is
+ * evicted, and an evicted session's messages are not delivered. Nodes with different values would
+ * therefore deliver different messages.
  */
 export interface NodeLimits
   extends Pick<
@@ -41,8 +45,8 @@ export interface NodeLimits
 
 const defaultLimits: NodeLimits = {
   maxEntriesPerMessage: 512,
-  // `maxInflightMessages` messages of this size must fit in a peer's send queue at the same time. The queue holds `maxQueuedBytes` and drops
-  // anything beyond that.
+  // `maxInflightMessages` messages of this size must fit in a peer's send queue at the same time.
+  // The queue holds `maxQueuedBytes` and drops anything beyond that.
   maxBytesPerMessage: 256 * 1024,
   maxInflightMessages: 16,
   maxUncommittedBytes: 2 * defaultMemoryLimitBytes,
@@ -51,20 +55,27 @@ const defaultLimits: NodeLimits = {
   segmentBytes: defaultSizes.segmentBytes,
 };
 
-/** A node's clock, disk and network. Simulations replace them, and tests also use this object to observe the protocol or plant bugs in it. */
+/**
+ * A node's clock, disk and network. Simulations replace them, and tests also use this object to
+ * observe the protocol or plant bugs in it.
+ */
 export interface RaftPorts {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly network: Network;
   /** Overrides the random number generator derived from the configuration's `seed`. */
   readonly random?: Random;
-  /** Creates an observer for all steps and messages. Called once. `boot` is the node's boot number, starting at 1. */
+  /**
+   * Creates an observer for all steps and messages. Called once. `boot` is the node's boot number,
+   * starting at 1.
+   */
   readonly trace?: (boot: number) => DriverTrace;
   /**
-   * Observes the user's broadcasts and reads on this node. Called when each one starts, with the message for a broadcast or null for a read.
+   * Observes the user's broadcasts and reads on this node. Called when each one starts, with the
+   * message for a broadcast or null for a read.
    *
-   * It returns a callback, which is called when that request completes. The callback receives the outcome and the position of the last message
-   * applied on this node.
+   * It returns a callback, which is called when that request completes. The callback receives the
+   * outcome and the position of the last message applied on this node.
    */
   readonly onRequest?: (message: BroadcastInfo | null) => (result: RequestResult, applied: number) => void;
   /** Overrides the protocol's step function. Tests use this to plant a bug. */
@@ -83,7 +94,10 @@ export type RequestResult =
   | { readonly ok: true; readonly position: number }
   | { readonly ok: false; readonly definite: boolean };
 
-/** Locks the node's directory and wires the storage and transport to a driver. Stopping the driver unlocks the directory. */
+/**
+ * Locks the node's directory and wires the storage and transport to a driver. Stopping the driver
+ * unlocks the directory.
+ */
 export async function assembleMember(
   config: ResolvedRaftConfig,
   directory: string,
@@ -97,7 +111,8 @@ export async function assembleMember(
   const { segmentBytes, ...limits } = { ...defaultLimits, ...ports.limits };
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
   const storage = new FileStorage(clock, disk, directory, { segmentBytes, snapshotChunkBytes });
-  // Mix the time into the random source for the directory ID, so the ID is unique even if every start uses the same seed.
+  // Mix the time into the random source for the directory ID, so the ID is unique even if every
+  // start uses the same seed.
   const directoryRandom = random.fork(`directory of ${id} made at ${clock.wallMs()} ${clock.nowNs()}`);
   const bootInfo = await toPromise<BootInfo>(clock, (done) =>
     storage.claim({ id, clusterId }, configuredMembers(config), directoryRandom, done),
@@ -127,7 +142,8 @@ export async function assembleMember(
       timing,
       snapshotEvery: compaction?.snapshotEvery ?? null,
       snapshotBytes: compaction?.snapshotBytes ?? defaultMemoryLimitBytes,
-      // One snapshot chunk is sent per round trip, so chunks must be able to grow. Otherwise a snapshot could be outdated before it has arrived.
+      // One snapshot chunk is sent per round trip, so chunks must be able to grow. Otherwise a
+      // snapshot could be outdated before it has arrived.
       maxChunkBytes: Math.min(64 * limits.chunkBytes, Math.max(limits.chunkBytes, 8 * defaultLimits.chunkBytes)),
     },
     {
@@ -143,14 +159,18 @@ export async function assembleMember(
   return { driver, boot, initialMembers, transport };
 }
 
-/** Returns the initial members listed in `peers`, or an empty list if this node is joining an existing cluster. */
+/**
+ * Returns the initial members listed in `peers`, or an empty list if this node is joining an
+ * existing cluster.
+ */
 export function configuredMembers({ join, addresses }: Pick<ResolvedRaftConfig, 'join' | 'addresses'>): Configuration {
   return join ? [] : toVoters(addresses);
 }
 
 /**
- * Returns the settings that `Raft` uses by default, to pass to `recover`. `voters` names the founding members. It must be the same on all of them and
- * at every start, and empty on a node that joins later. The settings assume the timeouts of `defaultTiming`.
+ * Returns the settings that `Raft` uses by default, to pass to `recover`. `voters` names the
+ * founding members. It must be the same on all of them and at every start, and empty on a node that
+ * joins later. The settings assume the timeouts of `defaultTiming`.
  */
 export function defaultProtocolConfig(self: NodeId, voters: readonly NodeId[]): ProtocolConfig {
   const { segmentBytes: _, ...limits } = defaultLimits;
@@ -178,14 +198,16 @@ function protocolConfig(
     checkQuorum: true,
     minElectionTimeoutMs,
     leaseMs: leaseClockDrift === null ? null : minElectionTimeoutMs * (1 - leaseClockDrift),
-    // The limits must come last in this object. Otherwise V8 gives each node's object its own hidden class, and the protocol runs at half speed.
+    // The limits must come last in this object. Otherwise V8 gives each node's object its own
+    // hidden class, and the protocol runs at half speed.
     ...limits,
   };
 }
 
 /**
- * Returns the stored members, with each address replaced by the one in `configured` (the `peers` option), if any. No member is added or removed, so editing
- * `peers` cannot change which nodes form a majority.
+ * Returns the stored members, with each address replaced by the one in `configured` (the `peers`
+ * option), if any. No member is added or removed, so editing `peers` cannot change which nodes form
+ * a majority.
  */
 function withConfiguredAddresses(members: Configuration, configured: Configuration): Configuration {
   return members.map(({ id, address, role }) => ({
@@ -203,10 +225,12 @@ export function toVoters(addresses: Readonly<Record<NodeId, string>>): Configura
 }
 
 /**
- * Returns a notice for the operator if the `peers` option matches neither the initial members nor the current ones, and null otherwise.
+ * Returns a notice for the operator if the `peers` option matches neither the initial members nor
+ * the current ones, and null otherwise.
  *
  * - `configured`: the members listed in `peers`, or none if `join` is set.
- * - `initialMembers`: the members stored at this node's first start, or none if it joined an existing cluster.
+ * - `initialMembers`: the members stored at this node's first start, or none if it joined an
+ *   existing cluster.
  * - `current`: the current members.
  */
 export function describePeersMismatch(

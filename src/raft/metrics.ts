@@ -5,8 +5,9 @@ import type { SnapshotStats } from './driver/snapshot-store.ts';
 import { leaderOf, type State } from './protocol/state.ts';
 
 /**
- * A node's metrics. Their names are stable across versions. Counters have the suffix `Total` and start at 0 for each `Raft` instance. An index counts
- * all log entries, whereas a position counts only messages.
+ * A node's metrics. Their names are stable across versions. Counters have the suffix `Total` and
+ * start at 0 for each `Raft` instance. An index counts all log entries, whereas a position counts
+ * only messages.
  */
 export interface RaftMetrics {
   /** 1 while the node is running, otherwise 0. */
@@ -36,7 +37,10 @@ export interface RaftMetrics {
   readonly pendingBytes: number;
   /** The number of snapshots taken by this node. */
   readonly snapshotsTotal: number;
-  /** How long the last snapshot took. If there is no state machine, this includes the time spent waiting for `trim`. */
+  /**
+   * How long the last snapshot took. If there is no state machine, this includes the time spent
+   * waiting for `trim`.
+   */
   readonly snapshotSeconds: number;
   /** The number of completed writes and syncs. */
   readonly diskWritesTotal: number;

@@ -3,15 +3,16 @@ import { type Clock, nowMs } from '../base/ports/clock.ts';
 /** The kind of notice. Codes are stable across versions, so alerts can rely on them. */
 export type NoticeCode =
   /**
-   * A connecting node was rejected because it is not a member (`unknown-node`), belongs to a different cluster (`cluster-mismatch`), or was trying to
-   * reach a different node (`wrong-node`).
+   * A connecting node was rejected because it is not a member (`unknown-node`), belongs to a
+   * different cluster (`cluster-mismatch`), or was trying to reach a different node (`wrong-node`).
    */
   | 'unknown-node'
   | 'cluster-mismatch'
   | 'wrong-node'
   /**
-   * A connection was closed because the other side did not identify itself (`handshake-timeout`) or sent invalid data (`bad-connection`), or because there
-   * were too many connections (`too-many-connections`).
+   * A connection was closed because the other side did not identify itself (`handshake-timeout`) or
+   * sent invalid data (`bad-connection`), or because there were too many connections
+   * (`too-many-connections`).
    */
   | 'handshake-timeout'
   | 'bad-connection'
@@ -22,22 +23,28 @@ export type NoticeCode =
   | 'former-member'
   /** A member is using a different directory than before, so it may have lost its data. */
   | 'directory-mismatch'
-  /** This node's directory is a copy or an old backup. It has no record of a later start of this node, which another member remembers. */
+  /**
+   * This node's directory is a copy or an old backup. It has no record of a later start of this
+   * node, which another member remembers.
+   */
   | 'stale-directory'
   /** A delayed connection arrived from a peer's previous process, which has since exited. */
   | 'stale-incarnation'
   /** A certificate was rejected or belongs to a different node. */
   | 'untrusted'
   /**
-   * This node's certificate expires soon (`expiring-certificate`) or has expired (`expired-certificate`), or its replacement is unusable
-   * (`bad-certificate`).
+   * This node's certificate expires soon (`expiring-certificate`) or has expired
+   * (`expired-certificate`), or its replacement is unusable (`bad-certificate`).
    */
   | 'expiring-certificate'
   | 'expired-certificate'
   | 'bad-certificate'
   /** Another node rejected this one for a reason that has no dedicated code. */
   | 'refused'
-  /** A member has been disconnected for 5 seconds, or its address is invalid. A `reachable` notice follows when it reconnects. */
+  /**
+   * A member has been disconnected for 5 seconds, or its address is invalid. A `reachable` notice
+   * follows when it reconnects.
+   */
   | 'unreachable'
   | 'reachable'
   /** For 5 seconds, this node has had more data for a member than the connection carries. */
@@ -46,10 +53,16 @@ export type NoticeCode =
   | 'bad-message'
   /** A new member's directory ID cannot be persisted. */
   | 'disk-error'
-  /** A disk call has been in progress for more than 5 seconds. A `slow-disk` notice follows when it completes. */
+  /**
+   * A disk call has been in progress for more than 5 seconds. A `slow-disk` notice follows when it
+   * completes.
+   */
   | 'hanging-disk'
   | 'slow-disk'
-  /** A file cannot be opened (`EMFILE`, `ENFILE`), and the node keeps retrying. A `file-descriptors-free` notice follows when it succeeds. */
+  /**
+   * A file cannot be opened (`EMFILE`, `ENFILE`), and the node keeps retrying. A
+   * `file-descriptors-free` notice follows when it succeeds.
+   */
   | 'no-file-descriptors'
   | 'file-descriptors-free'
   /** An incomplete record, not known to have been synced, was dropped from the log at startup. */
@@ -58,7 +71,8 @@ export type NoticeCode =
   | 'peers-mismatch';
 
 /**
- * The reason this node rejects an incoming connection. `description` follows "rejected connection:" in the notice, and is sent to the other node.
+ * The reason this node rejects an incoming connection. `description` follows "rejected connection:"
+ * in the notice, and is sent to the other node.
  */
 export interface ConnectionRejection {
   readonly code: NoticeCode;
@@ -71,14 +85,16 @@ export type NoticeListener = (message: string, code: NoticeCode, count: number) 
 /** The number of recent notices that this node remembers in order to suppress duplicates. */
 const maxNotices = 64;
 /**
- * The rate-limiting window, in milliseconds, for notices that anyone who can connect to this node can trigger. After one is reported, further notices
- * with the same code are suppressed until the window ends. The next report includes their count.
+ * The rate-limiting window, in milliseconds, for notices that anyone who can connect to this node
+ * can trigger. After one is reported, further notices with the same code are suppressed until the
+ * window ends. The next report includes their count.
  */
 const rateLimitWindowMs = 60_000;
 
 /**
- * The codes of notices that anyone who can connect to this node can trigger. Suppressing identical notices is not enough for these, because the
- * sender can vary the text, for example by using a new name each time. They are rate-limited by code instead.
+ * The codes of notices that anyone who can connect to this node can trigger. Suppressing identical
+ * notices is not enough for these, because the sender can vary the text, for example by using a new
+ * name each time. They are rate-limited by code instead.
  */
 const rateLimitedCodes: readonly NoticeCode[] = [
   'unknown-node',
@@ -90,12 +106,18 @@ const rateLimitedCodes: readonly NoticeCode[] = [
   'bad-message',
 ];
 
-/** Suppresses duplicate notices, so a node that retries every few milliseconds is reported only once. */
+/**
+ * Suppresses duplicate notices, so a node that retries every few milliseconds is reported only
+ * once.
+ */
 export class NoticeFilter {
   readonly #clock: Clock;
   readonly #listener: NoticeListener;
   readonly #reported = new Set<string>();
-  /** For each notice code that outsiders can trigger, the time of the last report and the number of events since then. */
+  /**
+   * For each notice code that outsiders can trigger, the time of the last report and the number of
+   * events since then.
+   */
   readonly #rateLimits = new Map<NoticeCode, { sinceMs: number; count: number }>();
 
   constructor(clock: Clock, listener: NoticeListener) {

@@ -36,8 +36,9 @@ import type { RaftStatus } from './status.ts';
 import { aheadOfLogError, readWithRetries } from './stored-position-check.ts';
 
 /**
- * One node of a replicated log. Messages broadcast on any node are delivered on all nodes in the same order. The cluster is available as long as a
- * majority of its voters are up and connected. Acknowledged messages survive crashes and power failures.
+ * One node of a replicated log. Messages broadcast on any node are delivered on all nodes in the
+ * same order. The cluster is available as long as a majority of its voters are up and connected.
+ * Acknowledged messages survive crashes and power failures.
  */
 export class Raft<Result = unknown> {
   readonly #settings: ResolvedRaftConfig;
@@ -69,8 +70,9 @@ export class Raft<Result = unknown> {
       ...callbacks,
       onLeaderChange: (change) => {
         callbacks.onLeaderChange(change);
-        // A leader change may abort the `whileLeading` signal, which runs the user's abort listeners. User code must not run inside a protocol step,
-        // so defer this to a microtask. The signal is still aborted before any request fails because of the leader change.
+        // A leader change may abort the `whileLeading` signal, which runs the user's abort
+        // listeners. User code must not run inside a protocol step, so defer this to a microtask.
+        // The signal is still aborted before any request fails because of the leader change.
         void this.#clock.promise<null>((resolve) => resolve(null)).then(() => this.#leaderTasks.onLeaderChange(change));
       },
       onCompacted: (index) => this.#application.deliveries.dropUpTo(index),
@@ -85,7 +87,10 @@ export class Raft<Result = unknown> {
     this.#member = new LocalMember(this.#settings, environment, this.#application, events);
   }
 
-  /** Reads the directory and joins the cluster, without waiting for a quorum. Rejects with a ChaosError if the node cannot start. */
+  /**
+   * Reads the directory and joins the cluster, without waiting for a quorum. Rejects with a
+   * ChaosError if the node cannot start.
+   */
   async start(): Promise<void> {
     await this.#member.start(() => {
       const stored = this.#application.loadStoredPosition();
@@ -108,13 +113,15 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Broadcasts a message to all members. Resolves to its position once a majority has stored it durably. Waits for a leader if there is none.
+   * Broadcasts a message to all members. Resolves to its position once a majority has stored it
+   * durably. Waits for a leader if there is none.
    *
-   * Rejects with a `RaftError`. If the error is not `definite`, the message may still be delivered, so broadcasting it again may deliver it twice.
-   * Use `openSession` to avoid duplicates.
+   * Rejects with a `RaftError`. If the error is not `definite`, the message may still be delivered,
+   * so broadcasting it again may deliver it twice. Use `openSession` to avoid duplicates.
    *
-   * `stamp` is for servers whose own clients hold sessions and number their messages. A message with a given session and sequence number is delivered
-   * only once, even if the client sends it several times or to several nodes.
+   * `stamp` is for servers whose own clients hold sessions and number their messages. A message
+   * with a given session and sequence number is delivered only once, even if the client sends it
+   * several times or to several nodes.
    */
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp: SessionStamp | null = null): Promise<number> {
     const copy = copyPayload(payload);
@@ -127,11 +134,12 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Like `broadcast`, but also waits until this node has applied the message. Resolves to the position and the value returned by the state machine's
-   * `apply`.
+   * Like `broadcast`, but also waits until this node has applied the message. Resolves to the
+   * position and the value returned by the state machine's `apply`.
    *
-   * Rejects with `result-unknown` if the message is committed but this node does not know its result. This happens if the message was not applied in
-   * time, was replaced by a snapshot, or has the same `stamp` as a message that was already applied. The error includes the `position`.
+   * Rejects with `result-unknown` if the message is committed but this node does not know its
+   * result. This happens if the message was not applied in time, was replaced by a snapshot, or has
+   * the same `stamp` as a message that was already applied. The error includes the `position`.
    */
   async apply(
     payload: Uint8Array,
@@ -150,8 +158,8 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Resolves once this node has applied the message at `position` or restored a snapshot that covers it. Rejects with `timeout`, or with `stopped` if
-   * the node stops first.
+   * Resolves once this node has applied the message at `position` or restored a snapshot that
+   * covers it. Rejects with `timeout`, or with `stopped` if the node stops first.
    */
   async applied(position: number, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     checkPosition('position', position);
@@ -160,9 +168,13 @@ export class Raft<Result = unknown> {
     await this.#application.waitUntilApplied(position, timeoutMs);
   }
 
-  /** Opens a session. Its messages are delivered exactly once, even though they are resent after a timeout. */
+  /**
+   * Opens a session. Its messages are delivered exactly once, even though they are resent after a
+   * timeout.
+   */
   async openSession(timeoutMs?: number): Promise<Session<Result>> {
-    // This request is safe to retry. At worst, a retry opens an extra session. Nobody uses that session, so it is evicted before the active ones.
+    // This request is safe to retry. At worst, a retry opens an extra session. Nobody uses that
+    // session, so it is evicted before the active ones.
     const { index } = await this.#request({ type: 'open-session' }, timeoutMs, { isIdempotent: true });
     return new Session(index, {
       clock: this.#clock,
@@ -176,10 +188,12 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Iterates over the delivered messages starting at position `from`, waiting for new ones as needed. Any number of iterators may be active at once.
+   * Iterates over the delivered messages starting at position `from`, waiting for new ones as
+   * needed. Any number of iterators may be active at once.
    *
-   * Throws `compacted` if a snapshot has replaced the next message, `stopped` when the node stops, and the abort reason if `signal` is aborted.
-   * Calling `return` (or using `break` in `for await`) ends the iteration immediately, even while it is waiting.
+   * Throws `compacted` if a snapshot has replaced the next message, `stopped` when the node stops,
+   * and the abort reason if `signal` is aborted. Calling `return` (or using `break` in `for await`)
+   * ends the iteration immediately, even while it is waiting.
    */
   deliveries(from = 1, options: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<DeliveredMessage> {
     checkPosition('from', from);
@@ -200,9 +214,10 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Tells this node that the application has durably stored the messages up to `position` in its own database and no longer needs them. Use this on
-   * nodes without a `stateMachine`. The node deletes that part of its log at the next `compaction`. Other nodes keep their copies until `trim` is
-   * called on them.
+   * Tells this node that the application has durably stored the messages up to `position` in its
+   * own database and no longer needs them. Use this on nodes without a `stateMachine`. The node
+   * deletes that part of its log at the next `compaction`. Other nodes keep their copies until
+   * `trim` is called on them.
    */
   trim(position: number): void {
     checkPosition('position', position);
@@ -210,8 +225,9 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Prepares for a linearizable read. Resolves once this node has delivered every message that was committed on any node when `read` was called. You
-   * can then safely read the local state. The result is the position of the last delivered message.
+   * Prepares for a linearizable read. Resolves once this node has delivered every message that was
+   * committed on any node when `read` was called. You can then safely read the local state. The
+   * result is the position of the last delivered message.
    */
   async read(timeoutMs: number = this.#settings.requestTimeoutMs): Promise<number> {
     checkTimeout('timeoutMs', timeoutMs);
@@ -219,12 +235,13 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Runs `work` on whichever node is the leader. Use it for jobs that should run on one node at a time, such as a scheduler, and call it on every
-   * node. `work` is called each time this node becomes leader, once it has applied everything committed by earlier leaders. It should finish soon
-   * after its signal is aborted, and is not called again until it does.
+   * Runs `work` on whichever node is the leader. Use it for jobs that should run on one node at a
+   * time, such as a scheduler, and call it on every node. `work` is called each time this node
+   * becomes leader, once it has applied everything committed by earlier leaders. It should finish
+   * soon after its signal is aborted, and is not called again until it does.
    *
-   * Resolves when the node stops. Rejects if `work` throws while this node is the leader. If the rejection is unhandled, the process exits and
-   * another node takes over.
+   * Resolves when the node stops. Rejects if `work` throws while this node is the leader. If the
+   * rejection is unhandled, the process exits and another node takes over.
    */
   async whileLeading(work: (leadership: Leadership<Result>) => Promise<void>): Promise<void> {
     await this.#leaderTasks.run(
@@ -242,11 +259,13 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Writes a backup to an empty or nonexistent directory while the cluster keeps running. The backup contains only committed messages, including
-   * every message acknowledged before this call. Use `recoverCluster` to start a new cluster from it.
+   * Writes a backup to an empty or nonexistent directory while the cluster keeps running. The
+   * backup contains only committed messages, including every message acknowledged before this call.
+   * Use `recoverCluster` to start a new cluster from it.
    *
-   * Rejects with the same errors as `read`, with `wrong-directory` if `path` is not empty or is inside the node's directory, or with a system error
-   * code such as `ENOSPC` if the backup cannot be written.
+   * Rejects with the same errors as `read`, with `wrong-directory` if `path` is not empty or is
+   * inside the node's directory, or with a system error code such as `ENOSPC` if the backup cannot
+   * be written.
    */
   async backup(path: string, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<Recovery> {
     checkPath(path, 'Pass the path of the backup directory.');
@@ -259,7 +278,10 @@ export class Raft<Result = unknown> {
     return { ...this.#member.status(), position: this.#application.position };
   }
 
-  /** Returns metrics for Prometheus, OpenTelemetry and similar tools (see docs/raft/library.md). Available even when the node is not running. */
+  /**
+   * Returns metrics for Prometheus, OpenTelemetry and similar tools (see docs/raft/library.md).
+   * Available even when the node is not running.
+   */
   metrics(): RaftMetrics {
     const { requests, bytes } = this.#limiter;
     const { position } = this.#application;
@@ -267,10 +289,11 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Transfers leadership to another voter. Resolves once this node sees the new leader. May be called on any node.
+   * Transfers leadership to another voter. Resolves once this node sees the new leader. May be
+   * called on any node.
    *
-   * Rejects with `not-a-voter` or `timeout`, or with `transfer-failed` if the voter did not take over within an election timeout. The voter may still
-   * take over later.
+   * Rejects with `not-a-voter` or `timeout`, or with `transfer-failed` if the voter did not take
+   * over within an election timeout. The voter may still take over later.
    */
   async transferLeadership(to: NodeId, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     checkName('to', to);
@@ -279,12 +302,14 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Replaces the cluster's membership. `voters` elect leaders and commit messages; `learners` only receive the log. Start any new nodes with `join`
-   * before calling this. Resolves once the new membership has fully taken over. Afterward, stop the removed nodes, because they do not stop on their
-   * own.
+   * Replaces the cluster's membership. `voters` elect leaders and commit messages; `learners` only
+   * receive the log. Start any new nodes with `join` before calling this. Resolves once the new
+   * membership has fully taken over. Afterward, stop the removed nodes, because they do not stop on
+   * their own.
    *
-   * After an error that is not `definite`, the change may have happened or may still happen. Check `status` for the current members. It is safe to
-   * request the same change again; it has no effect if it is already complete.
+   * After an error that is not `definite`, the change may have happened or may still happen. Check
+   * `status` for the current members. It is safe to request the same change again; it has no effect
+   * if it is already complete.
    */
   async changeMembership(members: Membership, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     const { voters, learners = {} } = checkMembership(members);
@@ -301,17 +326,18 @@ export class Raft<Result = unknown> {
    * 4. If this node is the leader, transfers leadership to the most up-to-date follower.
    * 5. Shuts down. Unanswered requests reject with `stopped` but may still take effect.
    *
-   * Steps 1, 3 and 4 are each limited to the maximum election timeout. With `graceful: false`, only step 5 runs.
+   * Steps 1, 3 and 4 are each limited to the maximum election timeout. With `graceful: false`, only
+   * step 5 runs.
    *
-   * Rejects with `hanging-disk` if a disk call takes more than 5 seconds. In that case the node has stopped, but its directory stays locked until the
-   * call completes.
+   * Rejects with `hanging-disk` if a disk call takes more than 5 seconds. In that case the node has
+   * stopped, but its directory stays locked until the call completes.
    */
   async stop(options: StopOptions = {}): Promise<void> {
     const { graceful = true } = checkStopOptions(options);
     const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     const work = graceful ? this.#leaderTasks.finish(maxElectionMs) : null;
-    // Do not `await` unless `whileLeading` work is running. Even `await null` would yield, and a request made right after the call to `stop` would be
-    // accepted instead of rejected.
+    // Do not `await` unless `whileLeading` work is running. Even `await null` would yield, and a
+    // request made right after the call to `stop` would be accepted instead of rejected.
     if (work !== null) {
       await work;
     }
@@ -337,7 +363,10 @@ export class Raft<Result = unknown> {
     );
   }
 
-  /** Performs a broadcast, or a read if `message` is null. Reports its start and outcome to the `RaftPorts.onRequest` observer, if there is one. */
+  /**
+   * Performs a broadcast, or a read if `message` is null. Reports its start and outcome to the
+   * `RaftPorts.onRequest` observer, if there is one.
+   */
   async #observe(message: BroadcastInfo | null, submit: () => Promise<LogPosition>): Promise<LogPosition> {
     const onResult = this.#onRequest?.(message);
     if (onResult === undefined) {

@@ -6,7 +6,8 @@ import { tcpNetwork } from '../base/real/network.ts';
 import { tlsNetwork } from '../base/real/tls-network.ts';
 
 /**
- * Returns the I/O interfaces for a node on this machine: the real clock, disk and network. The result also includes:
+ * Returns the I/O interfaces for a node on this machine: the real clock, disk and network. The
+ * result also includes:
  * - `directory`: `path` as an absolute path.
  * - `tlsNetwork`: the TLS network, or null without TLS.
  * - `resolvePath`: a function that makes any other path absolute.

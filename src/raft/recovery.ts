@@ -21,8 +21,8 @@ import { SnapshotFiles } from './storage/snapshot-files.ts';
 import type { RecoveredState } from './storage/storage.ts';
 
 /**
- * The source and destination of a backup. A backup resembles a node's directory, but a node cannot start from it directly. Use `recoverCluster` to
- * start a new cluster from it.
+ * The source and destination of a backup. A backup resembles a node's directory, but a node cannot
+ * start from it directly. Use `recoverCluster` to start a new cluster from it.
  */
 export interface BackupConfig {
   /** The directory to back up. It is not modified, and its node may be running. */
@@ -47,8 +47,8 @@ export interface RecoveryConfig {
 /** Describes the contents of a backup or a recovered cluster. */
 export interface Recovery {
   /**
-   * The term and index of the last log entry. To choose which node to recover from, pick the one with the highest term, breaking ties by index. That
-   * node has the most acknowledged messages.
+   * The term and index of the last log entry. To choose which node to recover from, pick the one
+   * with the highest term, breaking ties by index. That node has the most acknowledged messages.
    */
   readonly lastTerm: number;
   readonly lastIndex: number;
@@ -67,16 +67,20 @@ export interface RecoveryDeps {
 
 /** The chunk size for copying snapshots, in bytes. */
 const chunkBytes = 1024 * 1024;
-/** The maximum number of attempts to copy a running node's files. The node may replace files while they are being read. */
+/**
+ * The maximum number of attempts to copy a running node's files. The node may replace files while
+ * they are being read.
+ */
 const maxAttempts = 10;
 const retryDelayMs = 100;
 
 /**
- * Copies a node's state to a new directory, even while the node is running. The copy reflects the node's disk, so it may lack the newest messages or
- * include messages that were never acknowledged. For an exact backup, use `Raft.backup`.
+ * Copies a node's state to a new directory, even while the node is running. The copy reflects the
+ * node's disk, so it may lack the newest messages or include messages that were never acknowledged.
+ * For an exact backup, use `Raft.backup`.
  *
- * Rejects with `wrong-directory` if `from` is not a node's directory or `path` is not empty or is inside `from`, and with `corrupt-log` or a similar
- * code if `from` is corrupt.
+ * Rejects with `wrong-directory` if `from` is not a node's directory or `path` is not empty or is
+ * inside `from`, and with `corrupt-log` or a similar code if `from` is corrupt.
  */
 export async function backUp(config: BackupConfig, ports: RecoveryDeps | null = null): Promise<Recovery> {
   checkKeys('the backup configuration', config, ['from', 'path']);
@@ -109,7 +113,10 @@ export async function backUpState(
   });
 }
 
-/** Calls `copy` to copy a running node's files, and retries if the node replaces a file in the meantime. */
+/**
+ * Calls `copy` to copy a running node's files, and retries if the node replaces a file in the
+ * meantime.
+ */
 async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promise<T>): Promise<T> {
   return await writeToEmptyDirectory(to, async () => {
     for (let attempt = 1; ; attempt++) {
@@ -131,16 +138,18 @@ async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promi
 }
 
 /**
- * Creates a new cluster from a backup or, if a majority of the old cluster is permanently lost, from one stopped node's directory. Afterward, start a
- * node on `path` with only itself in `peers`, and add more nodes with `changeMembership`. Nodes from the old cluster are rejected even if both
+ * Creates a new cluster from a backup or, if a majority of the old cluster is permanently lost,
+ * from one stopped node's directory. Afterward, start a node on `path` with only itself in `peers`,
+ * and add more nodes with `changeMembership`. Nodes from the old cluster are rejected even if both
  * clusters have the same name.
  *
- * Messages that the source node had not received are lost, even if they were acknowledged. All messages that it had received are delivered, even if
- * they were never acknowledged.
+ * Messages that the source node had not received are lost, even if they were acknowledged. All
+ * messages that it had received are delivered, even if they were never acknowledged.
  *
- * Rejects with `directory-in-use` if the node is still running, with `wrong-directory` if `path` is not empty or is inside `from`, with
- * `corrupt-backup` if a file of a backup is missing, truncated, changed or stray, and with `corrupt-log` or a similar code if a node's directory is
- * corrupt. In these cases nothing is written to `path`.
+ * Rejects with `directory-in-use` if the node is still running, with `wrong-directory` if `path` is
+ * not empty or is inside `from`, with `corrupt-backup` if a file of a backup is missing, truncated,
+ * changed or stray, and with `corrupt-log` or a similar code if a node's directory is corrupt. In
+ * these cases nothing is written to `path`.
  */
 export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps | null = null): Promise<Recovery> {
   checkKeys('the recovery configuration', config, ['from', 'path', 'self', 'address', 'clusterId']);
@@ -200,7 +209,10 @@ function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryDeps | 
 }
 
 type OwnerRecord = Pick<BootRecord, 'initialMembers'> & { readonly owner: DirectoryOwner };
-/** The metadata of the directory being copied: its owner, and its manifest if it is a backup rather than a node's directory. */
+/**
+ * The metadata of the directory being copied: its owner, and its manifest if it is a backup rather
+ * than a node's directory.
+ */
 type Source = OwnerRecord & { readonly manifest: Manifest | null };
 
 async function verifySource(from: Directory): Promise<Source> {
@@ -218,7 +230,10 @@ async function verifySource(from: Directory): Promise<Source> {
   });
 }
 
-/** Throws if the destination is inside the source directory. The copy would modify the source and be deleted along with it. */
+/**
+ * Throws if the destination is inside the source directory. The copy would modify the source and be
+ * deleted along with it.
+ */
 function checkOutside(to: Directory, source: string): void {
   if (!to.path.startsWith(`${source}/`)) {
     return;
@@ -228,10 +243,14 @@ function checkOutside(to: Directory, source: string): void {
   });
 }
 
-/** Creates the directory and runs `write` under its lock, so that two copies cannot mix. Throws unless the directory is empty. */
+/**
+ * Creates the directory and runs `write` under its lock, so that two copies cannot mix. Throws
+ * unless the directory is empty.
+ */
 async function writeToEmptyDirectory<T>(to: Directory, write: () => Promise<T>): Promise<T> {
   await to.mkdir();
-  // Check for emptiness twice: before locking, to leave no lock file in a rejected directory, and after, in case another copy finished meanwhile.
+  // Check for emptiness twice: before locking, to leave no lock file in a rejected directory, and
+  // after, in case another copy finished meanwhile.
   await checkEmpty(to);
   const unlock = await to.lock();
   try {
@@ -260,7 +279,9 @@ async function checkEmpty(directory: Directory): Promise<void> {
   );
 }
 
-/** Locks a directory. Skips the lock if the directory is read-only, because no node can be using it. */
+/**
+ * Locks a directory. Skips the lock if the directory is read-only, because no node can be using it.
+ */
 async function lockUnlessReadOnly(directory: Directory): Promise<() => Promise<void>> {
   try {
     return await directory.lock();
@@ -311,8 +332,8 @@ async function storeBackup(
 }
 
 /**
- * Writes a node's copied state to a new, locked directory, except for the boot record. A node cannot start there without that record, so an incomplete copy
- * is never used.
+ * Writes a node's copied state to a new, locked directory, except for the boot record. A node
+ * cannot start there without that record, so an incomplete copy is never used.
  */
 async function storeState(
   clock: Clock,
@@ -372,8 +393,9 @@ function summarizeState({ snapshot, entries }: CopiedState, initialMembers: Conf
 }
 
 /**
- * Rewrites a log entry for the new cluster. The log's first entry gets the new log ID. A configuration entry gets the new node as its only member,
- * because that node could not win an election if it needed the old members' votes. Other entries are unchanged.
+ * Rewrites a log entry for the new cluster. The log's first entry gets the new log ID. A
+ * configuration entry gets the new node as its only member, because that node could not win an
+ * election if it needed the old members' votes. Other entries are unchanged.
  */
 function rewriteEntry(entry: Entry, singleVoter: Configuration, logId: number): Entry {
   if (entry.kind === 'log-id') {

@@ -3,54 +3,82 @@ import { finalConfiguration, isJoint, latestConfiguration } from './protocol/con
 import type { Configuration, MemberRole, NodeId } from './protocol/messages.ts';
 import { leaderOf, type Progress, type Role, type State } from './protocol/state.ts';
 
-/** A node's status. If the node is partitioned from the others, its view of the cluster may be stale. */
+/**
+ * A node's status. If the node is partitioned from the others, its view of the cluster may be
+ * stale.
+ */
 export interface RaftStatus {
   readonly self: NodeId;
   /** Whether another member has told this node that it was removed. */
   readonly isRemoved: boolean;
   /** The number of times this node has started, including this time. */
   readonly boot: number;
-  /** The random ID of the cluster's log, which is the same on all members. Null until this node has committed an entry. */
+  /**
+   * The random ID of the cluster's log, which is the same on all members. Null until this node has
+   * committed an entry.
+   */
   readonly logId: number | null;
   readonly role: Role['name'];
   readonly term: number;
   /** The leader, as far as this node knows. */
   readonly leader: NodeId | null;
-  /** The index of the last log entry, committed or not. An index counts all entries, whereas a position counts only messages. */
+  /**
+   * The index of the last log entry, committed or not. An index counts all entries, whereas a
+   * position counts only messages.
+   */
   readonly lastIndex: number;
-  /** The index of the last durable entry. If it keeps lagging behind `lastIndex`, the disk is slow or hung. */
+  /**
+   * The index of the last durable entry. If it keeps lagging behind `lastIndex`, the disk is slow
+   * or hung.
+   */
   readonly durableIndex: number;
-  /** The oldest disk call in progress if it has been running for at least 5 seconds, otherwise null. */
+  /**
+   * The oldest disk call in progress if it has been running for at least 5 seconds, otherwise null.
+   */
   readonly stalledDiskCall: StalledDiskCall | null;
   /** The index of the last entry that this node knows to be committed. */
   readonly commitIndex: number;
-  /** The position of the last message that this node has applied. Positions count only messages, not other log entries. */
+  /**
+   * The position of the last message that this node has applied. Positions count only messages, not
+   * other log entries.
+   */
   readonly position: number;
   /** The last index covered by the stored snapshot, or 0 if there is no snapshot. */
   readonly snapshotIndex: number;
-  /** The members of the latest configuration in this node's log. A configuration takes effect even before it is committed. */
+  /**
+   * The members of the latest configuration in this node's log. A configuration takes effect even
+   * before it is committed.
+   */
   readonly members: Configuration;
   /**
-   * The `clientAddress` of each member, keyed by name. A member announces its address when it connects to this node, so members that have not
-   * connected or have no such address are missing. The leader connects to every member.
+   * The `clientAddress` of each member, keyed by name. A member announces its address when it
+   * connects to this node, so members that have not connected or have no such address are missing.
+   * The leader connects to every member.
    */
   readonly clientAddresses: Readonly<Record<NodeId, string>>;
-  /** Whether this node knows that the configuration in `members` is committed. If not, another leader may still overwrite it. */
+  /**
+   * Whether this node knows that the configuration in `members` is committed. If not, another
+   * leader may still overwrite it.
+   */
   readonly membersAreCommitted: boolean;
   /** The membership change in progress, or null if this node knows of none. */
   readonly change: ChangeStatus | null;
   /** The target of this node's leadership transfer, or null if no transfer is in progress. */
   readonly transferringTo: NodeId | null;
-  /** On the leader, the status of every other member, in `members` order. Null on all other nodes. */
+  /**
+   * On the leader, the status of every other member, in `members` order. Null on all other nodes.
+   */
   readonly followers: readonly FollowerStatus[] | null;
 }
 
 export interface ChangeStatus {
   /**
    * The stage of the membership change:
-   * - `catching-up`: the new voters are catching up on the log. Elections and commits need only a majority of the old voters.
+   * - `catching-up`: the new voters are catching up on the log. Elections and commits need only a
+   *   majority of the old voters.
    * - `joint`: elections and commits need separate majorities of the old and the new voters.
-   * - `settling`: a majority of the new voters is enough, but the final configuration is not committed yet.
+   * - `settling`: a majority of the new voters is enough, but the final configuration is not
+   *   committed yet.
    *
    * Only the leader that received the request reports `catching-up` and `settling`.
    */
@@ -62,15 +90,20 @@ export interface ChangeStatus {
 export interface FollowerStatus {
   readonly id: NodeId;
   readonly role: MemberRole;
-  /** Whether the follower has responded within roughly the last election timeout. A new leader initially reports true for every follower. */
+  /**
+   * Whether the follower has responded within roughly the last election timeout. A new leader
+   * initially reports true for every follower.
+   */
   readonly isActive: boolean;
-  /** The index of the last entry known to be durable on the follower, or 0 if nothing is known yet. */
+  /**
+   * The index of the last entry known to be durable on the follower, or 0 if nothing is known yet.
+   */
   readonly match: number;
   /** The number of entries in the leader's log after `match`. */
   readonly lag: number;
   /**
-   * The snapshot that the follower is receiving, or null if there is none. A snapshot is sent when the leader has already compacted the entries that
-   * the follower needs.
+   * The snapshot that the follower is receiving, or null if there is none. A snapshot is sent when
+   * the leader has already compacted the entries that the follower needs.
    */
   readonly snapshot: { readonly index: number; readonly receivedBytes: number } | null;
 }
@@ -102,7 +135,8 @@ export function statusOf(state: State, { clientAddressOf, ...context }: StatusCo
     change: changeStatus(state),
     transferringTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,
     followers: role.name === 'leader' ? followerStatuses(state, role.progress) : null,
-    // Keep this spread last. If the object literal began with it, V8 would create a new hidden class for every status object, which is slow.
+    // Keep this spread last. If the object literal began with it, V8 would create a new hidden
+    // class for every status object, which is slow.
     ...context,
   };
 }
@@ -131,7 +165,10 @@ function followerStatuses(state: State, progress: readonly Progress[]): Follower
   });
 }
 
-/** Chooses a successor for a leader that is stopping: the responsive voter with the highest match index. Returns null if no voter is responsive. */
+/**
+ * Chooses a successor for a leader that is stopping: the responsive voter with the highest match
+ * index. Returns null if no voter is responsive.
+ */
 export function pickTransferTarget(followers: readonly FollowerStatus[]): NodeId | null {
   let best: FollowerStatus | null = null;
   for (const follower of followers) {

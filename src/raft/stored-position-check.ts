@@ -9,14 +9,19 @@ import { Waiters } from './requests/waiters.ts';
 
 /**
  * Checks the application's stored position against the cluster before its database is used:
- * - The `logId` is compared as soon as this node knows the cluster's, which is before the first message is delivered.
- * - The position is confirmed once this node has committed that many messages, and refuted by a read that finds fewer. Messages up to it are skipped
- *   anyway, so deliveries need not wait for this.
+ * - The `logId` is compared as soon as this node knows the cluster's, which is before the first
+ *   message is delivered.
+ * - The position is confirmed once this node has committed that many messages, and refuted by a
+ *   read that finds fewer. Messages up to it are skipped anyway, so deliveries need not wait for
+ *   this.
  */
 export class StoredPositionCheck {
   readonly #stored: StoredPosition;
   readonly #waiters: Waiters;
-  /** The request ids of the reads issued before the database's position was verified against the cluster. */
+  /**
+   * The request ids of the reads issued before the database's position was verified against the
+   * cluster.
+   */
   readonly #reads = new Set<number>();
   #isLogChecked: boolean;
   #committedPosition = 0;
@@ -31,7 +36,10 @@ export class StoredPositionCheck {
     return this.#isLogChecked && this.#committedPosition >= this.#stored.position;
   }
 
-  /** Resolves, in call order, once the database's position is verified. Rejects if `read`, the linearizable read that verifies it, fails first. */
+  /**
+   * Resolves, in call order, once the database's position is verified. Rejects if `read`, the
+   * linearizable read that verifies it, fails first.
+   */
   waitUntilPassed(read: Promise<unknown>): Promise<unknown> {
     let failure: { readonly error: unknown } | null = null;
     read.catch((error: unknown) => {
@@ -46,7 +54,10 @@ export class StoredPositionCheck {
     });
   }
 
-  /** Call before the effects of each step are performed. Throws `cluster-mismatch` if the step shows that the database does not match. */
+  /**
+   * Call before the effects of each step are performed. Throws `cluster-mismatch` if the step shows
+   * that the database does not match.
+   */
   onStep(state: State, events: readonly Event[], effects: readonly Effect[], logId: number | null): void {
     const { logId: storedLogId, position } = this.#stored;
     if (storedLogId !== null && logId !== null && storedLogId !== logId) {
@@ -68,12 +79,16 @@ export class StoredPositionCheck {
       }
     }
     this.#committedPosition = state.applied.position;
-    // A log written before log IDs existed has none. Skip the ID check in that case, or the node would wait forever.
+    // A log written before log IDs existed has none. Skip the ID check in that case, or the node
+    // would wait forever.
     this.#isLogChecked ||= logId !== null || (leaderOf(state) !== null && state.commitIndex > 0);
     this.#waiters.check();
   }
 
-  /** Wraps the application to delay taking and restoring snapshots until its database has been checked against the cluster. */
+  /**
+   * Wraps the application to delay taking and restoring snapshots until its database has been
+   * checked against the cluster.
+   */
   guard(application: Application): Application {
     const { restoreFrom } = application;
     // Only a state machine with `restoreFrom` has a stored position.
@@ -82,7 +97,8 @@ export class StoredPositionCheck {
     }
     return {
       deliver: (deliveries, shouldYield) => application.deliver(deliveries, shouldYield),
-      // Until the node reaches the database's stored position, a snapshot would contain messages beyond its declared position.
+      // Until the node reaches the database's stored position, a snapshot would contain messages
+      // beyond its declared position.
       snapshot: () => (this.hasPassed ? application.snapshot() : null),
       restore: (data, position) => application.restore(data, position),
       restoreFrom: async (chunks, position) => {
@@ -97,8 +113,9 @@ export class StoredPositionCheck {
 }
 
 /**
- * Returns `cluster-mismatch` if `position` is ahead of the result of a linearizable read. With a database at 100 and the cluster at 90, the next 10
- * messages would silently never reach the database.
+ * Returns `cluster-mismatch` if `position` is ahead of the result of a linearizable read. With a
+ * database at 100 and the cluster at 90, the next 10 messages would silently never reach the
+ * database.
  */
 export function aheadOfLogError(position: number, read: LogPosition): RaftError | null {
   return read.position >= position
@@ -106,7 +123,10 @@ export function aheadOfLogError(position: number, read: LogPosition): RaftError 
     : databaseMismatchError(`it has ${position} messages, but the cluster has only ${read.position}`);
 }
 
-/** The delay after a failed read, in milliseconds. A read waits for a leader by itself, but fails at once on a removed node. */
+/**
+ * The delay after a failed read, in milliseconds. A read waits for a leader by itself, but fails at
+ * once on a removed node.
+ */
 const retryMs = 1000;
 
 /** Retries `read` until it succeeds. Resolves to null if the node stops first. */

@@ -1,6 +1,8 @@
 import { ownValue } from '../base/value-checks.ts';
 
-/** Plain-language explanations of the anomaly kinds, for readers unfamiliar with the terminology. */
+/**
+ * Plain-language explanations of the anomaly kinds, for readers unfamiliar with the terminology.
+ */
 const kindDescriptions: Readonly<Record<string, string>> = {
   'stale-read': 'a read returned a value that had already been overwritten',
   'thin-air-read': 'a read returned a value that was never written',
@@ -31,7 +33,10 @@ const edgeDescriptions: Readonly<Record<string, string>> = {
   process: 'the same process ran this transaction first',
 };
 
-/** Returns the explanation for an anomaly kind, or null if anomalies of that kind are self-explanatory. */
+/**
+ * Returns the explanation for an anomaly kind, or null if anomalies of that kind are
+ * self-explanatory.
+ */
 export function describeAnomalyKind(kind: string): string | null {
   const [, base = kind, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
   const description = ownValue(kindDescriptions, base);

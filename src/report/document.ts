@@ -12,8 +12,9 @@ export interface PageContent {
 }
 
 /**
- * Renders a self-contained HTML document. All text from a history is escaped. As a second line of defence, the content security policy allows only
- * the page's own script and styles, identified by their hashes.
+ * Renders a self-contained HTML document. All text from a history is escaped. As a second line of
+ * defence, the content security policy allows only the page's own script and styles, identified by
+ * their hashes.
  */
 export function renderDocument(page: PageContent): string {
   const { title, body, footer, style = '' } = page;

@@ -4,7 +4,10 @@ import type { FaultRecord, Validity } from '../checker/verdict.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 import type { DeliveriesValue } from '../history/operation.ts';
 
-/** Returns the verdict as a word. INVALID is in capitals so that a failure stands out even to readers who cannot tell the verdict colours apart. */
+/**
+ * Returns the verdict as a word. INVALID is in capitals so that a failure stands out even to
+ * readers who cannot tell the verdict colours apart.
+ */
 export function verdictLabel(valid: Validity): string {
   if (valid === 'unknown') {
     return 'unknown';
@@ -12,7 +15,10 @@ export function verdictLabel(valid: Validity): string {
   return valid ? 'valid' : 'INVALID';
 }
 
-/** Formats a time as seconds since the start of the run, such as `12.345 s`. Returns a dash if `ns` is undefined. */
+/**
+ * Formats a time as seconds since the start of the run, such as `12.345 s`. Returns a dash if `ns`
+ * is undefined.
+ */
 export function formatTime(ns: number | undefined): string {
   return ns === undefined ? '–' : `${(ns / 1e9).toFixed(3)} s`;
 }
@@ -26,7 +32,10 @@ export function formatTimestamp(iso: string): string {
   return iso.replace('T', ' ').replace(/(\.\d+)?Z$/, ' UTC');
 }
 
-/** Formats an arbitrary operation value for display in a table. Long lists of delivered messages are summarized. */
+/**
+ * Formats an arbitrary operation value for display in a table. Long lists of delivered messages are
+ * summarized.
+ */
 export function previewValue(value: unknown, maxLength = 240): string {
   if (value === undefined) {
     return '';

@@ -16,7 +16,10 @@ import { statisticsSection } from './sections/statistics-section.ts';
 import { overview } from './timeline/overview.ts';
 import { buildTimeline } from './timeline/timeline.ts';
 
-/** Renders the page that `raft-chaos check --report` writes for an imported history, meaning one that `raft-chaos run` did not record. */
+/**
+ * Renders the page that `raft-chaos check --report` writes for an imported history, meaning one
+ * that `raft-chaos run` did not record.
+ */
 export function renderHistoryReport(input: ImportedHistory): string {
   const { name, format, command, results, operations, warnings, shrunkFrom } = input;
   const pairs = clientOperations(operations);

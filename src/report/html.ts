@@ -1,6 +1,9 @@
 import { escapeControlLines } from '../base/escape.ts';
 
-/** Text that is already HTML. Only this module creates instances, which guarantees that all other text on a page is escaped. */
+/**
+ * Text that is already HTML. Only this module creates instances, which guarantees that all other
+ * text on a page is escaped.
+ */
 export class Html {
   readonly text: string;
 
@@ -9,7 +12,10 @@ export class Html {
   }
 }
 
-/** The values that can be inserted into a template. Strings are escaped, HTML is not, and `null` and `false` insert nothing. */
+/**
+ * The values that can be inserted into a template. Strings are escaped, HTML is not, and `null` and
+ * `false` insert nothing.
+ */
 export type Content = Html | string | number | null | false | readonly Content[];
 
 /** A template tag for HTML and SVG. All inserted strings are escaped. */
@@ -21,24 +27,33 @@ export function html(strings: TemplateStringsArray, ...parts: readonly Content[]
   return new Html(text);
 }
 
-/** Marks a string as HTML, CSS or JavaScript that needs no escaping. Never use this for data from a run. */
+/**
+ * Marks a string as HTML, CSS or JavaScript that needs no escaping. Never use this for data from a
+ * run.
+ */
 export function rawHtml(text: string): Html {
   return new Html(text);
 }
 
-/** Escapes text for HTML. Control characters and bidirectional formatting characters are made visible. */
+/**
+ * Escapes text for HTML. Control characters and bidirectional formatting characters are made
+ * visible.
+ */
 export function escapeHtml(text: string): string {
   return escapeControlLines(text).replace(/[&<>"']/g, (character) => escapes[character] ?? '');
 }
 
-/** Serializes a value as JSON for a `script` element. `<` is escaped so that the JSON cannot close the element. */
+/**
+ * Serializes a value as JSON for a `script` element. `<` is escaped so that the JSON cannot close
+ * the element.
+ */
 export function scriptJson(value: unknown, replacer?: (key: string, value: unknown) => unknown): Html {
   return new Html(JSON.stringify(value, replacer).replaceAll('<', '\\u003c'));
 }
 
 /**
- * Returns a relative link, which keeps working if the folder is moved. The `./` prefix prevents a path with a colon from being parsed as a URL
- * scheme.
+ * Returns a relative link, which keeps working if the folder is moved. The `./` prefix prevents a
+ * path with a colon from being parsed as a URL scheme.
  */
 export function linkTo(path: string): string {
   return `./${path.split('/').map(encodeURIComponent).join('/')}`;

@@ -26,10 +26,14 @@ export interface ImportedHistory extends AnalyzedHistory {
 /** A run as stored in its folder. */
 export interface RunData extends AnalyzedHistory {
   readonly test: TestRecord;
-  /** Set if `raft-chaos serve` shows a run that has no stored report yet. A silent run has stopped writing its files. */
+  /**
+   * Set if `raft-chaos serve` shows a run that has no stored report yet. A silent run has stopped
+   * writing its files.
+   */
   readonly live?: 'running' | 'silent';
   /**
-   * The system's observer, which interprets its nodes' traces. It comes from the user's system module, and is undefined if that module is not loaded.
+   * The system's observer, which interprets its nodes' traces. It comes from the user's system
+   * module, and is undefined if that module is not loaded.
    */
   readonly observer?: SystemObserver | undefined;
 }
@@ -46,14 +50,20 @@ export interface LogLine {
   readonly stream: string;
   /** The line's number in its file, from 1. */
   readonly line: number;
-  /** Seconds since the start of the run, negative while the cluster was starting. Null if the time was not recorded. */
+  /**
+   * Seconds since the start of the run, negative while the cluster was starting. Null if the time
+   * was not recorded.
+   */
   readonly time: number | null;
   /** The line of the user's code that printed it, as `file:line`. Empty if that is not known. */
   readonly source: string;
   readonly text: string;
 }
 
-/** The output of all nodes in time order. Lines without a time come last. `problems` says which files could not be read in full. */
+/**
+ * The output of all nodes in time order. Lines without a time come last. `problems` says which
+ * files could not be read in full.
+ */
 export interface NodeOutput {
   readonly lines: readonly LogLine[];
   readonly problems: readonly string[];
@@ -63,7 +73,10 @@ export interface NodeOutput {
 export interface ReportInput extends RunData {
   /** The traces, keyed by node. Nodes without a trace are omitted. */
   readonly traces: ReadonlyMap<string, NodeTrace>;
-  /** The events that led to the first anomaly of each of the first few findings, in the order of `results.findings`. */
+  /**
+   * The events that led to the first anomaly of each of the first few findings, in the order of
+   * `results.findings`.
+   */
   readonly explanations: readonly Explanation[];
   readonly output: NodeOutput;
   /** The steps that the diagram shows at other moments. */

@@ -15,14 +15,17 @@ export interface JunitCase {
   readonly group: string;
   readonly name: string;
   readonly valid: Validity;
-  /** Why the test failed or was inconclusive. `message` is a one-sentence summary, and `text` is the full explanation. */
+  /**
+   * Why the test failed or was inconclusive. `message` is a one-sentence summary, and `text` is the
+   * full explanation.
+   */
   readonly message: string;
   readonly text: string;
 }
 
 /**
- * Creates a JUnit document with one suite. An inconclusive case is reported as an error rather than skipped, because CI systems treat
- * skipped tests as passing.
+ * Creates a JUnit document with one suite. An inconclusive case is reported as an error rather than
+ * skipped, because CI systems treat skipped tests as passing.
  */
 export function junitDocument({ name, startedAt, seconds, properties, cases }: JunitSuite): string {
   const failures = cases.filter(({ valid }) => valid === false).length;
@@ -44,7 +47,10 @@ ${cases.map(testCase).join('\n')}
 `;
 }
 
-/** Escapes text for XML 1.0. Control characters are made visible. Lone surrogates are replaced, because XML does not allow them. */
+/**
+ * Escapes text for XML 1.0. Control characters are made visible. Lone surrogates are replaced,
+ * because XML does not allow them.
+ */
 export function escapeXml(text: string): string {
   const sanitized = escapeHtml(text).replace(/[\ufffe\uffff]|\p{Surrogate}/gu, '\ufffd');
   return sanitized.replace(/[\t\n\r]/g, (character) => `&#${character.charCodeAt(0)};`);

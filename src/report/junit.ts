@@ -6,7 +6,10 @@ import { findingFacts } from './finding-facts.ts';
 import type { RunData } from './input.ts';
 import { type JunitCase, junitDocument } from './junit-document.ts';
 
-/** The verdict as JUnit XML, with one test case for the run and one for each checker. A failed case describes its findings. */
+/**
+ * The verdict as JUnit XML, with one test case for the run and one for each checker. A failed case
+ * describes its findings.
+ */
 export function renderJunit(run: RunData, explanations: readonly Explanation[] = []): string {
   const { test, results } = run;
   const { seed, system, workload, backend, nodes, nemeses, bug } = test.options;

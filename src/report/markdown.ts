@@ -21,7 +21,10 @@ export function verdictHeading(valid: Validity, subject: string): string {
 
 const verdictIcons: Readonly<Record<string, string>> = { valid: '✅', INVALID: '❌', unknown: '⚠️' };
 
-/** Formats a command as a Markdown code block. The fence is longer than any run of backticks in the command. */
+/**
+ * Formats a command as a Markdown code block. The fence is longer than any run of backticks in the
+ * command.
+ */
 export function codeBlock(command: string): string {
   const maxBackticks = Math.max(0, ...[...command.matchAll(/`+/g)].map(([run]) => run.length));
   const fence = '`'.repeat(Math.max(3, maxBackticks + 1));

@@ -4,7 +4,9 @@ import { previewValue } from './format.ts';
 const maxElements = 8;
 const maxMicroOperations = 24;
 
-/** Describes a transaction, such as `r k1 [1,2] · append k4 14`. Malformed values are shown as is. */
+/**
+ * Describes a transaction, such as `r k1 [1,2] · append k4 14`. Malformed values are shown as is.
+ */
 export function formatTransaction(value: unknown): string {
   if (!Array.isArray(value)) {
     return previewValue(value);

@@ -6,7 +6,9 @@ export type OperationOutcome = 'ok' | 'fail' | 'info' | 'open';
 
 export interface ClientOperation extends Pair {
   readonly outcome: OperationOutcome;
-  /** The time from invocation to completion, in nanoseconds. Null if either timestamp is missing. */
+  /**
+   * The time from invocation to completion, in nanoseconds. Null if either timestamp is missing.
+   */
   readonly latencyNs: number | null;
 }
 
@@ -19,8 +21,9 @@ export function clientOperations(history: readonly Operation[]): ClientOperation
 }
 
 /**
- * Counts the distinct clients in a history. If a client's calls overlap, the history parser splits it into several processes, such as `client-0` and
- * `client-0#2` (`history/time-order.ts`). These count as one client.
+ * Counts the distinct clients in a history. If a client's calls overlap, the history parser splits
+ * it into several processes, such as `client-0` and `client-0#2` (`history/time-order.ts`). These
+ * count as one client.
  */
 export function clientCount(operations: readonly ClientOperation[]): number {
   const names = new Set(operations.map(({ invocation }) => String(invocation.process)));

@@ -4,18 +4,29 @@ import { type Html, html, scriptJson } from './html.ts';
 export const outcomes = ['ok', 'fail', 'info'] as const;
 export const quantileNames = ['p50', 'p95', 'p99', 'max'] as const;
 
-/** Completed operations per second in each interval. Operations that never completed are not counted. */
+/**
+ * Completed operations per second in each interval. Operations that never completed are not
+ * counted.
+ */
 export type Throughput = Readonly<Record<(typeof outcomes)[number], readonly number[]>>;
 
-/** Latencies in milliseconds for each interval. An entry is null if no operation succeeded in that interval. */
+/**
+ * Latencies in milliseconds for each interval. An entry is null if no operation succeeded in that
+ * interval.
+ */
 export type LatencySeries = Readonly<Record<(typeof quantileNames)[number], readonly (number | null)[]>>;
 
-/** An operation's start time in seconds since the start of the run, its latency in milliseconds, its number, and what it did on which node. */
+/**
+ * An operation's start time in seconds since the start of the run, its latency in milliseconds, its
+ * number, and what it did on which node.
+ */
 export type LatencyPoint = readonly [time: number, latencyMs: number, index: number, description: string];
 
 export type LatencyPoints = Readonly<Record<keyof Throughput, readonly LatencyPoint[]>>;
 
-/** The data passed to the script in a run report. Times are in seconds since the start of the run. */
+/**
+ * The data passed to the script in a run report. Times are in seconds since the start of the run.
+ */
 export interface ReportData {
   readonly end: number;
   /** The length of the intervals in which operations are counted, in seconds. */
@@ -24,7 +35,10 @@ export interface ReportData {
   readonly latency: LatencyPoints;
   readonly quantiles: LatencySeries;
   readonly bands: readonly FaultBand[];
-  /** Every anomaly, in order of time. `count` is more than 1 if several are too close together to tell apart. */
+  /**
+   * Every anomaly, in order of time. `count` is more than 1 if several are too close together to
+   * tell apart.
+   */
   readonly ticks: readonly {
     readonly item: string;
     readonly kind: string;
@@ -53,13 +67,17 @@ export interface TrendsData {
     readonly sign: string;
     readonly failed: number;
     readonly inconclusive: number;
-    /** The median time until the cluster recovered, in milliseconds. Null if there was nothing to recover from. */
+    /**
+     * The median time until the cluster recovered, in milliseconds. Null if there was nothing to
+     * recover from.
+     */
     readonly median: number | null;
     readonly max: number | null;
   }[];
   /**
-   * The percentage of operations that succeeded during each kind of fault. There is one list per kind, with one value per nightly run. A value is null if
-   * no operations ran during that kind of fault.
+   * The percentage of operations that succeeded during each kind of fault. There is one list per
+   * kind, with one value per nightly run. A value is null if no operations ran during that kind of
+   * fault.
    */
   readonly kinds: readonly (readonly (number | null)[])[];
 }

@@ -62,7 +62,10 @@ export function shrunkRunNotice({ test: { shrunkFrom } }: RunData): Content {
   return shrunkFrom !== undefined && shrunkNotice('the original run', shrunkFrom.report, describeSize(shrunkFrom.size));
 }
 
-/** Says that a run or history is shrunk, and from what. `path` leads from the page to the original, if that is known. */
+/**
+ * Says that a run or history is shrunk, and from what. `path` leads from the page to the original,
+ * if that is known.
+ */
 export function shrunkNotice(name: string, path: string | null, size: string): Html {
   const original = path === null ? name : html`<a href="${linkTo(path)}">${name}</a>`;
   return html`<p class="notice"><b>Shrunk</b> from ${original}, which had ${size}.</p>`;

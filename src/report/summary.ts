@@ -13,7 +13,10 @@ import { faultId } from './timeline/timeline.ts';
 const maxFindings = 10;
 const maxFaults = 30;
 
-/** Renders the verdict as Markdown, short enough for a CI step summary. `explanations` are in the order of the findings. */
+/**
+ * Renders the verdict as Markdown, short enough for a CI step summary. `explanations` are in the
+ * order of the findings.
+ */
 export function renderSummary(run: RunData, explanations: readonly Explanation[] = []): string {
   const { test, results } = run;
   const { workload, system, nodes, backend, seed, bug } = test.options;

@@ -19,15 +19,20 @@ import { withoutSecrets } from './reproduction.ts';
 import { readOutput } from './rows/read-output.ts';
 import { renderSummary } from './summary.ts';
 
-/** The files that make up the report. They are excluded from its file listing, so that regenerating the report produces identical bytes. */
+/**
+ * The files that make up the report. They are excluded from its file listing, so that regenerating
+ * the report produces identical bytes.
+ */
 const reportFiles: readonly string[] = [runFiles.report, runFiles.junit, runFiles.summary];
 
 /**
- * Writes `report.html`, `junit.xml` and `summary.md` to a run's folder. If `discardTraces` is true, the node traces are deleted afterwards.
- * Resolves to the step that the report names as the cause of the first finding, if any.
+ * Writes `report.html`, `junit.xml` and `summary.md` to a run's folder. If `discardTraces` is true,
+ * the node traces are deleted afterwards. Resolves to the step that the report names as the cause
+ * of the first finding, if any.
  */
 export async function writeReport(folder: string, run: RunData, discardTraces = false): Promise<string | undefined> {
-  // Write the CI files first, in case the traces cannot be read, and again once the traces have shown the causes.
+  // Write the CI files first, in case the traces cannot be read, and again once the traces have
+  // shown the causes.
   writeCiFiles(folder, run, []);
   const allFiles = listFilesRecursive(folder).filter(({ path }) => !reportFiles.includes(path));
   const discarded = discardTraces ? allFiles.filter(({ path }) => path.endsWith('/trace.jsonl')) : [];
@@ -46,7 +51,10 @@ function writeCiFiles(folder: string, run: RunData, explanations: ReportInput['e
   writeRunFile(folder, runFiles.summary, renderSummary(withoutSecrets(run), explanations));
 }
 
-/** Renders a run's report. `files` lists the files to link to, if the page will be stored in the run's folder. */
+/**
+ * Renders a run's report. `files` lists the files to link to, if the page will be stored in the
+ * run's folder.
+ */
 export async function renderRunReport(folder: string, run: RunData, files: ReportInput['files']): Promise<string> {
   return renderReport(await readReportInput(folder, run, files));
 }
@@ -58,7 +66,8 @@ async function readReportInput(folder: string, run: RunData, files: ReportInput[
     observer?.summarize === undefined
       ? new Map<string, NodeTrace>()
       : await readTraces(folder, options.nodes, observer.summarize);
-  // A swarm discards the traces of its many valid runs. Reading them again for a diagram would only slow it down.
+  // A swarm discards the traces of its many valid runs. Reading them again for a diagram would only
+  // slow it down.
   const usesTraces = files?.some(({ path }) => path.endsWith('/trace.jsonl')) ?? true;
   const diagram = await readDiagram(folder, run, usesTraces);
   const traceOffsetsNs: { [node: string]: number } = { ...run.test.traceOffsetsNs };
@@ -73,7 +82,10 @@ async function readReportInput(folder: string, run: RunData, files: ReportInput[
   return { ...run, test, traces, output: readOutput(folder, machinesOf(options)), ...diagram, files };
 }
 
-/** Reads the traces in a run's folder, keyed by node. Throws a UsageError if a trace is not a regular file. */
+/**
+ * Reads the traces in a run's folder, keyed by node. Throws a UsageError if a trace is not a
+ * regular file.
+ */
 export async function readTraces(
   folder: string,
   nodes: readonly string[],
@@ -102,8 +114,9 @@ export async function readTraces(
 }
 
 /**
- * Builds a substitute trace for each node from the `node-role` events in the history, which record the node's responses to status requests. The report
- * uses it to draw the roles of nodes that wrote no trace. Times are on the run's clock.
+ * Builds a substitute trace for each node from the `node-role` events in the history, which record
+ * the node's responses to status requests. The report uses it to draw the roles of nodes that wrote
+ * no trace. Times are on the run's clock.
  */
 export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
   const changesByNode = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();

@@ -15,7 +15,10 @@ export interface WorkerTask {
 
 let definitions: Definitions | undefined;
 
-/** The entry point of a process in a `SimulationPool`. All its tasks have the same modules, so it loads them once. */
+/**
+ * The entry point of a process in a `SimulationPool`. All its tasks have the same modules, so it
+ * loads them once.
+ */
 export default async function executeTask(request: WorkerTask, context: TaskContext<unknown>): Promise<unknown> {
   const { worker, modules, environment, task } = request;
   if (definitions === undefined) {

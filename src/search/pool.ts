@@ -10,7 +10,10 @@ import { definitionsOf, type LoadedCode } from '../controller/spec/user-module.t
 import type { StoredEnvironment } from '../system/module-environment.ts';
 import type { WorkerTask } from './pool-worker.ts';
 
-/** The system, workload and nemeses that the pool's workers load, plus the environment variables of the stored run being repeated, if any. */
+/**
+ * The system, workload and nemeses that the pool's workers load, plus the environment variables of
+ * the stored run being repeated, if any.
+ */
 export interface PoolCode extends LoadedCode {
   readonly environment?: StoredEnvironment | undefined;
 }
@@ -33,17 +36,20 @@ export async function withPool<Value>(
 }
 
 const execArgv = [
-  // Simulations allocate many short-lived objects. A larger young generation reduces garbage collection overhead.
+  // Simulations allocate many short-lived objects. A larger young generation reduces garbage
+  // collection overhead.
   '--max-semi-space-size=22',
-  // Node.js 20 spends a third of a short swarm in the optimizing compiler, so it must wait for hotter code. Later versions refuse this flag.
+  // Node.js 20 spends a third of a short swarm in the optimizing compiler, so it must wait for
+  // hotter code. Later versions refuse this flag.
   ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : []),
   ...process.execArgv.filter((flag) => /^--(max|cpu-prof)/.test(flag)),
 ];
 
 /**
- * A pool of processes for simulated runs. If a run hangs or exhausts its memory, only that run fails. Threads would share a fatal error of V8.
- * Inline definitions cannot be sent to other processes, so their runs execute in this one, one at a time.
- * A process is slow until V8 has optimized its code, so a command uses one pool for all its kinds of tasks.
+ * A pool of processes for simulated runs. If a run hangs or exhausts its memory, only that run
+ * fails. Threads would share a fatal error of V8. Inline definitions cannot be sent to other
+ * processes, so their runs execute in this one, one at a time. A process is slow until V8 has
+ * optimized its code, so a command uses one pool for all its kinds of tasks.
  */
 export class SimulationPool {
   readonly size: number;
@@ -67,8 +73,8 @@ export class SimulationPool {
   }
 
   /**
-   * Calls the default export of the module `worker` with the task, the `Definitions` and the context. Rejects with an AbortedError if its process
-   * dies or takes too long.
+   * Calls the default export of the module `worker` with the task, the `Definitions` and the
+   * context. Rejects with an AbortedError if its process dies or takes too long.
    */
   async run<Result, Event = never>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
     if (++this.#activeCount > this.size) {
@@ -104,7 +110,8 @@ export class SimulationPool {
 
   #runInSubprocess<Result, Event>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
     const { timeLimitMs, timeoutMs = defaultTimeoutMs(timeLimitMs), context } = options;
-    // The process that has been idle longest goes first, so that a repeated run tends to get another process, which reveals more nondeterminism.
+    // The process that has been idle longest goes first, so that a repeated run tends to get
+    // another process, which reveals more nondeterminism.
     const subprocess = this.#idle.shift() ?? new Subprocess({ execArgv });
     this.#subprocesses.add(subprocess);
     const { system, workload, userNemeses, environment = {} } = this.code;
@@ -134,7 +141,10 @@ export class SimulationPool {
   }
 }
 
-/** The wall-clock timeout for a run. Runs normally take a fraction of their simulated duration. The timeout is extended on a busy machine. */
+/**
+ * The wall-clock timeout for a run. Runs normally take a fraction of their simulated duration. The
+ * timeout is extended on a busy machine.
+ */
 function defaultTimeoutMs(timeLimitMs: number): number {
   return 120_000 + 10 * timeLimitMs;
 }

@@ -1,6 +1,7 @@
 /**
- * `raft-chaos/simulator`: simulated hosts with disks, clocks and a network, all in memory and in virtual time. The same interfaces are implemented
- * for real machines, so a program that uses only these interfaces runs in both environments.
+ * `raft-chaos/simulator`: simulated hosts with disks, clocks and a network, all in memory and in
+ * virtual time. The same interfaces are implemented for real machines, so a program that uses only
+ * these interfaces runs in both environments.
  */
 
 export type { Callback, Outcome } from '../base/errors.ts';

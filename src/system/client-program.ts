@@ -7,8 +7,9 @@ import type { ClientFactory, ClusterInfo } from './definition.ts';
 import { clientExitedCode, NotLeader, Refused, startingClients, type TestedNode } from './tested-node.ts';
 
 /**
- * Adapts a client written in any language. The client is a program that reads operations from stdin and writes responses to stdout, one JSON line
- * each (docs/guides/client-programs.md). `command` returns the program and its arguments. Each client runs in its own process.
+ * Adapts a client written in any language. The client is a program that reads operations from stdin
+ * and writes responses to stdout, one JSON line each (docs/guides/client-programs.md). `command`
+ * returns the program and its arguments. Each client runs in its own process.
  */
 export function clientProgram<Client extends object>(
   command: (node: TestedNode, cluster: ClusterInfo) => readonly string[],
@@ -18,7 +19,8 @@ export function clientProgram<Client extends object>(
     startingClients.add(node);
     const operations = await program.operations().finally(() => startingClients.delete(node));
     const methods = operations.map((name) => [name, (...args: readonly unknown[]) => program.call(name, args)]);
-    // The compiler cannot check that the program implements `Client`. The cast is acceptable because the workload validates every result at run time.
+    // The compiler cannot check that the program implements `Client`. The cast is acceptable
+    // because the workload validates every result at run time.
     return { ...Object.fromEntries(methods), close: () => program.close() } as Client;
   };
 }
@@ -30,11 +32,14 @@ interface PendingRead {
 
 /** How many trailing characters of stderr are shown if the program exits. */
 const maxStderrChars = 500;
-/** The time limit for a program to print its first line, in milliseconds. An interpreter can take seconds to start on a busy machine. */
+/**
+ * The time limit for a program to print its first line, in milliseconds. An interpreter can take
+ * seconds to start on a busy machine.
+ */
 const startTimeoutMs = 30_000;
 /**
- * How long a program may keep running after its stdin is closed, in milliseconds. After that it is killed, because it may be blocked on a dead node
- * and never notice the EOF.
+ * How long a program may keep running after its stdin is closed, in milliseconds. After that it is
+ * killed, because it may be blocked on a dead node and never notice the EOF.
  */
 const exitTimeoutMs = 1000;
 
@@ -47,8 +52,8 @@ class ClientProcess {
 
   constructor([file = '', ...args]: readonly string[]) {
     this.#name = [file, ...args].join(' ');
-    // `detached` starts the program in its own session. Linux can divide CPU time by session, so the program would otherwise have to share the
-    // harness's portion on a busy machine.
+    // `detached` starts the program in its own session. Linux can divide CPU time by session, so
+    // the program would otherwise have to share the harness's portion on a busy machine.
     this.#process = spawn(file, args, { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
     this.#process.on('error', (error) => this.#fail(`failed to start: ${error.message}`, notSentCode));
     this.#process.on('close', (status, signal) => this.#fail(`exited with ${signal ?? `status ${status}`}`));

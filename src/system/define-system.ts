@@ -12,13 +12,16 @@ import {
 import type { SystemObserver } from './observer.ts';
 import type { SystemTuning } from './tuning.ts';
 
-/** Validates and returns the definition of a system under test. Throws a UsageError that lists every problem in the definition. */
+/**
+ * Validates and returns the definition of a system under test. Throws a UsageError that lists every
+ * problem in the definition.
+ */
 export function defineSystem<const Options extends string = never>(
   definition: SystemDefinition<Options>,
 ): SystemDefinition {
   const problems = validateDefinition(definition);
-  // The cast only erases the option names from the type. It is safe because the harness always passes the definition's functions exactly the options
-  // that the definition declares.
+  // The cast only erases the option names from the type. It is safe because the harness always
+  // passes the definition's functions exactly the options that the definition declares.
   if (problems.length === 0) {
     return definition as unknown as SystemDefinition;
   }
@@ -27,7 +30,10 @@ export function defineSystem<const Options extends string = never>(
   });
 }
 
-/** The default time limit for a node to start, and for the subsequent `ready.cluster` call, in milliseconds. */
+/**
+ * The default time limit for a node to start, and for the subsequent `ready.cluster` call, in
+ * milliseconds.
+ */
 export const defaultReadyTimeoutMs = 60_000;
 
 /** A description of a type, paired with a predicate that tests whether a value has that type. */
@@ -60,7 +66,10 @@ const hostName = /^(?=.{1,64}$)([a-z\d]+(-+[a-z\d]+)*\.)+[a-z]+(-*[a-z\d])*$/;
 const expectedImage =
   "the name of an image, or { packages }, { conda }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services }, { kubernetes, pods } or { container }";
 
-/** Validates and returns the result of a system's `image` function. Throws a UsageError if it is not a valid image. */
+/**
+ * Validates and returns the result of a system's `image` function. Throws a UsageError if it is not
+ * a valid image.
+ */
 export function requireImage(image: ImageSource): ImageSource {
   const problems = isImage(image) ? validateImage(image, 'image') : [foundText(image)];
   if (problems.length === 0) {
@@ -173,7 +182,10 @@ const optionFields: Readonly<Record<keyof SystemOption, FieldRule>> = {
 
 const imageSetupFields = { files: objectRule, run: stringArray };
 
-/** The fields of each kind of image. The first field that an image has, in this order, decides its kind. */
+/**
+ * The fields of each kind of image. The first field that an image has, in this order, decides its
+ * kind.
+ */
 const imageFields: Readonly<Record<string, Readonly<Record<string, FieldRule>>>> = {
   compose: { compose: stringRule, services: stringArray },
   kubernetes: { kubernetes: stringRule, pods: stringArray, containerName: stringRule },
@@ -188,7 +200,10 @@ const imageFields: Readonly<Record<string, Readonly<Record<string, FieldRule>>>>
   files: imageSetupFields,
 };
 
-/** Returns all problems in a definition, such as `port: expected a port from 1 to 65535, found "http"`. */
+/**
+ * Returns all problems in a definition, such as
+ * `port: expected a port from 1 to 65535, found "http"`.
+ */
 function validateDefinition(definition: unknown): readonly string[] {
   if (!isRecord(definition)) {
     return [`expected an object, found ${foundText(definition)}`];

@@ -15,138 +15,178 @@ import type { SystemTuning } from './tuning.ts';
 import type { WorkloadClients } from './typed-clients.ts';
 
 /**
- * Describes a system under test: how its nodes are created, when they are ready, how clients use them, and what the system guarantees. This project's
- * Raft node is described the same way, in src/node.
+ * Describes a system under test: how its nodes are created, when they are ready, how clients use
+ * them, and what the system guarantees. This project's Raft node is described the same way, in
+ * src/node.
  */
 export interface SystemDefinition<Options extends string = string> {
-  /** The system's name, which may contain letters, digits and hyphens. It is used to name reports and run folders. */
+  /**
+   * The system's name, which may contain letters, digits and hyphens. It is used to name reports
+   * and run folders.
+   */
   readonly name: string;
-  /** Options specific to this system. Users set them with `--option name=value`, and the definition's functions read them from `cluster.options`. */
+  /**
+   * Options specific to this system. Users set them with `--option name=value`, and the
+   * definition's functions read them from `cluster.options`.
+   */
   readonly options?: Readonly<Record<Options, SystemOption>>;
 
   /**
-   * The path to the Node.js program that each node runs, relative to the system's module. The program may be JavaScript or TypeScript, and runs
-   * unmodified. In Docker, it runs in an image built from its package unless `image` is set.
+   * The path to the Node.js program that each node runs, relative to the system's module. The
+   * program may be JavaScript or TypeScript, and runs unmodified. In Docker, it runs in an image
+   * built from its package unless `image` is set.
    *
-   * It runs in the folder of its `package.json`. The image has a copy of that folder with `node_modules`, and of its `dependencies` in folders above,
-   * without `.git`, `runs` and the paths in `.dockerignore`. Its Node.js is version 22, or this machine's if no registry can be reached;
-   * `RAFT_CHAOS_BASE_IMAGE` selects another. Native add-ons are copied as installed, so on macOS and Windows they need a Dockerfile.
+   * It runs in the folder of its `package.json`. The image has a copy of that folder with
+   * `node_modules`, and of its `dependencies` in folders above, without `.git`, `runs` and the
+   * paths in `.dockerignore`. Its Node.js is version 22, or this machine's if no registry can be
+   * reached; `RAFT_CHAOS_BASE_IMAGE` selects another. Native add-ons are copied as installed, so on
+   * macOS and Windows they need a Dockerfile.
    *
-   * A simulation uses UTC and `en-US` unless `environment` sets `TZ`, `LC_ALL` or `LANG`. It rejects variables that Node.js reads at startup, except for
-   * `--import` and `--require` in `NODE_OPTIONS`, and `files` inside the package. It loads ES modules as leniently as `tsx`. `crypto.generateKey` and `generateKeyPair` stay
-   * nondeterministic, so keep their keys out of responses.
+   * A simulation uses UTC and `en-US` unless `environment` sets `TZ`, `LC_ALL` or `LANG`. It
+   * rejects variables that Node.js reads at startup, except for `--import` and `--require` in
+   * `NODE_OPTIONS`, and `files` inside the package. It loads ES modules as leniently as `tsx`.
+   * `crypto.generateKey` and `generateKeyPair` stay nondeterministic, so keep their keys out of
+   * responses.
    */
   readonly program?: string;
   /**
-   * The container image for the nodes. Any image works, and nothing needs to be installed in it. Optional if `program` or `simulate` is set. If this
-   * is a function, it receives the system's own options, so that `--option version=4.2.6` can select the image. It may block to compile or
+   * The container image for the nodes. Any image works, and nothing needs to be installed in it.
+   * Optional if `program` or `simulate` is set. If this is a function, it receives the system's own
+   * options, so that `--option version=4.2.6` can select the image. It may block to compile or
    * download the server. Its result is reused for the same options.
    */
   readonly image?: ImageSource | ((options: Readonly<Record<Options, string>>) => ImageSource);
   /**
-   * The command that a container runs: a program and its arguments. If the image has an entrypoint, the whole command is passed to it as arguments,
-   * as in a Compose file. If `program` is set, the whole command is passed as arguments to that program.
+   * The command that a container runs: a program and its arguments. If the image has an entrypoint,
+   * the whole command is passed to it as arguments, as in a Compose file. If `program` is set, the
+   * whole command is passed as arguments to that program.
    */
   readonly command?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => readonly string[];
   /**
-   * A node's environment variables. If `program` is set, each node also gets `PORT` (the system's port), `NODE_NAME` (its own name) and `NODES` (a
-   * comma-separated list of all node names), unless they are overridden here. Dependencies with a `program`, other than stubs, get these variables too,
-   * except `PORT`. Their own `environment` overrides them.
+   * A node's environment variables. If `program` is set, each node also gets `PORT` (the system's
+   * port), `NODE_NAME` (its own name) and `NODES` (a comma-separated list of all node names),
+   * unless they are overridden here. Dependencies with a `program`, other than stubs, get these
+   * variables too, except `PORT`. Their own `environment` overrides them.
    */
   readonly environment?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => Readonly<Record<string, string>>;
-  /** The contents of text files to create in the container or on the simulated disk of a `program`, keyed by absolute path. */
+  /**
+   * The contents of text files to create in the container or on the simulated disk of a `program`,
+   * keyed by absolute path.
+   */
   readonly files?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => Readonly<Record<string, string>>;
   /** The port that clients connect to. */
   readonly port: number;
   /** The number of nodes, unless overridden by `--nodes`. Defaults to 5. */
   readonly nodes?: number;
   /**
-   * Programs that the nodes need but that serve no clients, such as a database, a worker or a cron job. Nodes reach each dependency by its name. The nodes
-   * are not required to work while a dependency is faulted or cut off. If the nodes are docker-compose services or pods, a list of names is enough.
+   * Programs that the nodes need but that serve no clients, such as a database, a worker or a cron
+   * job. Nodes reach each dependency by its name. The nodes are not required to work while a
+   * dependency is faulted or cut off. If the nodes are docker-compose services or pods, a list of
+   * names is enough.
    *
-   * A dependency with a host name such as `api.stripe.com` is the stub of an outside service. It serves plain HTTP on its `port`. Programs reach it
-   * through a proxy on ports 80 and 443, whose certificate they trust unless they pin their own, and which injects `http-errors`. The proxy speaks
-   * HTTP/1.1, without WebSockets. Containers have the certificates in /etc/raft-chaos/stubs.pem, which `NODE_EXTRA_CA_CERTS` and `SSL_CERT_FILE` name.
+   * A dependency with a host name such as `api.stripe.com` is the stub of an outside service. It
+   * serves plain HTTP on its `port`. Programs reach it through a proxy on ports 80 and 443, whose
+   * certificate they trust unless they pin their own, and which injects `http-errors`. The proxy
+   * speaks HTTP/1.1, without WebSockets. Containers have the certificates in
+   * /etc/raft-chaos/stubs.pem, which `NODE_EXTRA_CA_CERTS` and `SSL_CERT_FILE` name.
    */
   readonly dependencies?: readonly string[] | Readonly<Record<string, Dependency>>;
 
   /**
-   * Makes the harness restart nodes, for systems that exit on errors and rely on a supervisor. A node that exits with an error is restarted after 1 s, 2 s
-   * and then every 4 s, and the verdict warns about it. The run is invalid if it keeps crashing after the faults are healed. By default, no node may exit on its own.
+   * Makes the harness restart nodes, for systems that exit on errors and rely on a supervisor. A
+   * node that exits with an error is restarted after 1 s, 2 s and then every 4 s, and the verdict
+   * warns about it. The run is invalid if it keeps crashing after the faults are healed. By
+   * default, no node may exit on its own.
    */
   readonly restart?: 'on-failure';
 
   /**
-   * Native add-ons that the system's programs may load in a simulation, by package name, or by file name without `.node` if they are in no package.
-   * argon2, bcrypt, their `@node-rs` versions and sharp need no entry. Virtual time stands still during each call, and all nodes share one instance.
-   * So list only add-ons whose results follow from their arguments: nothing keeps them from the real disk, network or clock. Docker loads all add-ons.
+   * Native add-ons that the system's programs may load in a simulation, by package name, or by file
+   * name without `.node` if they are in no package. argon2, bcrypt, their `@node-rs` versions and
+   * sharp need no entry. Virtual time stands still during each call, and all nodes share one
+   * instance. So list only add-ons whose results follow from their arguments: nothing keeps them
+   * from the real disk, network or clock. Docker loads all add-ons.
    */
   readonly addOns?: readonly string[];
   /**
-   * Commands, such as `ffmpeg`, that the system's programs run but do not need. In a simulation they fail as if they were not installed, like probes
-   * such as `git --version`. Any other child process ends a simulation with the UsageError `not-simulated`. Docker runs those that the image has.
+   * Commands, such as `ffmpeg`, that the system's programs run but do not need. In a simulation
+   * they fail as if they were not installed, like probes such as `git --version`. Any other child
+   * process ends a simulation with the UsageError `not-simulated`. Docker runs those that the image
+   * has.
    */
   readonly optionalCommands?: readonly string[];
 
   readonly ready?: Readiness<Options>;
   /**
-   * Returns a node's status, or rejects if the node does not respond. If this function is provided, a run starts once there is a leader, faults can
-   * target leaders, and the report shows which nodes were leader.
+   * Returns a node's status, or rejects if the node does not respond. If this function is provided,
+   * a run starts once there is a leader, faults can target leaders, and the report shows which
+   * nodes were leader.
    */
   readonly status?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<NodeStatus>;
   /** Returns the system's version for the report. Called once, on a single node. */
   readonly version?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<string>;
   /**
-   * Selects which files in `/data` are kept with a run. It is matched against paths relative to `/data`. By default, Docker keeps all files and a
-   * simulation keeps none.
+   * Selects which files in `/data` are kept with a run. It is matched against paths relative to
+   * `/data`. By default, Docker keeps all files and a simulation keeps none.
    */
   readonly keepFiles?: RegExp;
-  /** Patterns for lines of node output that make a run invalid. Common crash messages are recognized without a pattern. */
+  /**
+   * Patterns for lines of node output that make a run invalid. Common crash messages are recognized
+   * without a pattern.
+   */
   readonly failurePatterns?: readonly RegExp[];
   /** Patterns for lines that look like crash messages but are harmless. */
   readonly ignorePatterns?: readonly RegExp[];
   /**
-   * Invariants of the final state, keyed by a description such as `no seat has two owners`. They are checked after the final reads, and again after
-   * the final restart. A check is repeated until it finds no violation or `convergenceMs` has passed, so background work can finish.
+   * Invariants of the final state, keyed by a description such as `no seat has two owners`. They
+   * are checked after the final reads, and again after the final restart. A check is repeated until
+   * it finds no violation or `convergenceMs` has passed, so background work can finish.
    */
   readonly finalChecks?: Readonly<Record<string, FinalCheck<Options>>>;
 
   readonly administration?: Administration;
 
   /**
-   * Starts a node on a simulated machine. Resolves once the node is serving clients on `port`. Intended for programs whose clock, disk and network
-   * are injected, such as those built on the Raft library. Each node gets its own copy of the module, and crashes on an uncaught exception.
+   * Starts a node on a simulated machine. Resolves once the node is serving clients on `port`.
+   * Intended for programs whose clock, disk and network are injected, such as those built on the
+   * Raft library. Each node gets its own copy of the module, and crashes on an uncaught exception.
    */
   readonly simulate?: (machine: SimulatedMachine) => Promise<unknown>;
   /**
-   * Sets up the simulated machine that all clients share. Resolves to a version of this definition whose functions run on that machine, in virtual
-   * time. Users do not write this function; the harness adds it to their definitions.
+   * Sets up the simulated machine that all clients share. Resolves to a version of this definition
+   * whose functions run on that machine, in virtual time. Users do not write this function; the
+   * harness adds it to their definitions.
    */
   readonly simulateClients?: (machine: SimulatedMachine, clock: Clock) => Promise<SimulatedClients>;
   readonly observer?: SystemObserver;
   readonly tuning?: SystemTuning;
 
   /**
-   * The guarantees for each workload: a consistency model, as in `{ append: 'snapshot-isolation' }`, optional guarantees, or both, as in
-   * `{ requests: ['eventual', 'idempotent'] }`. The model defaults to the strongest (`eventual` for `bank`).
+   * The guarantees for each workload: a consistency model, as in
+   * `{ append: 'snapshot-isolation' }`, optional guarantees, or both, as in
+   * `{ requests: ['eventual', 'idempotent'] }`. The model defaults to the strongest (`eventual` for
+   * `bank`).
    */
   readonly guarantees?: (
     options: Readonly<Record<Options, string>>,
   ) => Readonly<Record<string, string | readonly string[]>>;
   /**
-   * The nemeses that the system is expected to survive. A run has no others unless `--nemesis` is given. A name such as `kill` covers all its faults,
-   * including the kill of all nodes at once; `kill:target=one` covers only those. Defaults to `partition`, `kill` and `pause`; in a
-   * swarm, to every nemesis that the system supports.
+   * The nemeses that the system is expected to survive. A run has no others unless `--nemesis` is
+   * given. A name such as `kill` covers all its faults, including the kill of all nodes at once;
+   * `kill:target=one` covers only those. Defaults to `partition`, `kill` and `pause`; in a swarm,
+   * to every nemesis that the system supports.
    */
   readonly survives?: readonly string[];
   /**
-   * The maximum time for a healthy majority to resume serving clients after a fault, in milliseconds. A run that exceeds it is invalid. Defaults to
-   * 15,000, except that a system with a `program` has no limit by default.
+   * The maximum time for a healthy majority to resume serving clients after a fault, in
+   * milliseconds. A run that exceeds it is invalid. Defaults to 15,000, except that a system with a
+   * `program` has no limit by default.
    */
   readonly failoverMs?: number;
   /**
-   * How long final reads that miss data are retried while the replicas make no progress, in milliseconds. Defaults to 120,000 or the recovery timeout,
-   * whichever is longer, or to 30,000 if the system is linearizable. Final checks always get the longer default.
+   * How long final reads that miss data are retried while the replicas make no progress, in
+   * milliseconds. Defaults to 120,000 or the recovery timeout, whichever is longer, or to 30,000 if
+   * the system is linearizable. Final checks always get the longer default.
    */
   readonly convergenceMs?: number;
 
@@ -155,40 +195,53 @@ export interface SystemDefinition<Options extends string = string> {
 }
 
 /**
- * A program that a system's nodes depend on. It is described like the system itself and runs on its own machine. It starts before the nodes and stops
- * after them.
+ * A program that a system's nodes depend on. It is described like the system itself and runs on its
+ * own machine. It starts before the nodes and stops after them.
  *
- * A dependency is a *worker* if it has `instances`, or a `program` but no `port`. Workers are code under test: they start together with the nodes,
- * and get the same faults.
+ * A dependency is a *worker* if it has `instances`, or a `program` but no `port`. Workers are code
+ * under test: they start together with the nodes, and get the same faults.
  */
 export interface Dependency
   extends Pick<SystemDefinition, 'program' | 'image' | 'command' | 'environment' | 'files' | 'keepFiles' | 'simulate'> {
-  /** The port on which the nodes reach the program. Required except for workers and docker-compose services. */
+  /**
+   * The port on which the nodes reach the program. Required except for workers and docker-compose
+   * services.
+   */
   readonly port?: number;
-  /** The number of copies of a worker, each on its own machine. Defaults to 1. Several are named `NAME-1`, `NAME-2` and so on. */
+  /**
+   * The number of copies of a worker, each on its own machine. Defaults to 1. Several are named
+   * `NAME-1`, `NAME-2` and so on.
+   */
   readonly instances?: number;
   /**
-   * Makes a worker a cron job: it runs to completion, and starts again this many milliseconds after its last start, or at once if it took longer.
-   * At most 60,000, because runs are short. A job that exits with an error is retried as with `restart: 'on-failure'`. Its image needs `sh`.
+   * Makes a worker a cron job: it runs to completion, and starts again this many milliseconds after
+   * its last start, or at once if it took longer. At most 60,000, because runs are short. A job
+   * that exits with an error is retried as with `restart: 'on-failure'`. Its image needs `sh`.
    */
   readonly intervalMs?: number;
   /** By default, the program is ready when its port, if it has one, accepts connections. */
   readonly ready?: Pick<Readiness, 'node' | 'nodeTimeoutMs'>;
   /**
-   * The nemeses, such as `kill`, that this dependency is expected to survive. Only these may target the dependency itself. Defaults to none, in which
-   * case faults only cut, slow or disrupt its connections. A worker defaults to all that affect a machine.
+   * The nemeses, such as `kill`, that this dependency is expected to survive. Only these may target
+   * the dependency itself. Defaults to none, in which case faults only cut, slow or disrupt its
+   * connections. A worker defaults to all that affect a machine.
    */
   readonly survives?: readonly string[];
-  /** Whether the bytes of one write to a client acknowledge a commit. `network:fault=drop-commits` resets the connection instead, in simulations. */
+  /**
+   * Whether the bytes of one write to a client acknowledge a commit. `network:fault=drop-commits`
+   * resets the connection instead, in simulations.
+   */
   readonly acknowledgesCommit?: (response: Uint8Array) => boolean;
   /**
-   * Returns the kind of server that simulates this dependency in a run, if there are several, as for `postgres()`. Throws to refuse the run.
-   * The kind is stored with the run, named in its verdict, and passed to `simulate` as `machine.serverKind`.
+   * Returns the kind of server that simulates this dependency in a run, if there are several, as
+   * for `postgres()`. Throws to refuse the run. The kind is stored with the run, named in its
+   * verdict, and passed to `simulate` as `machine.serverKind`.
    */
   readonly chooseServer?: (request: ServerRequest) => string;
   /**
-   * Does work on the real machine before the dependency starts, as `postgres()` does for migrations. Virtual time stands still meanwhile. Resolves to
-   * fields that replace the dependency's. It may be called for every start, so it should cache its result.
+   * Does work on the real machine before the dependency starts, as `postgres()` does for
+   * migrations. Virtual time stands still meanwhile. Resolves to fields that replace the
+   * dependency's. It may be called for every start, so it should cache its result.
    */
   readonly prepare?: (request: PrepareRequest) => Promise<Pick<Dependency, 'files' | 'simulate'>>;
 }
@@ -198,7 +251,10 @@ export interface PrepareRequest {
   readonly name: string;
   /** The folder of the system's module. */
   readonly folder: string;
-  /** The system's `environment` for its first node. It is the same for every seed and backend: hosts are names. */
+  /**
+   * The system's `environment` for its first node. It is the same for every seed and backend: hosts
+   * are names.
+   */
   readonly environment: Readonly<Record<string, string>>;
 }
 
@@ -207,13 +263,17 @@ export interface ServerRequest {
   readonly name: string;
   /** The run's nemeses that name the dependency in their option `nodes`. */
   readonly faults: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
-  /** The kind that the original run used, in a replay or while shrinking. No other kind may be returned then. */
+  /**
+   * The kind that the original run used, in a replay or while shrinking. No other kind may be
+   * returned then.
+   */
   readonly recorded?: string | undefined;
 }
 
 /**
- * Resolves to the violations of an invariant, such as the rows of a SQL query, or to an empty array if it holds. `node` returns a node or a dependency
- * by name. If the check keeps rejecting, exceeds `--recovery-timeout` or returns anything else, the verdict is unknown.
+ * Resolves to the violations of an invariant, such as the rows of a SQL query, or to an empty array
+ * if it holds. `node` returns a node or a dependency by name. If the check keeps rejecting, exceeds
+ * `--recovery-timeout` or returns anything else, the verdict is unknown.
  */
 export type FinalCheck<Options extends string = string> = (
   node: (name: string) => TestedNode,
@@ -225,11 +285,15 @@ export type SystemClients<Options extends string = string> = {
 } & { readonly [workload: string]: ClientFactory<object, Options> | undefined };
 
 /**
- * Opens a client for a node. If this function rejects or throws, the client's first operation counts as never sent. Each logical process opens its own
- * client, which is closed after an indeterminate operation. A consuming operation, such as `dequeue`, must acknowledge the element before it returns.
+ * Opens a client for a node. If this function rejects or throws, the client's first operation
+ * counts as never sent. Each logical process opens its own client, which is closed after an
+ * indeterminate operation. A consuming operation, such as `dequeue`, must acknowledge the element
+ * before it returns.
  *
- * With Docker Desktop or a remote engine, `node.host` and `node.port` are a forwarded port, which accepts and then resets connections to a dead node.
- * If a server redirects clients to other containers' addresses, translate them with `node.mappedAddress`, or connect to each node directly.
+ * With Docker Desktop or a remote engine, `node.host` and `node.port` are a forwarded port, which
+ * accepts and then resets connections to a dead node. If a server redirects clients to other
+ * containers' addresses, translate them with `node.mappedAddress`, or connect to each node
+ * directly.
  */
 export type ClientFactory<Client, Options extends string = string> = (
   node: TestedNode,
@@ -244,13 +308,16 @@ export interface SystemOption {
 }
 
 export type ImageSource =
-  /** The name of a container image. The container engine pulls the image from a registry if it is not available locally. */
+  /**
+   * The name of a container image. The container engine pulls the image from a registry if it is
+   * not available locally.
+   */
   | string
   /** An image built from Debian packages. */
   | ({ readonly packages: readonly string[] } & ImageSetup)
   /**
-   * An image with conda-forge packages, such as `mongodb=4.2.6`, installed in /opt/conda. Old versions of many databases are available on
-   * conda-forge. Requires `micromamba` on this machine.
+   * An image with conda-forge packages, such as `mongodb=4.2.6`, installed in /opt/conda. Old
+   * versions of many databases are available on conda-forge. Requires `micromamba` on this machine.
    */
   | ({ readonly conda: readonly string[] } & ImageSetup)
   /** A Debian image with programs of your own. */
@@ -258,10 +325,12 @@ export type ImageSource =
   /**
    * An image built from a Dockerfile. Paths are relative to the system's module.
    *
-   * `context` is the build context, and defaults to the Dockerfile's folder. It is either a folder or a map such as `{ app: '../dist' }`, which puts
-   * a local file or folder at a given path in the context.
+   * `context` is the build context, and defaults to the Dockerfile's folder. It is either a folder
+   * or a map such as `{ app: '../dist' }`, which puts a local file or folder at a given path in the
+   * context.
    *
-   * If the Dockerfile declares `ARG BASE_IMAGE`, that argument is set to a Debian image with Node.js.
+   * If the Dockerfile declares `ARG BASE_IMAGE`, that argument is set to a Debian image with
+   * Node.js.
    */
   | {
       readonly dockerfile: string;
@@ -269,29 +338,38 @@ export type ImageSource =
       readonly buildArgs?: Readonly<Record<string, string>>;
     }
   /**
-   * Containers already started by docker-compose. Each listed service becomes a node with the same name. After the run, all faults are healed, but data
-   * is not restored. Each run uses fresh keys; a client for a workload without keys can separate runs by `cluster.id`.
+   * Containers already started by docker-compose. Each listed service becomes a node with the same
+   * name. After the run, all faults are healed, but data is not restored. Each run uses fresh keys;
+   * a client for a workload without keys can separate runs by `cluster.id`.
    *
-   * `command`, `environment` and `files` do not apply, and only files that match `keepFiles` are stored. Services with `network_mode`, `pid` or IPv6
-   * addresses are rejected. The nemeses `disk` and `power` need a restart with `raft-chaos.override.yml`, which the first such run writes. Only data in
-   * volumes survives that, and disk faults are not injected into replicas.
+   * `command`, `environment` and `files` do not apply, and only files that match `keepFiles` are
+   * stored. Services with `network_mode`, `pid` or IPv6 addresses are rejected. The nemeses `disk`
+   * and `power` need a restart with `raft-chaos.override.yml`, which the first such run writes.
+   * Only data in volumes survives that, and disk faults are not injected into replicas.
    */
   | { readonly compose: string; readonly services: readonly string[] }
   /**
-   * Pods that already run in the Kubernetes namespace `kubernetes`. Each becomes a node with the same name, as for docker-compose. A run must name the
-   * context, with `--kubernetes CONTEXT/NAMESPACE`. `containerName` selects the container to pause and kill, by default the one that kubectl chooses.
+   * Pods that already run in the Kubernetes namespace `kubernetes`. Each becomes a node with the
+   * same name, as for docker-compose. A run must name the context, with
+   * `--kubernetes CONTEXT/NAMESPACE`. `containerName` selects the container to pause and kill, by
+   * default the one that kubectl chooses.
    *
-   * Pods with `hostNetwork`, `hostPID`, `shareProcessNamespace` or IPv6 addresses are rejected. `keepFiles` sees only volumes in `/data`.
+   * Pods with `hostNetwork`, `hostPID`, `shareProcessNamespace` or IPv6 addresses are rejected.
+   * `keepFiles` sees only volumes in `/data`.
    */
   | { readonly kubernetes: string; readonly pods: readonly string[]; readonly containerName?: string }
-  /** A container from `testcontainers` or one of its modules. The harness uses the container's image, command, environment and files. */
+  /**
+   * A container from `testcontainers` or one of its modules. The harness uses the container's
+   * image, command, environment and files.
+   */
   | { readonly container: (node: NodeDescriptor, cluster: ClusterInfo) => GenericContainer };
 
 /** The files and commands that complete an image after its packages are installed. */
 export interface ImageSetup {
   /**
-   * Local files and folders to copy, keyed by absolute path in the image, such as `{ '/usr/local/bin/server': './build/server' }`. Local paths are
-   * relative to the system's module. Executable bits are kept, and so are symbolic links inside folders.
+   * Local files and folders to copy, keyed by absolute path in the image, such as
+   * `{ '/usr/local/bin/server': './build/server' }`. Local paths are relative to the system's
+   * module. Executable bits are kept, and so are symbolic links inside folders.
    */
   readonly files?: Readonly<Record<string, string>>;
   /** Shell commands to run after the files are copied. */
@@ -310,7 +388,10 @@ export function isKubernetesPods(image: SystemDefinition['image']): image is Kub
   return typeof image === 'object' && 'kubernetes' in image;
 }
 
-/** Returns the nodes that run before the harness starts, and their Compose project or Kubernetes namespace. Null if the harness starts the nodes. */
+/**
+ * Returns the nodes that run before the harness starts, and their Compose project or Kubernetes
+ * namespace. Null if the harness starts the nodes.
+ */
 export function existingNodesOf({ image }: SystemDefinition) {
   if (isComposeProject(image)) {
     return { kind: 'services', group: image.compose, names: image.services };
@@ -318,12 +399,18 @@ export function existingNodesOf({ image }: SystemDefinition) {
   return isKubernetesPods(image) ? { kind: 'pods', group: image.kubernetes, names: image.pods } : null;
 }
 
-/** Returns a system's image for the given options, or undefined if the system runs a `program` in an image built by the harness. */
+/**
+ * Returns a system's image for the given options, or undefined if the system runs a `program` in an
+ * image built by the harness.
+ */
 export function imageOf({ image }: SystemDefinition, options: ClusterInfo['options']): ImageSource | undefined {
   return typeof image === 'function' ? image(options) : image;
 }
 
-/** Returns a system's dependencies, keyed by name, with an entry for each instance of a worker. Dependencies given as a plain list of names get empty descriptions. */
+/**
+ * Returns a system's dependencies, keyed by name, with an entry for each instance of a worker.
+ * Dependencies given as a plain list of names get empty descriptions.
+ */
 export function dependenciesOf({
   dependencies = {},
 }: Pick<SystemDefinition, 'dependencies'>): ReadonlyMap<string, Dependency> {
@@ -365,8 +452,9 @@ export function survives(dependency: Dependency, nemesis: string): boolean {
 }
 
 /**
- * Returns the definition of the program that runs on the machine named `node`. For a regular node, this is the system's own definition. For a
- * dependency, it is the dependency's description, converted to a system definition with no clients.
+ * Returns the definition of the program that runs on the machine named `node`. For a regular node,
+ * this is the system's own definition. For a dependency, it is the dependency's description,
+ * converted to a system definition with no clients.
  */
 export function programOf(system: SystemDefinition, node: string): SystemDefinition & Pick<Dependency, 'intervalMs'> {
   const dependency = dependenciesOf(system).get(node);
@@ -382,7 +470,8 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
     optionalCommands: system.optionalCommands ?? [],
     ...dependency,
     port: dependency.port ?? system.port,
-    // The stub of an outside host is no part of the project, and would only be slowed by its preloaded modules.
+    // The stub of an outside host is no part of the project, and would only be slowed by its
+    // preloaded modules.
     ...(dependency.program !== undefined && !node.includes('.') && { environment }),
     ...(isSupervised(system, node) && { restart: 'on-failure' }),
     name: `${system.name}-${node}`,
@@ -409,8 +498,8 @@ export function canBeSimulated(system: SystemDefinition): boolean {
 }
 
 /**
- * Returns a hint to use another backend, with a leading space, for the end of an error's remedy. Returns an empty string if that backend
- * cannot run the system.
+ * Returns a hint to use another backend, with a leading space, for the end of an error's remedy.
+ * Returns an empty string if that backend cannot run the system.
  */
 export function suggestBackend(backend: 'docker' | 'sim', system: SystemDefinition): string {
   if (backend === 'sim') {
@@ -423,19 +512,23 @@ export function suggestBackend(backend: 'docker' | 'sim', system: SystemDefiniti
 export interface NodeDescriptor {
   readonly name: string;
   /**
-   * The node's IP address, or a host name in simulations. It may change when a simulated node or a docker-compose container is restarted. Nodes can
-   * also reach each other by name.
+   * The node's IP address, or a host name in simulations. It may change when a simulated node or a
+   * docker-compose container is restarted. Nodes can also reach each other by name.
    */
   readonly host: string;
   /**
-   * Only for a simulated `program`, whose `host` is a DNS name that follows the node: the node's current address on the simulated network. It changes
-   * with `restart:addresses=new`, and may be one that another node had before.
+   * Only for a simulated `program`, whose `host` is a DNS name that follows the node: the node's
+   * current address on the simulated network. It changes with `restart:addresses=new`, and may be
+   * one that another node had before.
    */
   readonly address?: string;
 }
 
 export interface ClusterInfo<Options extends string = string> {
-  /** An id that is unique to this run. Use it as a cluster name or join token, so that nodes from different runs cannot join each other. */
+  /**
+   * An id that is unique to this run. Use it as a cluster name or join token, so that nodes from
+   * different runs cannot join each other.
+   */
   readonly id: string;
   readonly nodes: readonly NodeDescriptor[];
   /** The programs that the nodes depend on, such as a database. */
@@ -450,7 +543,10 @@ export interface ClusterInfo<Options extends string = string> {
 export interface SimulatedClients {
   /** The system's definition, with functions that run on the clients' simulated machine. */
   readonly system: SystemDefinition;
-  /** Sends the clients' HTTP requests to the nodes. Null if the nodes use `SimulatedMachine.server` instead of serving HTTP. */
+  /**
+   * Sends the clients' HTTP requests to the nodes. Null if the nodes use `SimulatedMachine.server`
+   * instead of serving HTTP.
+   */
   readonly http: RequestClient | null;
 }
 
@@ -460,7 +556,10 @@ export interface WriteDelay {
   readonly delayMs: number;
 }
 
-/** A simulated node's machine, as seen by the node's program. Each start of the node creates a new object, but the files on disk persist. */
+/**
+ * A simulated node's machine, as seen by the node's program. Each start of the node creates a new
+ * object, but the files on disk persist.
+ */
 export interface SimulatedMachine {
   /** The name of the node. */
   readonly node: string;
@@ -475,7 +574,10 @@ export interface SimulatedMachine {
   readonly network: Network;
   /** TCP sockets that behave like operating system sockets. */
   readonly sockets: Sockets;
-  /** An OS-style file system API on top of `disk`, for programs that were not written against the `Disk` interface. */
+  /**
+   * An OS-style file system API on top of `disk`, for programs that were not written against the
+   * `Disk` interface.
+   */
   readonly files: FileSystem;
   readonly random: Random;
   /** Serves requests from clients and other nodes. */
@@ -483,65 +585,91 @@ export interface SimulatedMachine {
   /** Sends requests to other nodes' servers. */
   readonly client: RequestClient;
   /**
-   * Runs code that was not written for virtual time, such as ordinary Node.js programs. Each simulated event, such as a timer firing, runs in a
-   * separate turn of the real event loop. The promise callbacks that it triggers therefore finish before the next event.
+   * Runs code that was not written for virtual time, such as ordinary Node.js programs. Each
+   * simulated event, such as a timer firing, runs in a separate turn of the real event loop. The
+   * promise callbacks that it triggers therefore finish before the next event.
    */
   readonly eventLoop: EventLoop;
   /** Appends a line to the node's output. */
   readonly log: (line: string) => void;
   /**
-   * Records that the node has reached a named, rarely seen state. A swarm (many random simulations) uses this as coverage feedback: it bases further
-   * runs on the options of runs that reached such states. Null if this run is not part of a swarm.
+   * Records that the node has reached a named, rarely seen state. A swarm (many random simulations)
+   * uses this as coverage feedback: it bases further runs on the options of runs that reached such
+   * states. Null if this run is not part of a swarm.
    */
   readonly onRareState: ((state: string) => void) | null;
   /**
-   * Adds a message to the run's warnings. Call it when a limitation of the simulation kept the run from testing something,
-   * such as overlapping transactions.
+   * Adds a message to the run's warnings. Call it when a limitation of the simulation kept the run
+   * from testing something, such as overlapping transactions.
    */
   readonly warn: (message: string) => void;
   /** @hidden */
   readonly obstacles: Obstacles;
   /**
-   * Returns a value that outlasts the node's restarts, such as a handle to something on the real machine. The node's first call creates it with
-   * `create`, and `dispose` is called when the run ends.
+   * Returns a value that outlasts the node's restarts, such as a handle to something on the real
+   * machine. The node's first call creates it with `create`, and `dispose` is called when the run
+   * ends.
    */
   readonly runScoped: <Resource>(create: () => Resource, dispose: (resource: Resource) => void) => Resource;
-  /** Writes the node's trace. `append` accepts whole lines, each with a timestamp from `nowNs`. Null if no trace is needed. */
+  /**
+   * Writes the node's trace. `append` accepts whole lines, each with a timestamp from `nowNs`. Null
+   * if no trace is needed.
+   */
   readonly trace: {
     nowNs(): number;
     append(lines: string): void;
-    /** Like the machine's `log` and `exit`, but also tell the report which line of the user's code is responsible, such as `src/db.ts:12`. */
+    /**
+     * Like the machine's `log` and `exit`, but also tell the report which line of the user's code
+     * is responsible, such as `src/db.ts:12`.
+     */
     readonly log?: (line: string, source: string | undefined) => void;
     readonly exit?: (error: Error, origin: CrashOrigin | undefined) => void;
   } | null;
   /**
-   * The object through which the node's program reports to the system's observer. It is the value that `ClusterMonitor.onNodeStart` returned for this node,
-   * or null if no observer is watching the cluster.
+   * The object through which the node's program reports to the system's observer. It is the value
+   * that `ClusterMonitor.onNodeStart` returned for this node, or null if no observer is watching
+   * the cluster.
    */
   readonly nodeObserver: unknown;
   /**
-   * Returns the delay that the nemesis `late-writes` gives a write, or null if there is none. A database that lists this nemesis in `survives` calls it
-   * for each write, with the points at which that can wait.
+   * Returns the delay that the nemesis `late-writes` gives a write, or null if there is none. A
+   * database that lists this nemesis in `survives` calls it for each write, with the points at
+   * which that can wait.
    */
   readonly nextWriteDelay?: ((points: readonly WriteDelay['before'][]) => WriteDelay | null) | undefined;
-  /** Only for a stub: returns the status with which the nemesis `http-errors` fails a request at this point, or null. */
+  /**
+   * Only for a stub: returns the status with which the nemesis `http-errors` fails a request at
+   * this point, or null.
+   */
   readonly nextHttpError?: ((when: 'before' | 'after') => number | null) | undefined;
   /** Terminates the node's process with an error. */
   readonly exit: (error: Error) => void;
   /**
-   * Registers a handler for termination requests, like a SIGTERM handler. The process exits when the handler's promise resolves. Without a handler,
-   * the process exits immediately.
+   * Registers a handler for termination requests, like a SIGTERM handler. The process exits when
+   * the handler's promise resolves. Without a handler, the process exits immediately.
    */
   readonly onTerminate: (handler: () => Promise<unknown>) => void;
 }
 
-/** Defines when a system is ready. A function that rejects is retried until it resolves. Durations are in milliseconds. */
+/**
+ * Defines when a system is ready. A function that rejects is retried until it resolves. Durations
+ * are in milliseconds.
+ */
 export interface Readiness<Options extends string = string> {
-  /** Resolves when the node is ready. Without this function, a node is ready when its port accepts connections. */
+  /**
+   * Resolves when the node is ready. Without this function, a node is ready when its port accepts
+   * connections.
+   */
   readonly node?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<unknown>;
-  /** The time limit for a node to start, in milliseconds. Defaults to 60,000, and is extended up to tenfold on an overloaded machine. */
+  /**
+   * The time limit for a node to start, in milliseconds. Defaults to 60,000, and is extended up to
+   * tenfold on an overloaded machine.
+   */
   readonly nodeTimeoutMs?: number;
-  /** Called once all nodes are ready and before the first fault, for example to create tables or to wait for replicas. */
+  /**
+   * Called once all nodes are ready and before the first fault, for example to create tables or to
+   * wait for replicas.
+   */
   readonly cluster?: (nodes: readonly TestedNode[], cluster: ClusterInfo<Options>) => Promise<unknown>;
   /** The time limit for `cluster`, in milliseconds. Defaults to 60,000. */
   readonly clusterTimeoutMs?: number;
@@ -552,24 +680,36 @@ export interface NodeStatus {
   readonly isLeader: boolean;
   /** The leader that the node follows, if it knows one. */
   readonly leader?: string | null;
-  /** The node's term, as in Raft. If two nodes both claim to be leader, the one with the higher term takes precedence. */
+  /**
+   * The node's term, as in Raft. If two nodes both claim to be leader, the one with the higher term
+   * takes precedence.
+   */
   readonly term?: number;
-  /** The index of the last log entry. If the cluster fails to recover after the faults, the `no-recovery` anomaly uses this to explain why. */
+  /**
+   * The index of the last log entry. If the cluster fails to recover after the faults, the
+   * `no-recovery` anomaly uses this to explain why.
+   */
   readonly lastIndex?: number;
   /** The index of the last committed log entry. Used in the same way as `lastIndex`. */
   readonly commitIndex?: number;
   /**
-   * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In Docker, this is how the harness notices a new
-   * snapshot, so faults triggered by `every=snapshot` require it.
+   * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In
+   * Docker, this is how the harness notices a new snapshot, so faults triggered by `every=snapshot`
+   * require it.
    */
   readonly snapshotIndex?: number;
   /** On a leader, the index of the last log entry that each other member has acknowledged. */
   readonly matchIndexes?: Readonly<Record<string, number>> | null;
   /** The number of times the node has started; 1 on the first start. */
   readonly boot?: number;
-  /** The node's monotonic clock, in nanoseconds. Used as evidence that a clock fault took effect. */
+  /**
+   * The node's monotonic clock, in nanoseconds. Used as evidence that a clock fault took effect.
+   */
   readonly nowNs?: number;
-  /** The node's wall clock, in milliseconds since the Unix epoch. Used as evidence that a clock fault took effect. */
+  /**
+   * The node's wall clock, in milliseconds since the Unix epoch. Used as evidence that a clock
+   * fault took effect.
+   */
   readonly wallMs?: number;
   readonly members?: readonly SystemMember[];
   /** Whether the member list is committed. Defaults to true. */
@@ -584,11 +724,14 @@ export interface SystemMember {
   readonly role: string;
 }
 
-/** Operator commands for a running cluster, used by the `membership`, `transfer` and `upgrade` nemeses. */
+/**
+ * Operator commands for a running cluster, used by the `membership`, `transfer` and `upgrade`
+ * nemeses.
+ */
 export interface Administration {
   /**
-   * Changes the cluster's membership to `members`. `node` is the node that receives the request: the leader if it is known, otherwise any running
-   * node.
+   * Changes the cluster's membership to `members`. `node` is the node that receives the request:
+   * the leader if it is known, otherwise any running node.
    */
   readonly changeMembers?: (
     node: TestedNode,
@@ -596,6 +739,9 @@ export interface Administration {
     cluster: ClusterInfo,
   ) => Promise<unknown>;
   readonly transferLeadership?: (leader: TestedNode, to: NodeDescriptor, cluster: ClusterInfo) => Promise<unknown>;
-  /** The image for a newer version of the system. Nodes are restarted with this image one at a time, and keep their files in `/data`. Docker only. */
+  /**
+   * The image for a newer version of the system. Nodes are restarted with this image one at a time,
+   * and keep their files in `/data`. Docker only.
+   */
   readonly upgradeTo?: ImageSource;
 }

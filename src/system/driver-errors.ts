@@ -4,11 +4,11 @@ import type { DriverErrorValue } from '../checker/health/driver-errors.ts';
 import type { SystemDefinition } from './definition.ts';
 
 /**
- * Database drivers can throw outside any call, for example when the server behind an idle connection is killed. Node.js would normally exit on such
- * an uncaught error.
+ * Database drivers can throw outside any call, for example when the server behind an idle
+ * connection is killed. Node.js would normally exit on such an uncaught error.
  *
- * To prevent that, a system's functions and clients run in this async context, which holds a handler for their uncaught errors. Uncaught errors from
- * outside the context still end the run.
+ * To prevent that, a system's functions and clients run in this async context, which holds a
+ * handler for their uncaught errors. Uncaught errors from outside the context still end the run.
  */
 const context = new AsyncLocalStorage<{ readonly node: string; onError(error: unknown): void } | undefined>();
 addNodeLocator(() => {
@@ -17,10 +17,16 @@ addNodeLocator(() => {
 });
 let isListening = false;
 
-/** Runs `call` and attributes any database driver errors it causes to `node`. `node` is empty if the call applies to all nodes. */
+/**
+ * Runs `call` and attributes any database driver errors it causes to `node`. `node` is empty if the
+ * call applies to all nodes.
+ */
 type NodeScopedRunner = <Result>(node: string, call: () => Result) => Result;
 
-/** Returns a copy of the system in which uncaught database driver errors are passed to `onError` instead of terminating the process. */
+/**
+ * Returns a copy of the system in which uncaught database driver errors are passed to `onError`
+ * instead of terminating the process.
+ */
 export function withDriverErrors(
   system: SystemDefinition,
   onError: (error: DriverErrorValue) => void,
@@ -39,7 +45,10 @@ export function withDriverErrors(
   return { ...wrapFunctions(system, runForNode), clients: Object.fromEntries(clients) };
 }
 
-/** Runs harness code that was called by a driver. Uncaught errors in that code are not attributed to the driver. */
+/**
+ * Runs harness code that was called by a driver. Uncaught errors in that code are not attributed to
+ * the driver.
+ */
 export function runOutsideDrivers(call: () => void): void {
   context.run(undefined, call);
 }
@@ -61,8 +70,9 @@ function onUncaughtException(error: unknown): void {
 }
 
 /**
- * Returns a copy of a definition in which every function, including nested ones, attributes its uncaught driver errors to a node. The node is taken
- * from the function's first argument. If that argument is a list of nodes, the errors are attributed to no particular node.
+ * Returns a copy of a definition in which every function, including nested ones, attributes its
+ * uncaught driver errors to a node. The node is taken from the function's first argument. If that
+ * argument is a list of nodes, the errors are attributed to no particular node.
  */
 function wrapFunctions<T extends object>(object: T, runForNode: NodeScopedRunner): T {
   const entries = Object.entries(object).map(([name, value]: [string, unknown]) => {

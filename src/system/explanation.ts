@@ -2,7 +2,10 @@ import type { RuleViolation } from '../checker/protocol.ts';
 import type { Anomaly } from '../checker/verdict.ts';
 import type { Operation, Pair } from '../history/operation.ts';
 
-/** The anomaly to explain. For the diagram of the whole run, `anomaly` is blank. Times are in nanoseconds since the run began. */
+/**
+ * The anomaly to explain. For the diagram of the whole run, `anomaly` is blank. Times are in
+ * nanoseconds since the run began.
+ */
 export interface AnomalyFocus {
   readonly anomaly: Anomaly;
   readonly fromNs: number;
@@ -10,18 +13,24 @@ export interface AnomalyFocus {
   /** The protocol rule that the nodes violated. Null for other kinds of anomaly. */
   readonly rule: RuleViolation | null;
   /**
-   * The client operations that the explanation shows: those that the anomaly cites, plus the most recent writes to the same key that are needed to explain
-   * the values read.
+   * The client operations that the explanation shows: those that the anomaly cites, plus the most
+   * recent writes to the same key that are needed to explain the values read.
    */
   readonly operations: readonly Pair[];
   /** The indices of the invocations and completions that the anomaly cites. */
   readonly cited: ReadonlySet<number>;
 }
 
-/** One step of an explanation: an event on a node, or a message between two nodes. Times are in nanoseconds since the run began. */
+/**
+ * One step of an explanation: an event on a node, or a message between two nodes. Times are in
+ * nanoseconds since the run began.
+ */
 export interface ExplanationStep {
   readonly timeNs: number;
-  /** A `late` message was sent before the anomaly and arrived after it. Like a `lost` one, it has the time at which it was sent. */
+  /**
+   * A `late` message was sent before the anomaly and arrived after it. Like a `lost` one, it has
+   * the time at which it was sent.
+   */
   readonly kind: 'event' | 'message' | 'late' | 'lost' | 'crash' | 'start';
   /** The nodes affected by the step. For a message, this is the receiver. */
   readonly nodes: readonly string[];
@@ -46,13 +55,19 @@ export interface ExplanationStep {
   /** The fault's index in the page's fault list. */
   readonly fault?: number;
   /**
-   * A key for grouping repetitive steps, such as successive election attempts. If the explanation is too long, it keeps only the first and last in a series
-   * of steps with the same key.
+   * A key for grouping repetitive steps, such as successive election attempts. If the explanation
+   * is too long, it keeps only the first and last in a series of steps with the same key.
    */
   readonly groupKey?: string;
-  /** The line of the user's code that took this step, as `file:line` relative to the project. Absent if it is not known. */
+  /**
+   * The line of the user's code that took this step, as `file:line` relative to the project. Absent
+   * if it is not known.
+   */
   readonly source?: string;
-  /** The headers of an HTTP request or response, as names and values. Credentials are already redacted. */
+  /**
+   * The headers of an HTTP request or response, as names and values. Credentials are already
+   * redacted.
+   */
   readonly headers?: readonly (readonly [name: string, value: string])[];
 }
 

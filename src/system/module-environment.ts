@@ -3,8 +3,8 @@ import { UsageError } from '../base/errors.ts';
 import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
 
 /**
- * The environment variables that a system's module has read. The value is null if the variable was not set, and true if it was set to something that
- * may be a secret.
+ * The environment variables that a system's module has read. The value is null if the variable was
+ * not set, and true if it was set to something that may be a secret.
  */
 export type StoredEnvironment = Readonly<Record<string, string | null | true>>;
 
@@ -14,11 +14,17 @@ const accessed = new Map<string, string | undefined>();
 const readAtLoad = new Map<string, typeof accessed>();
 let restored: StoredEnvironment = {};
 
-/** Variables that describe the machine or can execute code. They are never restored, because a run's folder is untrusted. */
+/**
+ * Variables that describe the machine or can execute code. They are never restored, because a run's
+ * folder is untrusted.
+ */
 const hostVariablePattern = /^(PATH|HOME|PWD|TMPDIR|SHELL|BASH_ENV|ENV|NODE_(?!ENV$).*|(LD|DYLD|JITI|npm)_.*)$/;
 const secretNamePattern =
   /secret|token|pass|pwd|key|cred|auth|private|cert|session|cookie|salt|sign|dsn|(^|_)(pw|pin|sk)($|_)/i;
-/** Matches values that are unlikely to be secrets: short words, numbers, paths, and URLs without credentials or a query. */
+/**
+ * Matches values that are unlikely to be secrets: short words, numbers, paths, and URLs without
+ * credentials or a query.
+ */
 const nonSecretPattern = /^(?!.*\w{16})[\w .,:/=+-]{0,48}$/;
 
 function variableValue(name: string): string | undefined {
@@ -35,8 +41,8 @@ function readVariable(name: string): string | undefined {
 }
 
 /**
- * Creates a `process.env` that records what user code reads, and shows it the variables of a restored run. The harness and Node.js see the real
- * ones. Assignments go to `target`.
+ * Creates a `process.env` that records what user code reads, and shows it the variables of a
+ * restored run. The harness and Node.js see the real ones. Assignments go to `target`.
  */
 export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
   const lookUp = (name: string | symbol, trap: (...args: never[]) => unknown): unknown => {
@@ -61,8 +67,9 @@ export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.Proces
 }
 
 /**
- * Loads the module in `file`, and from then on records the environment variables that user code reads, even outside simulations. A process evaluates
- * a module only once, so this throws a UsageError if a variable that the module has read has changed since.
+ * Loads the module in `file`, and from then on records the environment variables that user code
+ * reads, even outside simulations. A process evaluates a module only once, so this throws a
+ * UsageError if a variable that the module has read has changed since.
  */
 export async function recordEnvironment<Module>(file: string, load: () => Promise<Module>): Promise<Module> {
   accessed.clear();
@@ -84,7 +91,10 @@ export async function recordEnvironment<Module>(file: string, load: () => Promis
   return module;
 }
 
-/** Returns the environment variables that user code has read so far. Values that may be secrets are replaced with `true`. */
+/**
+ * Returns the environment variables that user code has read so far. Values that may be secrets are
+ * replaced with `true`.
+ */
 export function recordedEnvironment(): StoredEnvironment {
   const entries = [...accessed].map(([name, value]) => {
     if (value === undefined) {
@@ -95,7 +105,10 @@ export function recordedEnvironment(): StoredEnvironment {
   return Object.fromEntries(entries);
 }
 
-/** Makes the modules that are loaded from now on see the variables of a stored run. Returns a message for each that differs from this process's. */
+/**
+ * Makes the modules that are loaded from now on see the variables of a stored run. Returns a
+ * message for each that differs from this process's.
+ */
 export function restoreEnvironment(stored: StoredEnvironment): readonly string[] {
   restored = stored;
   return Object.entries(stored).flatMap(([name, value]) => {

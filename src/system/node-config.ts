@@ -10,8 +10,9 @@ interface NodeConfig {
 }
 
 /**
- * Calls one of a system definition's functions for a node and returns the validated result. Returns undefined if the definition has no such function.
- * Throws a UsageError if the function fails or returns an invalid value.
+ * Calls one of a system definition's functions for a node and returns the validated result. Returns
+ * undefined if the definition has no such function. Throws a UsageError if the function fails or
+ * returns an invalid value.
  */
 export function resolveNodeField<Field extends keyof NodeConfig>(
   system: SystemDefinition,

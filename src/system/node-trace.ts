@@ -2,9 +2,15 @@
 export interface NodeTrace {
   readonly node: string;
   readonly lines: number;
-  /** The number of lines that could not be parsed, for example because the node was killed while writing. */
+  /**
+   * The number of lines that could not be parsed, for example because the node was killed while
+   * writing.
+   */
   readonly malformedLines: number;
-  /** The time after which the trace is incomplete because it grew too long. Null if the trace is complete. */
+  /**
+   * The time after which the trace is incomplete because it grew too long. Null if the trace is
+   * complete.
+   */
   readonly truncatedAt: number | null;
   readonly boots: readonly Boot[];
   readonly roles: readonly RoleChange[];
@@ -37,7 +43,8 @@ export interface CommitPoint {
 }
 
 /**
- * A notable event on a node: storing a snapshot (`snapshot`), installing a snapshot from the leader (`installed`) or a membership change (`members`).
+ * A notable event on a node: storing a snapshot (`snapshot`), installing a snapshot from the leader
+ * (`installed`) or a membership change (`members`).
  */
 export interface Milestone {
   readonly time: number;
@@ -47,8 +54,8 @@ export interface Milestone {
 }
 
 /**
- * A period with no trace lines. The node may have been stopped or paused. If the trace does not record messages, the node may also just have been
- * idle.
+ * A period with no trace lines. The node may have been stopped or paused. If the trace does not
+ * record messages, the node may also just have been idle.
  */
 export interface TraceGap {
   readonly from: number;

@@ -7,13 +7,15 @@ import type { NodeTrace } from './node-trace.ts';
 import type { SystemOptions } from './tuning.ts';
 
 /**
- * Inspects node internals that clients cannot see. A system may provide an observer, and every part of it is optional. An observer only exchanges
- * data with the harness. It never starts anything or touches a run's files.
+ * Inspects node internals that clients cannot see. A system may provide an observer, and every part
+ * of it is optional. An observer only exchanges data with the harness. It never starts anything or
+ * touches a run's files.
  */
 export interface SystemObserver {
   /**
-   * Watches the nodes of one simulated cluster. Calls `onViolation` once for each protocol rule that the nodes violate. Calls `onStep` when a node does
-   * something that a fault can be timed to, such as starting an election or storing a snapshot.
+   * Watches the nodes of one simulated cluster. Calls `onViolation` once for each protocol rule
+   * that the nodes violate. Calls `onStep` when a node does something that a fault can be timed to,
+   * such as starting an election or storing a snapshot.
    */
   readonly createMonitor?: (
     onViolation: (violation: RuleViolation) => void,
@@ -21,27 +23,34 @@ export interface SystemObserver {
     cluster: MonitorContext,
   ) => ClusterMonitor;
   /**
-   * The names of rarely reached states in which bugs are likely to hide. A swarm (many random simulations) uses them as coverage feedback: it bases
-   * further runs on the options of runs that reached such a state.
+   * The names of rarely reached states in which bugs are likely to hide. A swarm (many random
+   * simulations) uses them as coverage feedback: it bases further runs on the options of runs that
+   * reached such a state.
    */
   readonly rareStates?: readonly string[];
   /** Flips bits in a simulated node's data, for the `disk:fault=bitflip` nemesis. */
   readonly corruption?: CorruptionObserver;
   /**
-   * Whether every other node has recorded this node's identity, and so recognizes it at a new address. Until then, `restart:addresses=new` keeps its
-   * address. `disks` maps each node's name to its disk.
+   * Whether every other node has recorded this node's identity, and so recognizes it at a new
+   * address. Until then, `restart:addresses=new` keeps its address. `disks` maps each node's name
+   * to its disk.
    */
   readonly isKnownToPeers?: (node: string, disks: ReadonlyMap<string, StoredFiles>) => boolean;
   /** Reads the nodes' `trace.jsonl` files after a run. */
   readonly traces?: TraceObserver;
-  /** Set by `raftTraces`: the nodes' own program writes `/data/trace.jsonl`, in simulations too. `clock` is the one that it reads for the times. */
+  /**
+   * Set by `raftTraces`: the nodes' own program writes `/data/trace.jsonl`, in simulations too.
+   * `clock` is the one that it reads for the times.
+   */
   readonly traceFile?: { readonly clock: 'wall' | 'monotonic' };
 }
 
 /**
- * Returns an observer for a Raft implementation whose nodes append events to `/data/trace.jsonl` (see docs/reference/raft-traces.md). It checks the invariants
- * that these events can show, and adds them to the sequence diagram. Their `time` is in nanoseconds since the Unix epoch, or, with
- * `clock: 'monotonic'`, on the clock that `status` reports as `nowNs`. Throws a UsageError for any other option.
+ * Returns an observer for a Raft implementation whose nodes append events to `/data/trace.jsonl`
+ * (see docs/reference/raft-traces.md). It checks the invariants that these events can show, and
+ * adds them to the sequence diagram. Their `time` is in nanoseconds since the Unix epoch, or, with
+ * `clock: 'monotonic'`, on the clock that `status` reports as `nowNs`. Throws a UsageError for any
+ * other option.
  */
 export function raftTraces({
   clock = 'wall',
@@ -59,7 +68,8 @@ export function raftTraces({
  * Steps that can trigger a fault:
  * - `candidacy`: the node starts an election.
  * - `snapshot`: the node has stored a snapshot of its own state.
- * - `catch-up`: the node sends a snapshot to a node that lags far behind, receives part of a snapshot, or resumes from one.
+ * - `catch-up`: the node sends a snapshot to a node that lags far behind, receives part of a
+ *   snapshot, or resumes from one.
  * - `start`: the node's process starts.
  * - `config-change`: the node learns of a membership change in progress.
  */
@@ -80,7 +90,10 @@ export interface MonitorContext {
   readonly maxLatencyMs: { readonly link: number; readonly disk: number };
 }
 
-/** The nodes that are down, stopping, paused or have a disk or clock fault, and the links that are cut or degraded. */
+/**
+ * The nodes that are down, stopping, paused or have a disk or clock fault, and the links that are
+ * cut or degraded.
+ */
 export interface ActiveFaults {
   readonly nodes: readonly string[];
   readonly links: readonly { readonly from: string; readonly to: string }[];
@@ -89,7 +102,10 @@ export interface ActiveFaults {
 export interface ClusterMonitor {
   /** Called whenever a fault begins or ends. */
   onFaultsChanged?(faults: ActiveFaults): void;
-  /** Called with a node's clock and disk when the node starts. The return value is passed to the node's program as `SimulatedMachine.createMonitor`. */
+  /**
+   * Called with a node's clock and disk when the node starts. The return value is passed to the
+   * node's program as `SimulatedMachine.createMonitor`.
+   */
   onNodeStart(node: string, clock: Clock, disk: StoredFiles): unknown;
   /** Returns the leader among these nodes, or null if there is none. */
   findLeader(nodes: readonly string[]): string | null;
@@ -99,12 +115,14 @@ export interface ClusterMonitor {
 
 export interface CorruptionObserver {
   /**
-   * Chooses the byte to corrupt in a node's data. `fraction` is the byte's relative position, from 0 to 1. Returns null if there is no data to corrupt.
+   * Chooses the byte to corrupt in a node's data. `fraction` is the byte's relative position, from
+   * 0 to 1. Returns null if there is no data to corrupt.
    */
   chooseByte(files: StoredFiles, fraction: number): { readonly path: string; readonly byte: number } | null;
   /**
-   * Whether the error that terminated a node is the expected reaction to injected bit flips, rather than a bug. `readFlips` lists the flips that the node
-   * may have read. `currentFlips` lists the flips that are still present in its files.
+   * Whether the error that terminated a node is the expected reaction to injected bit flips, rather
+   * than a bug. `readFlips` lists the flips that the node may have read. `currentFlips` lists the
+   * flips that are still present in its files.
    */
   isExpectedError(
     error: Error,
@@ -112,13 +130,19 @@ export interface CorruptionObserver {
     currentFlips: readonly FlippedBit[],
     files: StoredFiles,
   ): boolean;
-  /** Whether the error only says that a shutdown has stopped waiting for the disk. That is not a bug while a fault slows the disk. */
+  /**
+   * Whether the error only says that a shutdown has stopped waiting for the disk. That is not a bug
+   * while a fault slows the disk.
+   */
   isDiskTimeout?(error: Error): boolean;
 }
 
 /** The files on a node's disk, as seen by its process. */
 export interface StoredFiles {
-  /** Returns the sorted entry names in a directory, or an empty list if the directory does not exist. */
+  /**
+   * Returns the sorted entry names in a directory, or an empty list if the directory does not
+   * exist.
+   */
   names(directory: string): readonly string[];
   /** Returns a file's contents, or null if the file does not exist. */
   content(path: string): Uint8Array | null;
@@ -133,11 +157,17 @@ export interface FlippedBit {
 export interface TraceObserver {
   /** Parses a line of a node's trace. Returns null if the line is malformed. */
   parse(line: string, node: string): TracedEvent | null;
-  /** Checks all nodes' traces for protocol rule violations. Calls `onViolation` once for each violated rule. `nodes` are their names. */
+  /**
+   * Checks all nodes' traces for protocol rule violations. Calls `onViolation` once for each
+   * violated rule. `nodes` are their names.
+   */
   check?(onViolation: (violation: RuleViolation) => void, nodes: readonly string[]): TraceChecker;
   /** Summarizes a node's trace for that node's lane in the report. */
   summarize?(node: string): TraceSummarizer;
-  /** Explains an anomaly in terms of the nodes' actions. `isExact` is true if all times come from a single clock, as in a simulation. */
+  /**
+   * Explains an anomaly in terms of the nodes' actions. `isExact` is true if all times come from a
+   * single clock, as in a simulation.
+   */
   explain(
     focus: AnomalyFocus,
     nodes: readonly string[],
@@ -152,16 +182,25 @@ export interface TracedEvent {
   readonly time: number;
 }
 
-/** Checks a run's traces for protocol rule violations. It receives the lines from all nodes in chronological order. */
+/**
+ * Checks a run's traces for protocol rule violations. It receives the lines from all nodes in
+ * chronological order.
+ */
 export interface TraceChecker {
   addEvent(event: TracedEvent): void;
-  /** Called when a node's trace has a gap, either because a line is malformed or because lines were omitted (`isOmitted`). */
+  /**
+   * Called when a node's trace has a gap, either because a line is malformed or because lines were
+   * omitted (`isOmitted`).
+   */
   markGap(node: string, isOmitted: boolean): void;
   /** The names of the nodes whose traces have gaps. */
   readonly incompleteNodes: Iterable<string>;
   /** The mistake in each node's trace, such as `has a line without a time`. */
   readonly problems?: ReadonlyMap<string, string>;
-  /** For each rule, the events that it needs and that no trace had. If this method exists, only violations of rules that lack none count. */
+  /**
+   * For each rule, the events that it needs and that no trace had. If this method exists, only
+   * violations of rules that lack none count.
+   */
   missingEvents?(): ReadonlyMap<ProtocolRule, readonly string[]>;
 }
 
@@ -173,18 +212,28 @@ export interface TraceSummarizer {
   finish(): NodeTrace;
 }
 
-/** Explains an anomaly. It receives the trace lines from all nodes and the responses to clients, in chronological order. */
+/**
+ * Explains an anomaly. It receives the trace lines from all nodes and the responses to clients, in
+ * chronological order.
+ */
 export interface TraceExplainer {
   addEvent(timeNs: number, event: TracedEvent): void;
   /**
-   * Checks a successful response to a client against the nodes' state at that moment. If they conflict, returns a clause to append to the
-   * description of the response, such as `, although only n1 has entry 7 on disk`. Otherwise, returns an empty string.
+   * Checks a successful response to a client against the nodes' state at that moment. If they
+   * conflict, returns a clause to append to the description of the response, such as
+   * `, although only n1 has entry 7 on disk`. Otherwise, returns an empty string.
    */
   describeConflict(operation: Pair): string;
   /** Called when the power returns to a node. */
   addPowerLoss?(node: string): void;
-  /** The node that sent a successful operation's response, if the traces show it. A client may have been redirected from the node that it asked. */
+  /**
+   * The node that sent a successful operation's response, if the traces show it. A client may have
+   * been redirected from the node that it asked.
+   */
   findResponder?(operation: Pair): string | undefined;
-  /** Adds the steps that are only known at the end, such as messages that never arrived. The traces are read beyond the anomaly to find that out. */
+  /**
+   * Adds the steps that are only known at the end, such as messages that never arrived. The traces
+   * are read beyond the anomaly to find that out.
+   */
   finish(nowNs: number): void;
 }

@@ -7,7 +7,10 @@ interface Obstacle {
   readonly remedy?: string | undefined;
 }
 
-/** Everything that keeps the programs of one run from being simulated. The run ends with one error that lists it all. */
+/**
+ * Everything that keeps the programs of one run from being simulated. The run ends with one error
+ * that lists it all.
+ */
 export class Obstacles {
   readonly #found = new Map<string, { readonly remedy: string; readonly nodes: Set<string> }>();
   readonly #suspects = new Map<string, Obstacle>();

@@ -12,8 +12,9 @@ import {
 import { resolveNodeField } from './node-config.ts';
 
 /**
- * Returns the environment variables that a node gets in addition to its machine's defaults. Every way of running a system's `program` uses this
- * function, so the program sees the same variables everywhere.
+ * Returns the environment variables that a node gets in addition to its machine's defaults. Every
+ * way of running a system's `program` uses this function, so the program sees the same variables
+ * everywhere.
  */
 export function programEnvironment(
   system: SystemDefinition,
@@ -47,8 +48,9 @@ export async function prepareProgram(
 }
 
 /**
- * Returns a program's package folder, which is also its working directory. This is the nearest enclosing folder with a package.json, or the program's
- * own folder if there is none. For a program in `node_modules`, it is the project that has installed it, as with `npx`.
+ * Returns a program's package folder, which is also its working directory. This is the nearest
+ * enclosing folder with a package.json, or the program's own folder if there is none. For a program
+ * in `node_modules`, it is the project that has installed it, as with `npx`.
  */
 export function programFolder(program: string): string {
   const [, project] = /^(.+?)[\\/]node_modules[\\/]/.exec(program) ?? [];
@@ -69,7 +71,10 @@ export function ancestorFolders(folder: string): readonly string[] {
 
 const packageTypes = new Map<string, string | null>();
 
-/** The `type` field from the nearest `package.json` above a file or folder. Null if the field is absent. */
+/**
+ * The `type` field from the nearest `package.json` above a file or folder. Null if the field is
+ * absent.
+ */
 export function packageType(path: string): string | null {
   const folder = dirname(path);
   return getOrCreate(packageTypes, folder, () => {

@@ -5,7 +5,10 @@ export function isOutsideHost(name: string): boolean {
   return name.includes('.');
 }
 
-/** Returns the dependencies that stand in for outside HTTP services. A database such as `postgres()` is none, whatever its name. */
+/**
+ * Returns the dependencies that stand in for outside HTTP services. A database such as `postgres()`
+ * is none, whatever its name.
+ */
 export function stubsOf(system: SystemDefinition): readonly string[] {
   if (existingNodesOf(system) !== null) {
     return [];

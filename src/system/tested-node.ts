@@ -10,7 +10,10 @@ export class TestedNode {
   readonly #timeoutMs: number;
   readonly #requests: LoggedRequest[] | undefined;
 
-  /** `timeoutMs` is the time limit for HTTP responses. Callers whose results are checked pass `requests`, to which each request is appended. */
+  /**
+   * `timeoutMs` is the time limit for HTTP responses. Callers whose results are checked pass
+   * `requests`, to which each request is appended.
+   */
   constructor(name: string, access: NodeAccess, timeoutMs: number, requests?: LoggedRequest[]) {
     this.name = name;
     this.#access = access;
@@ -18,25 +21,35 @@ export class TestedNode {
     this.#requests = requests;
   }
 
-  /** The host name or IP address that clients connect to. Other nodes use `NodeDescriptor.host` instead. */
+  /**
+   * The host name or IP address that clients connect to. Other nodes use `NodeDescriptor.host`
+   * instead.
+   */
   get host(): string {
     return this.#access.clientAddress(this.name).host;
   }
 
-  /** The port that clients connect to. It maps to the port in the system's definition, but may have a different number. */
+  /**
+   * The port that clients connect to. It maps to the port in the system's definition, but may have
+   * a different number.
+   */
   get port(): number {
     return this.#access.clientAddress(this.name).port;
   }
 
   /**
-   * Resolves to the address at which clients can reach another port on `node`, which defaults to this node. Drivers need this when a server redirects
-   * them to another node, because the address that the server advertises may be unreachable.
+   * Resolves to the address at which clients can reach another port on `node`, which defaults to
+   * this node. Drivers need this when a server redirects them to another node, because the address
+   * that the server advertises may be unreachable.
    */
   mappedAddress(port: number, node = this.name): Promise<Address> {
     return this.#access.reachableAddress(node, port);
   }
 
-  /** Returns a dependency by name, such as the stub `api.stripe.com`. No fault is injected into these requests. Throws if there is none. */
+  /**
+   * Returns a dependency by name, such as the stub `api.stripe.com`. No fault is injected into
+   * these requests. Throws if there is none.
+   */
   dependency(name: string): TestedNode {
     const { nodes = [] } = this.#access;
     if (nodes.includes(name)) {
@@ -51,11 +64,13 @@ export class TestedNode {
   }
 
   /**
-   * Sends an HTTP POST request, with a body as for `request`. Resolves to the parsed JSON of the response. Rejects with `Refused` if
-   * nothing was sent, with a `ResponseError` if the status is not 2xx, and otherwise with the underlying error, such as a timeout.
+   * Sends an HTTP POST request, with a body as for `request`. Resolves to the parsed JSON of the
+   * response. Rejects with `Refused` if nothing was sent, with a `ResponseError` if the status is
+   * not 2xx, and otherwise with the underlying error, such as a timeout.
    *
-   * In clients and final checks, a response that is not JSON, such as a login page, rejects with the code `bad-response`, unless it is empty or only
-   * says `OK`, `Created` or `Accepted`, without a JSON content type. Elsewhere, as in `ready`, it resolves to its text.
+   * In clients and final checks, a response that is not JSON, such as a login page, rejects with
+   * the code `bad-response`, unless it is empty or only says `OK`, `Created` or `Accepted`, without
+   * a JSON content type. Elsewhere, as in `ready`, it resolves to its text.
    */
   post<Body>(path: string, body: unknown, headers?: ApiRequest['headers']): Promise<Body> {
     return this.#send(toRequest('POST', path, body, headers), this.#jsonOf<Body>);
@@ -77,11 +92,12 @@ export class TestedNode {
   }
 
   /**
-   * Sends an HTTP request with any method, and resolves to the response whatever its status, so the caller must check that. Redirects are not followed.
-   * Rejects with `Refused` if nothing was sent, and otherwise with the underlying error, such as a timeout or malformed JSON.
+   * Sends an HTTP request with any method, and resolves to the response whatever its status, so the
+   * caller must check that. Redirects are not followed. Rejects with `Refused` if nothing was sent,
+   * and otherwise with the underlying error, such as a timeout or malformed JSON.
    *
-   * `body` is sent as JSON, or as a form if it is a `URLSearchParams`. Bytes are sent as they are, and so is a string with a `content-type` other than
-   * JSON. Throws for a `FormData` or `Blob`.
+   * `body` is sent as JSON, or as a form if it is a `URLSearchParams`. Bytes are sent as they are,
+   * and so is a string with a `content-type` other than JSON. Throws for a `FormData` or `Blob`.
    */
   request<Body>(
     method: string,
@@ -92,7 +108,10 @@ export class TestedNode {
     return this.#send(toRequest(method.toUpperCase(), path, body, headers), toHttpResponse<Body>);
   }
 
-  /** Creates a promise, like `new Promise`. In a simulation, virtual time does not advance until the code awaiting the promise has run. */
+  /**
+   * Creates a promise, like `new Promise`. In a simulation, virtual time does not advance until the
+   * code awaiting the promise has run.
+   */
   promise<Value>(executor: (resolve: (value: Value) => void) => void): Promise<Value> {
     return this.#access.clock.promise(executor);
   }
@@ -148,9 +167,15 @@ export interface HttpResponse<Body = unknown> {
   readonly status: number;
   /** The headers by lowercase name. Several `set-cookie` headers are joined by newlines. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The cookies that this response sets, as the `cookie` header of later requests: `session=1; csrf=2`. */
+  /**
+   * The cookies that this response sets, as the `cookie` header of later requests:
+   * `session=1; csrf=2`.
+   */
   readonly cookie: string;
-  /** The parsed JSON, or else the text, or the bytes if they are not UTF-8. Null for HEAD and the statuses 204 and 304. */
+  /**
+   * The parsed JSON, or else the text, or the bytes if they are not UTF-8. Null for HEAD and the
+   * statuses 204 and 304.
+   */
   readonly body: Body;
 }
 
@@ -168,7 +193,8 @@ function toRequest(method: string, path: string, body: unknown, headers: ApiRequ
       headers: { 'content-type': 'application/x-www-form-urlencoded', ...headers },
     };
   }
-  // These would be sent as `{}`. A simulated client has its own `FormData` class, so `instanceof` would miss it.
+  // These would be sent as `{}`. A simulated client has its own `FormData` class, so `instanceof`
+  // would miss it.
   if (/FormData|Blob|File/.test(Object.prototype.toString.call(body))) {
     throw new Error(
       `${method} ${path}: cannot send ${body}; pass URLSearchParams or bytes, or use fetch with node.host and node.port`,
@@ -177,7 +203,10 @@ function toRequest(method: string, path: string, body: unknown, headers: ApiRequ
   return { method, path, ...(body !== undefined && { body }), ...(headers && { headers }) };
 }
 
-/** An HTTP request of a client. Its outcome is `unknown` while it is pending, and after a timeout, a lost connection or a 5xx status. */
+/**
+ * An HTTP request of a client. Its outcome is `unknown` while it is pending, and after a timeout, a
+ * lost connection or a 5xx status.
+ */
 export interface LoggedRequest {
   readonly method: ApiRequest['method'];
   outcome: 'unknown' | 'not-sent' | 'succeeded' | 'rejected';
@@ -210,14 +239,21 @@ export class ResponseError extends Error {
 /** An operation that a client is about to invoke. */
 export type Invocation = Pick<Operation, 'f' | 'key' | 'value' | 'final'>;
 
-/** The outcome of an operation. `fail` means that it definitely had no effect. `info` means that it may have taken effect, or may still do so. `node` is set after a `NotLeader`. */
+/**
+ * The outcome of an operation. `fail` means that it definitely had no effect. `info` means that it
+ * may have taken effect, or may still do so. `node` is set after a `NotLeader`.
+ */
 export type Completion = Pick<Operation, 'value' | 'error' | 'node'> & { readonly type: 'ok' | 'fail' | 'info' };
 
-/** A workload-independent client for one node. It wraps one of the system's typed clients (typed-clients.ts). */
+/**
+ * A workload-independent client for one node. It wraps one of the system's typed clients
+ * (typed-clients.ts).
+ */
 export interface Client {
   /**
-   * Performs an operation. Calls `done` once with the outcome, but never before `invoke` has returned. `leaderHint` is a string, possibly empty, if
-   * the operation failed with `NotLeader` and is safe to repeat. `spentMs` is the part of the time limit that other nodes have used up.
+   * Performs an operation. Calls `done` once with the outcome, but never before `invoke` has
+   * returned. `leaderHint` is a string, possibly empty, if the operation failed with `NotLeader`
+   * and is safe to repeat. `spentMs` is the part of the time limit that other nodes have used up.
    */
   invoke(invocation: Invocation, done: (completion: Completion, leaderHint?: string) => void, spentMs?: number): void;
   /** Whether the latest attempt to connect to the node has failed. */
@@ -226,14 +262,15 @@ export interface Client {
 }
 
 /**
- * Thrown by a client when an operation definitely had no effect, because it was refused or never sent. After any other error, the operation may have
- * taken effect.
+ * Thrown by a client when an operation definitely had no effect, because it was refused or never
+ * sent. After any other error, the operation may have taken effect.
  */
 export class Refused extends Error {
   override readonly name = 'Refused';
   /**
-   * A stable name by which reports group errors, such as `serialization-failure`. Use the special code `declined` when a healthy system refuses for a
-   * legitimate reason, such as insufficient funds. Such a refusal is not taken as a sign that the system is unavailable.
+   * A stable name by which reports group errors, such as `serialization-failure`. Use the special
+   * code `declined` when a healthy system refuses for a legitimate reason, such as insufficient
+   * funds. Such a refusal is not taken as a sign that the system is unavailable.
    */
   readonly code: string;
 
@@ -243,18 +280,24 @@ export class Refused extends Error {
   }
 }
 
-/** Whether an error is a `Refused`. Compares the class name, because a user's module may have loaded another copy of this package. */
+/**
+ * Whether an error is a `Refused`. Compares the class name, because a user's module may have loaded
+ * another copy of this package.
+ */
 export function isRefused(error: unknown): error is Refused {
   return error instanceof Error && error.name === 'Refused';
 }
 
 /**
- * Thrown by a client when its node did nothing because it is not the leader. The harness then repeats the whole operation with the clients of other
- * nodes. `hint` is the leader according to the server: a node's name, host or `host:port`. A hint that matches no node is ignored.
+ * Thrown by a client when its node did nothing because it is not the leader. The harness then
+ * repeats the whole operation with the clients of other nodes. `hint` is the leader according to
+ * the server: a node's name, host or `host:port`. A hint that matches no node is ignored.
  *
- * Every operation goes to its own node first, then to the hinted node, the last known leader and the others: each at most once, within one timeout.
- * If nobody leads, it fails with `no-leader`. It is not repeated if one of its HTTP writes has succeeded. `deliveries` and the release of a lock
- * are never redirected. A follower has recovered once the leader serves its operation and its `commitIndex`, if it reports one, has caught up.
+ * Every operation goes to its own node first, then to the hinted node, the last known leader and
+ * the others: each at most once, within one timeout. If nobody leads, it fails with `no-leader`. It
+ * is not repeated if one of its HTTP writes has succeeded. `deliveries` and the release of a lock
+ * are never redirected. A follower has recovered once the leader serves its operation and its
+ * `commitIndex`, if it reports one, has caught up.
  */
 export class NotLeader extends Refused {
   readonly hint: string;
@@ -265,13 +308,22 @@ export class NotLeader extends Refused {
   }
 }
 
-/** The hint of a `NotLeader`, or undefined for any other error. Like `isRefused`, it works across copies of this package. */
+/**
+ * The hint of a `NotLeader`, or undefined for any other error. Like `isRefused`, it works across
+ * copies of this package.
+ */
 export function leaderHintOf(error: unknown): string | undefined {
   return isRefused(error) && 'hint' in error ? String(error.hint) : undefined;
 }
 
-/** The error code used when an external client program has exited. Everything the client held, such as locks, is lost. */
+/**
+ * The error code used when an external client program has exited. Everything the client held, such
+ * as locks, is lost.
+ */
 export const clientExitedCode = 'client-ended';
 
-/** The nodes for which an external client program is still starting. Timeouts during startup are not blamed on the system under test. */
+/**
+ * The nodes for which an external client program is still starting. Timeouts during startup are not
+ * blamed on the system under test.
+ */
 export const startingClients = new WeakSet<TestedNode>();

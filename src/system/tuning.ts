@@ -4,9 +4,15 @@ import type { Random } from '../base/random.ts';
 /** The values of a system's options, by name. */
 export type SystemOptions = Readonly<Record<string, string>>;
 
-/** Adapts the harness to a system whose internals are known. Every part is optional. Functions receive the system's options, with their defaults. */
+/**
+ * Adapts the harness to a system whose internals are known. Every part is optional. Functions
+ * receive the system's options, with their defaults.
+ */
 export interface SystemTuning {
-  /** Default timeouts and client count for runs outside a swarm. If set, the harness's profiles (presets of faults and load) are not used. */
+  /**
+   * Default timeouts and client count for runs outside a swarm. If set, the harness's profiles
+   * (presets of faults and load) are not used.
+   */
   readonly defaults?: {
     readonly opTimeoutMs: number;
     readonly recoveryTimeoutMs: number;
@@ -14,23 +20,42 @@ export interface SystemTuning {
   };
   /** Nemeses that default runs in Docker inject in addition to the usual ones, such as `power`. */
   readonly dockerFaults?: (options: SystemOptions) => readonly string[];
-  /** Nemeses that a swarm must not choose with these options, such as `clock` if leases depend on clocks. */
+  /**
+   * Nemeses that a swarm must not choose with these options, such as `clock` if leases depend on
+   * clocks.
+   */
   readonly unsafeFaults?: (options: SystemOptions) => readonly string[];
   /**
-   * The timeouts of a system that elects a leader. They decide how fast the system must fail over unless it sets `failoverMs`, how often a swarm
-   * injects faults, and how much machine load a run tolerates.
+   * The timeouts of a system that elects a leader. They decide how fast the system must fail over
+   * unless it sets `failoverMs`, how often a swarm injects faults, and how much machine load a run
+   * tolerates.
    */
   readonly timing?: (options: SystemOptions) => ElectionTiming;
-  /** Throws a UsageError if the options are invalid, or if no correct cluster could pass this run with them. */
+  /**
+   * Throws a UsageError if the options are invalid, or if no correct cluster could pass this run
+   * with them.
+   */
   readonly validate?: (options: SystemOptions, run: RunConditions) => void;
-  /** Translates the name in `--workload NAME` to a built-in workload or the path of a workload's module. Throws a UsageError to refuse a name. */
+  /**
+   * Translates the name in `--workload NAME` to a built-in workload or the path of a workload's
+   * module. Throws a UsageError to refuse a name.
+   */
   readonly resolveWorkload?: (name: string) => string;
-  /** Skips the checks that only find mistakes in a definition: that clients work before the first fault, and which connections the nodes open. */
+  /**
+   * Skips the checks that only find mistakes in a definition: that clients work before the first
+   * fault, and which connections the nodes open.
+   */
   readonly skipSetupChecks?: true;
-  /** Bugs that `--bug` can enable, to demonstrate that a run detects them. The nodes receive the name as the option `bug`. */
+  /**
+   * Bugs that `--bug` can enable, to demonstrate that a run detects them. The nodes receive the
+   * name as the option `bug`.
+   */
   readonly bugs?: readonly BugPreset[];
   readonly swarm?: SwarmTuning;
-  /** Simpler system options to try while shrinking a failed run. Each group lists alternatives, the simplest first. */
+  /**
+   * Simpler system options to try while shrinking a failed run. Each group lists alternatives, the
+   * simplest first.
+   */
   readonly simplify?: (options: SystemOptions) => readonly (readonly SystemOptions[])[];
   /** Additional default tests for `raft-chaos nightly`. */
   readonly nightlyTests?: (options: SystemOptions) => readonly ExtraNightlyTest[];
@@ -60,11 +85,19 @@ export interface BugPreset {
   readonly options?: SystemOptions;
 }
 
-/** Chooses a system's options for the runs of a swarm. Options that the user gave take precedence. */
+/**
+ * Chooses a system's options for the runs of a swarm. Options that the user gave take precedence.
+ */
 export interface SwarmTuning {
-  /** A workload used in a tenth of the runs, because no other workload reaches some of the system's states. */
+  /**
+   * A workload used in a tenth of the runs, because no other workload reaches some of the system's
+   * states.
+   */
   readonly favoredWorkload?: string;
-  /** Chooses the options that `timing` depends on. The harness chooses latencies that suit them. `options` has only those that the user gave. */
+  /**
+   * Chooses the options that `timing` depends on. The harness chooses latencies that suit them.
+   * `options` has only those that the user gave.
+   */
   readonly randomTiming: (random: Random, options: SystemOptions) => SystemOptions;
   readonly randomOptions: (random: Random, run: SwarmRunInfo) => SystemOptions;
 }

@@ -1,8 +1,9 @@
 import type { Scalar } from '../base/value-checks.ts';
 
 /**
- * The client type that each workload uses. Every client in a run opens one such typed client and closes it when done. A method throws `Refused` if
- * the operation definitely had no effect. After any other error, the operation's outcome is unknown.
+ * The client type that each workload uses. Every client in a run opens one such typed client and
+ * closes it when done. A method throws `Refused` if the operation definitely had no effect. After
+ * any other error, the operation's outcome is unknown.
  */
 export interface WorkloadClients {
   readonly broadcast: BroadcastClient;
@@ -24,21 +25,34 @@ export interface ClosableClient {
   close?(): Promise<void> | void;
 }
 
-/** A client for a broadcast service in which all nodes deliver the same unique messages in the same order. */
+/**
+ * A client for a broadcast service in which all nodes deliver the same unique messages in the same
+ * order.
+ */
 export interface BroadcastClient extends ClosableClient {
-  /** Resolves to the message's one-based position in the order, once all nodes are guaranteed to deliver the message. */
+  /**
+   * Resolves to the message's one-based position in the order, once all nodes are guaranteed to
+   * deliver the message.
+   */
   broadcast(message: string): Promise<number>;
-  /** Resolves to the messages that this node has delivered, starting at position `from`. `boot` is the number of times the node has started. */
+  /**
+   * Resolves to the messages that this node has delivered, starting at position `from`. `boot` is
+   * the number of times the node has started.
+   */
   deliveries(from: number): Promise<{ readonly boot: number; readonly messages: readonly string[] }>;
 }
 
-/** A client for a broadcast service with sessions. A message in a session is delivered exactly once, even if it is resent. */
+/**
+ * A client for a broadcast service with sessions. A message in a session is delivered exactly once,
+ * even if it is resent.
+ */
 export interface SessionClient extends BroadcastClient {
   /** Resolves to the name of a new session, which clients of any node may use. */
   openSession(): Promise<string | number>;
   /**
-   * Like `broadcast`, but within a session. `sequence` is the message's one-based sequence number in the session. If the outcome is unknown, the
-   * message is resent with the same number, possibly through another node. At most three messages per session are in flight. Messages numbered up to
+   * Like `broadcast`, but within a session. `sequence` is the message's one-based sequence number
+   * in the session. If the outcome is unknown, the message is resent with the same number, possibly
+   * through another node. At most three messages per session are in flight. Messages numbered up to
    * `acknowledged` are never resent.
    */
   send(message: string, session: string | number, sequence: number, acknowledged: number): Promise<number>;
@@ -48,13 +62,19 @@ export interface SessionClient extends BroadcastClient {
 export interface RegisterClient extends ClosableClient {
   read(key: string): Promise<number | null>;
   write(key: string, value: number): Promise<unknown>;
-  /** Replaces `from` with `to`. Resolves to false if the register held a different value. Without this method, the workload only reads and writes. */
+  /**
+   * Replaces `from` with `to`. Resolves to false if the register held a different value. Without
+   * this method, the workload only reads and writes.
+   */
   cas?(key: string, from: number, to: number): Promise<boolean>;
 }
 
 /** Transactions on lists: `['append', key, value]` and `['r', key, null]`. */
 export interface ListClient extends ClosableClient {
-  /** Resolves to the same operations, with each read's list filled in. A missing list is null or empty. */
+  /**
+   * Resolves to the same operations, with each read's list filled in. A missing list is null or
+   * empty.
+   */
   transact(operations: readonly ListOperation[]): Promise<readonly ListOperation[]>;
 }
 
@@ -63,8 +83,8 @@ export type ListOperation =
   | readonly ['r', key: string, list: readonly Scalar[] | null];
 
 /**
- * Transactions on registers: `['w', key, value]` and `['r', key, null]`. A register that has never been written holds null. Used by the `rw-register`
- * and `long-fork` workloads.
+ * Transactions on registers: `['w', key, value]` and `['r', key, null]`. A register that has never
+ * been written holds null. Used by the `rw-register` and `long-fork` workloads.
  */
 export interface TransactionClient extends ClosableClient {
   /** Resolves to the same operations, with each read's value filled in. */
@@ -76,14 +96,16 @@ export type RegisterOperation =
   | readonly ['r', key: string, value: number | null];
 
 /**
- * Requests that each have a unique key, such as orders. A service may retry a request, but it must take effect exactly once.
- * If the system guarantees `idempotent`, clients also send a key twice, at once or as a retry. The service may reject the second copy.
+ * Requests that each have a unique key, such as orders. A service may retry a request, but it must
+ * take effect exactly once. If the system guarantees `idempotent`, clients also send a key twice,
+ * at once or as a retry. The service may reject the second copy.
  */
 export interface KeyedRequestClient extends ClosableClient {
   request(key: string): Promise<unknown>;
   /**
-   * Resolves to the keys of all requests that took effect. A key appears twice if its request took effect twice. Keys that do not start with
-   * `prefix` are ignored, so a service with many rows can leave them out.
+   * Resolves to the keys of all requests that took effect. A key appears twice if its request took
+   * effect twice. Keys that do not start with `prefix` are ignored, so a service with many rows can
+   * leave them out.
    */
   effects(prefix: string): Promise<readonly string[]>;
 }
@@ -91,7 +113,9 @@ export interface KeyedRequestClient extends ClosableClient {
 /** Sets to which unique elements are added. */
 export interface SetClient extends ClosableClient {
   add(set: string, element: number): Promise<unknown>;
-  /** Resolves to all elements of the set. The result is null or empty if nothing has been added yet. */
+  /**
+   * Resolves to all elements of the set. The result is null or empty if nothing has been added yet.
+   */
   read(set: string): Promise<readonly number[] | null>;
 }
 
@@ -108,27 +132,37 @@ export interface QueueClient extends ClosableClient {
   /**
    * Removes and returns an element, or returns null if the queue is empty.
    *
-   * `attempt` is an idempotency key. A dequeue with an unknown outcome is retried at the end of the run with the same key. If the queue supports such
-   * keys, as SQS does with `ReceiveRequestAttemptId`, the retry should return the original element.
+   * `attempt` is an idempotency key. A dequeue with an unknown outcome is retried at the end of the
+   * run with the same key. If the queue supports such keys, as SQS does with
+   * `ReceiveRequestAttemptId`, the retry should return the original element.
    *
-   * Other queues may ignore `attempt`. An element whose response was lost then cannot be accounted for, so the verdict may be unknown.
+   * Other queues may ignore `attempt`. An element whose response was lost then cannot be accounted
+   * for, so the verdict may be unknown.
    */
   dequeue(attempt: string): Promise<number | null>;
 }
 
 /**
- * Accounts with arbitrary names and balances, as the first read shows them. If it shows fewer than two, the workload adds `a1` to `a8`, which start at 0 and may go negative.
- * Throw `new Refused('...', 'declined')` if there are insufficient funds for a transfer. If the system guarantees `no-overdrafts`, no read may show a
- * negative balance, so the accounts must start with funds.
+ * Accounts with arbitrary names and balances, as the first read shows them. If it shows fewer than
+ * two, the workload adds `a1` to `a8`, which start at 0 and may go negative. Throw
+ * `new Refused('...', 'declined')` if there are insufficient funds for a transfer. If the system
+ * guarantees `no-overdrafts`, no read may show a negative balance, so the accounts must start with
+ * funds.
  */
 export interface BankClient extends ClosableClient {
   /** Moves money from one account to another atomically. */
   transfer(from: string, to: string, amount: number): Promise<unknown>;
-  /** Resolves to the balances of all accounts at a single point in time. Accounts with no transfers may be omitted. */
+  /**
+   * Resolves to the balances of all accounts at a single point in time. Accounts with no transfers
+   * may be omitted.
+   */
   read(): Promise<Readonly<Record<string, number>>>;
 }
 
-/** Items of which only a limited quantity may be taken, such as products, seats or uses of a voucher. */
+/**
+ * Items of which only a limited quantity may be taken, such as products, seats or uses of a
+ * voucher.
+ */
 export interface StockClient extends ClosableClient {
   /** Creates an item with `quantity` units. Called once for each item. */
   create(item: string, quantity: number): Promise<unknown>;
@@ -142,8 +176,9 @@ export interface IdClient extends ClosableClient {
 }
 
 /**
- * Locks that only one owner may hold at a time. Each attempt to acquire a lock uses a unique owner, and the client that acquires a lock also releases
- * it. Used by the `lock` and `lock-set` workloads.
+ * Locks that only one owner may hold at a time. Each attempt to acquire a lock uses a unique owner,
+ * and the client that acquires a lock also releases it. Used by the `lock` and `lock-set`
+ * workloads.
  */
 export interface LockClient extends ClosableClient {
   /** Resolves to whether the owner has acquired the lock. May wait until the lock is free. */

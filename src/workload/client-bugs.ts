@@ -1,10 +1,15 @@
 import { isUserCode, parseStack } from '../base/subprocess/call-stack.ts';
 import type { OperationError } from '../history/operation.ts';
 
-/** The error code of an operation whose client threw a ReferenceError or TypeError in its own code. */
+/**
+ * The error code of an operation whose client threw a ReferenceError or TypeError in its own code.
+ */
 export const clientBugCode = 'client-bug';
 
-/** Describes a programming error in a client, with its source line. Returns null for any other error, such as one of a driver or of `fetch`. */
+/**
+ * Describes a programming error in a client, with its source line. Returns null for any other
+ * error, such as one of a driver or of `fetch`.
+ */
 export function detectClientBug(thrown: unknown): OperationError | null {
   const { name, message = '', stack = '' } = (thrown ?? {}) as Partial<Error>;
   if (name !== 'ReferenceError' && name !== 'TypeError') {
@@ -18,14 +23,21 @@ export function detectClientBug(thrown: unknown): OperationError | null {
   if (location === undefined || location.includes('node_modules')) {
     return null;
   }
-  // Strip the directory and column number from the error's location, so that the history is the same on every machine.
+  // Strip the directory and column number from the error's location, so that the history is the
+  // same on every machine.
   return { code: clientBugCode, message: `${name}: ${message} (${location.replace(/^.*[/\\]|:\d+$/g, '')})` };
 }
 
-/** An unexpected response during a fault can cause a TypeError. It counts as a client bug only after an operation throws this many and never succeeds. */
+/**
+ * An unexpected response during a fault can cause a TypeError. It counts as a client bug only after
+ * an operation throws this many and never succeeds.
+ */
 const maxTypeErrors = 5;
 
-/** Returns a function that takes every completion of a run, and returns whether it reveals a bug in the client. */
+/**
+ * Returns a function that takes every completion of a run, and returns whether it reveals a bug in
+ * the client.
+ */
 export function clientBugDetector(): (f: string, isOk: boolean, error: OperationError | undefined) => boolean {
   const errors = new Map<string, number>();
   return (f, isOk, error) => {

@@ -11,7 +11,10 @@ import {
 } from '../system/define-system.ts';
 import type { Workload } from './workload.ts';
 
-/** Defines a workload for `raft-chaos run --workload FILE`. Throws a UsageError that lists every problem in the definition. */
+/**
+ * Defines a workload for `raft-chaos run --workload FILE`. Throws a UsageError that lists every
+ * problem in the definition.
+ */
 export function defineWorkload<Client extends object>(workload: Workload<Client>): Workload<Client> {
   const problems = validateWorkload(workload);
   if (problems.length === 0) {

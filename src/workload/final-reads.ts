@@ -4,7 +4,10 @@ import type { FinalRead, Perform, WorkloadRun } from './workload.ts';
 
 const retryDelayMs = 100;
 
-/** Finishes the workload after all faults are healed. Calls `settle`, then resolves like `readAll` of the final reads. */
+/**
+ * Finishes the workload after all faults are healed. Calls `settle`, then resolves like `readAll`
+ * of the final reads.
+ */
 export async function finishWorkload(
   run: WorkloadRun,
   { nodes, clock }: { readonly nodes: readonly string[]; readonly clock: Clock },
@@ -18,7 +21,9 @@ export async function finishWorkload(
   return readAll(run.finalReads?.(nodes) ?? [], clock, perform, deadline);
 }
 
-/** Retries each read until it succeeds or the deadline passes. Resolves to whether all succeeded. */
+/**
+ * Retries each read until it succeeds or the deadline passes. Resolves to whether all succeeded.
+ */
 export async function readAll(reads: readonly FinalRead[], clock: Clock, perform: Perform, deadline: Deadline) {
   // Failed reads are retried only after all other reads have been attempted.
   for (let remaining = reads; remaining.length > 0; await sleep(clock, retryDelayMs)) {

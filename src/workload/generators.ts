@@ -1,9 +1,15 @@
 import { assert } from '../base/assert.ts';
 import type { IdleClient, OperationGenerator } from './workload.ts';
 
-/** Combinators for operation generators, as in Jepsen. The resulting generators hold per-run state, so create them in the workload's `start`. */
+/**
+ * Combinators for operation generators, as in Jepsen. The resulting generators hold per-run state,
+ * so create them in the workload's `start`.
+ */
 
-/** Picks a generator at random by weight: `mix([4, add], [1, read])` adds four times as often as it reads. */
+/**
+ * Picks a generator at random by weight: `mix([4, add], [1, read])` adds four times as often as it
+ * reads.
+ */
 export function mix(
   ...choices: readonly (readonly [weight: number, generator: OperationGenerator])[]
 ): OperationGenerator {
@@ -74,7 +80,9 @@ export function timeLimit(durationMs: number, generator: OperationGenerator): Op
   };
 }
 
-/** Spaces operations `meanMs` apart on average, using random intervals between 0 and twice `meanMs`. */
+/**
+ * Spaces operations `meanMs` apart on average, using random intervals between 0 and twice `meanMs`.
+ */
 export function stagger(meanMs: number, generator: OperationGenerator): OperationGenerator {
   let nextMs: number | null = null;
   return (client) => {
@@ -84,8 +92,9 @@ export function stagger(meanMs: number, generator: OperationGenerator): Operatio
       return 'pending';
     }
     const result = generator(client);
-    // Add the interval to the time at which this operation was due, not to the current time. Calls arrive slightly late, so the rate would otherwise
-    // be too low. Never schedule in the past, though, or a pause in the load would be followed by a burst.
+    // Add the interval to the time at which this operation was due, not to the current time. Calls
+    // arrive slightly late, so the rate would otherwise be too low. Never schedule in the past,
+    // though, or a pause in the load would be followed by a burst.
     if (typeof result === 'object') {
       nextMs = Math.max(nextMs + 2 * meanMs * random.fraction(), elapsedMs);
     }
@@ -93,7 +102,10 @@ export function stagger(meanMs: number, generator: OperationGenerator): Operatio
   };
 }
 
-/** Runs generators in sequence. Each starts once the previous one has ended and all of its operations have completed. */
+/**
+ * Runs generators in sequence. Each starts once the previous one has ended and all of its
+ * operations have completed.
+ */
 export function phases(...generators: readonly OperationGenerator[]): OperationGenerator {
   let current = 0;
   let isDraining = false;
@@ -113,7 +125,10 @@ export function phases(...generators: readonly OperationGenerator[]): OperationG
   };
 }
 
-/** Reserves clients for generators. With `reserve([2, backUp], write)`, clients 0 and 1 only make backups, and all others write. */
+/**
+ * Reserves clients for generators. With `reserve([2, backUp], write)`, clients 0 and 1 only make
+ * backups, and all others write.
+ */
 export function reserve(
   ...groups: readonly [...(readonly [clients: number, generator: OperationGenerator])[], OperationGenerator]
 ): OperationGenerator {

@@ -4,8 +4,8 @@ import { wrongResultCode } from './results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
 /**
- * Starts a run of a workload. If the workload throws, the error is passed to `onError` and the load stops. The workload is called from timers, so the
- * error would otherwise crash the program.
+ * Starts a run of a workload. If the workload throws, the error is passed to `onError` and the load
+ * stops. The workload is called from timers, so the error would otherwise crash the program.
  */
 export function guardedRun(
   { name, operations, start }: Workload,

@@ -7,13 +7,17 @@ export interface Key {
   readonly name: string;
   /** The number of times the key has been chosen for an operation, starting at 1. */
   useCount: number;
-  /** The last value written to this key. Values count up from 1, so that each read can be traced to a unique write. */
+  /**
+   * The last value written to this key. Values count up from 1, so that each read can be traced to
+   * a unique write.
+   */
   lastValue: number;
 }
 
 /**
- * A small set of active keys, named `k1`, `k2` and so on, each with the run's prefix. A key is replaced with a new one once the caller's `isExhausted`
- * function returns true for it, for example after 200 operations.
+ * A small set of active keys, named `k1`, `k2` and so on, each with the run's prefix. A key is
+ * replaced with a new one once the caller's `isExhausted` function returns true for it, for example
+ * after 200 operations.
  */
 export class Keys {
   readonly #random: Random;

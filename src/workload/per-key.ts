@@ -7,16 +7,24 @@ import type { IdleClient, OperationGenerator, WorkloadContext, WorkloadRun } fro
 export interface KeyOptions {
   /** The number of keys in use at any one time. */
   readonly activeKeys: number;
-  /** The number of operations after which a key is replaced with a new one. A key is also replaced when its generator ends. */
+  /**
+   * The number of operations after which a key is replaced with a new one. A key is also replaced
+   * when its generator ends.
+   */
   readonly operationsPerKey: number;
-  /** Whether the final reads of retired keys go to all nodes too, as a check of convergence needs. */
+  /**
+   * Whether the final reads of retired keys go to all nodes too, as a check of convergence needs.
+   */
   readonly readsAllNodes?: boolean;
 }
 
 /** The workload for a single object, such as one register. */
 export type KeyRun = Omit<WorkloadRun, 'settle'>;
 
-/** Runs a single-object workload on a rotating set of independent keys. `start` creates the workload for each key. */
+/**
+ * Runs a single-object workload on a rotating set of independent keys. `start` creates the workload
+ * for each key.
+ */
 export function perKey(
   context: WorkloadContext,
   { activeKeys, operationsPerKey, readsAllNodes = false }: KeyOptions,
@@ -44,8 +52,8 @@ export function perKey(
     }
     return 'pending';
   };
-  // The workload has read-only clients if its per-key workloads define `nextRead`. They are all created by the same function, so checking the current
-  // keys is enough.
+  // The workload has read-only clients if its per-key workloads define `nextRead`. They are all
+  // created by the same function, so checking the current keys is enough.
   const hasReads = keys.activeNames.some((key) => runFor(key).nextRead !== undefined);
   return {
     next: (client) => generate(client, 'next'),
@@ -56,11 +64,13 @@ export function perKey(
     },
     completed: (invocation, completion, client) =>
       runFor(String(invocation.key)).completed?.(invocation, completion, client),
-    // Reads each active key on all nodes, and each retired key on two nodes. Two reads are needed because the first may reveal a value that no
-    // earlier read returned. The second read then checks that the value persists.
+    // Reads each active key on all nodes, and each retired key on two nodes. Two reads are needed
+    // because the first may reveal a value that no earlier read returned. The second read then
+    // checks that the value persists.
     finalReads: (nodes) => {
       const inUse = keys.activeNames;
-      // The probes after a final restart get new keys, or they would overwrite the evidence of a lost write.
+      // The probes after a final restart get new keys, or they would overwrite the evidence of a
+      // lost write.
       if (!readsAllNodes) {
         for (const key of inUse) {
           finishedKeys.add(key);
@@ -76,7 +86,9 @@ export function perKey(
   };
 }
 
-/** Reads the options `keys` and `operations`, which the built-in workloads on independent keys have. */
+/**
+ * Reads the options `keys` and `operations`, which the built-in workloads on independent keys have.
+ */
 export function keyOptions({ options: { keys, operations } }: WorkloadContext): KeyOptions {
   return {
     activeKeys: present(keys, 'the option keys'),

@@ -11,8 +11,9 @@ import type { OperationGenerator, Workload } from './workload.ts';
 export const requests: Workload<KeyedRequestClient> = {
   name: 'requests',
   summary: 'sends requests with unique idempotency keys; checks that each takes effect exactly once, despite retries',
-  // Requests are split into groups of limited size that share a key prefix. A read records only the requests in its own group, because recording all
-  // of them on every read would make the history too large.
+  // Requests are split into groups of limited size that share a key prefix. A read records only the
+  // requests in its own group, because recording all of them on every read would make the history
+  // too large.
   options: { keys: 2, operations: 250 },
   start: (context) => {
     const isIdempotent = context.optionalGuarantees?.includes('idempotent') === true;
@@ -56,7 +57,8 @@ function groupWorkload(group: string, isIdempotent: boolean): KeyRun {
   /** The latest request, until it has been sent twice. */
   let repeatable: { readonly value: string; isPending: boolean } | null = null;
   const request = () => ({ f: 'request', value: `${group}-${++last}` });
-  // A pending request is always repeated, because only overlapping copies reveal a race between the check of a key and its insertion.
+  // A pending request is always repeated, because only overlapping copies reveal a race between the
+  // check of a key and its insertion.
   const requestOrRepeat: OperationGenerator = ({ random }) => {
     const isRepeat = repeatable !== null && (repeatable.isPending || random.fraction() < retryRatio);
     const value = repeatable !== null && isRepeat ? repeatable.value : request().value;

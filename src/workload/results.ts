@@ -2,8 +2,9 @@ import { ChaosError } from '../base/errors.ts';
 import { foundText, isBoolean, isListOf, isNumber, isRecordOf, isText } from '../base/value-checks.ts';
 
 /**
- * The error code used when a client returns a result of the wrong type. This error aborts the run. It points to a bug in the client code, so any
- * verdict would say nothing about the system under test.
+ * The error code used when a client returns a result of the wrong type. This error aborts the run.
+ * It points to a bug in the client code, so any verdict would say nothing about the system under
+ * test.
  */
 export const wrongResultCode = 'wrong-result';
 
@@ -22,8 +23,9 @@ export const resultTypes = {
 } satisfies Readonly<Record<string, ResultType>>;
 
 /**
- * Returns a client's result, or throws `wrong-result` if it has the wrong type. For example, database drivers often return `"5"` instead of `5`,
- * which a checker would report as a value that was never written.
+ * Returns a client's result, or throws `wrong-result` if it has the wrong type. For example,
+ * database drivers often return `"5"` instead of `5`, which a checker would report as a value that
+ * was never written.
  */
 export function expectResult<T>(method: string, value: T, [expected, isValid]: ResultType): T {
   if (isValid(value)) {
@@ -35,7 +37,10 @@ export function expectResult<T>(method: string, value: T, [expected, isValid]: R
 
 type MicroOp = readonly [f: string, key: string, value: unknown];
 
-/** Validates a transaction's result. It must contain the same operations as the request, with the read results filled in. */
+/**
+ * Validates a transaction's result. It must contain the same operations as the request, with the
+ * read results filled in.
+ */
 export function validateTransaction<T extends MicroOp>(
   request: readonly MicroOp[],
   result: readonly T[],

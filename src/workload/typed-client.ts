@@ -13,15 +13,27 @@ export interface TypedClientDeps {
   readonly node: string;
   readonly timeoutMs: number;
   readonly open: () => object | Promise<object>;
-  /** Whether the client's program is still starting. Applies only to clients that run as separate programs. */
+  /**
+   * Whether the client's program is still starting. Applies only to clients that run as separate
+   * programs.
+   */
   readonly isStarting?: () => boolean;
-  /** The total time lost to machine overload so far, in milliseconds. Operation time limits are extended accordingly. */
+  /**
+   * The total time lost to machine overload so far, in milliseconds. Operation time limits are
+   * extended accordingly.
+   */
   readonly lostMs?: () => number;
-  /** The HTTP requests that the client has sent during the current operation. The list is cleared before each operation. */
+  /**
+   * The HTTP requests that the client has sent during the current operation. The list is cleared
+   * before each operation.
+   */
   readonly requests?: LoggedRequest[];
 }
 
-/** The number of operations that may time out waiting for the same connection before a new connection is opened. */
+/**
+ * The number of operations that may time out waiting for the same connection before a new
+ * connection is opened.
+ */
 const maxConnectTimeouts = 3;
 
 const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
@@ -29,11 +41,12 @@ const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
 /**
  * Adapts a system's promise-based client to the harness's callback interface.
  *
- * The client is opened on its first operation. If opening fails or takes longer than `timeoutMs`, that operation definitely fails, because it was
- * never sent. A slow attempt to open is not cancelled, so the next operation waits for it instead of starting another.
+ * The client is opened on its first operation. If opening fails or takes longer than `timeoutMs`,
+ * that operation definitely fails, because it was never sent. A slow attempt to open is not
+ * cancelled, so the next operation waits for it instead of starting another.
  *
- * An operation that was sent but times out has an unknown outcome, even if its promise settles later. On a busy machine, the time limit is extended
- * by up to a factor of two.
+ * An operation that was sent but times out has an unknown outcome, even if its promise settles
+ * later. On a busy machine, the time limit is extended by up to a factor of two.
  */
 export function typedClient(
   workload: Workload,
@@ -90,7 +103,8 @@ export function typedClient(
       };
       const onTimeout = (): void => settle({ type: isSent ? 'info' : 'fail', error: timeoutError() });
       timer = clock.setTimer(Math.max(0, timeoutMs - spentMs), () => {
-        // Extend the time limit if this process was delayed, because the response may have arrived but not been read yet.
+        // Extend the time limit if this process was delayed, because the response may have arrived
+        // but not been read yet.
         const overdueMs = (clock.nowNs() - beginNs) / 1e6 + spentMs - timeoutMs;
         const extensionMs = Math.min(Math.max(overdueMs, lostMs() - lostBeforeMs), timeoutMs);
         if (extensionMs > 0) {
@@ -99,7 +113,8 @@ export function typedClient(
           onTimeout();
         }
       });
-      // Create the promise through the clock, so that virtual time does not advance until the chained callbacks have run.
+      // Create the promise through the clock, so that virtual time does not advance until the
+      // chained callbacks have run.
       clock
         .promise<void>((resolve) => resolve())
         .then(connect)
@@ -145,9 +160,10 @@ async function toCompletion(
 }
 
 /**
- * Whether an operation may have taken effect although its last HTTP request was refused. This is so if an earlier request has an unknown outcome, as
- * in a client that retries, or if an earlier one succeeded and the last one could not be sent. Leadership can change between two requests,
- * so the same goes for `NotLeader` after a successful write.
+ * Whether an operation may have taken effect although its last HTTP request was refused. This is so
+ * if an earlier request has an unknown outcome, as in a client that retries, or if an earlier one
+ * succeeded and the last one could not be sent. Leadership can change between two requests, so the
+ * same goes for `NotLeader` after a successful write.
  */
 function mayHaveTakenEffect(requests: readonly LoggedRequest[], isNotLeader: boolean): boolean {
   const hasWritten = requests
@@ -160,7 +176,10 @@ function mayHaveTakenEffect(requests: readonly LoggedRequest[], isNotLeader: boo
   return earlier.includes('unknown') || (last === 'not-sent' && earlier.includes('succeeded'));
 }
 
-/** Extracts an error's message and code. The code comes from the database driver, if it provides one. The report groups errors by this code. */
+/**
+ * Extracts an error's message and code. The code comes from the database driver, if it provides
+ * one. The report groups errors by this code.
+ */
 function toOperationError(thrown: unknown): { readonly code: string; readonly message: string } {
   const bug = detectClientBug(thrown);
   if (bug !== null) {

@@ -6,29 +6,44 @@ import type { Operation } from '../history/operation.ts';
 import type { Completion, Invocation } from '../system/tested-node.ts';
 
 /**
- * The operations that clients perform, and the checkers that verify their results. `Client` is the type of the system's client, either from
- * src/system/typed-clients.ts or your own.
+ * The operations that clients perform, and the checkers that verify their results. `Client` is the
+ * type of the system's client, either from src/system/typed-clients.ts or your own.
  */
 export interface Workload<Client extends object = object> {
-  /** The workload's name, which may contain letters, digits and hyphens. It appears in the run folder's path. */
+  /**
+   * The workload's name, which may contain letters, digits and hyphens. It appears in the run
+   * folder's path.
+   */
   readonly name: string;
   readonly summary: string;
   /**
-   * The key in the system definition's `clients` that this workload uses. Defaults to the workload's name. For example, the `lock-set` workload uses
-   * the `lock` client.
+   * The key in the system definition's `clients` that this workload uses. Defaults to the
+   * workload's name. For example, the `lock-set` workload uses the `lock` client.
    */
   readonly client?: string;
-  /** The workload's options, which are positive integers, with their defaults. Users set them after colons: `--workload append:keys=6`. */
+  /**
+   * The workload's options, which are positive integers, with their defaults. Users set them after
+   * colons: `--workload append:keys=6`.
+   */
   readonly options?: WorkloadOptions;
   /** Creates the state of one run. */
   start(context: WorkloadContext): WorkloadRun;
   /** The functions that perform operations with a client, keyed by operation name (`f`). */
   readonly operations: Readonly<Record<string, OperationHandler<Client>>>;
-  /** Consistency levels that systems can guarantee, such as `linearizable`. The first one is the default. */
+  /**
+   * Consistency levels that systems can guarantee, such as `linearizable`. The first one is the
+   * default.
+   */
   readonly guarantees?: readonly string[];
-  /** Guarantees that are tested only if a system claims them, such as `idempotent`. They combine with any consistency level. */
+  /**
+   * Guarantees that are tested only if a system claims them, such as `idempotent`. They combine
+   * with any consistency level.
+   */
   readonly optionalGuarantees?: readonly string[];
-  /** Whether to wait for eventual consistency, by repeating `settle` and the final reads for as long as a checker reports `missing` values. */
+  /**
+   * Whether to wait for eventual consistency, by repeating `settle` and the final reads for as long
+   * as a checker reports `missing` values.
+   */
   readonly converges?: boolean;
   readonly checkers: Readonly<Record<string, WorkloadChecker>>;
 }
@@ -36,8 +51,8 @@ export interface Workload<Client extends object = object> {
 export type WorkloadOptions = Readonly<Record<string, number>>;
 
 /**
- * Performs one operation with a client. Resolves to the completion's value, or to undefined to keep the invocation's value. Rejects with `Refused` if
- * the operation definitely had no effect.
+ * Performs one operation with a client. Resolves to the completion's value, or to undefined to keep
+ * the invocation's value. Rejects with `Refused` if the operation definitely had no effect.
  *
  * The type is declared as a method so that workloads can give `value` a more specific type.
  */
@@ -48,16 +63,25 @@ export type OperationHandler<Client> = {
 export type WorkloadChecker = (history: readonly Operation[], context: CheckerContext) => CheckerResult;
 
 export interface CheckerContext {
-  /** The consistency that the system guarantees: one of the workload's `guarantees`. Undefined if the workload has none. */
+  /**
+   * The consistency that the system guarantees: one of the workload's `guarantees`. Undefined if
+   * the workload has none.
+   */
   readonly guarantee: string | undefined;
-  /** Those of the workload's `optionalGuarantees` that the system claims. Undefined if it claims none. */
+  /**
+   * Those of the workload's `optionalGuarantees` that the system claims. Undefined if it claims
+   * none.
+   */
   readonly optionalGuarantees?: readonly string[] | undefined;
   /** The time and memory limits for a checker's search. */
   readonly budget: Budget;
 }
 
 export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantees'> {
-  /** The prefix for all key names, which gives each run on a shared system its own keys. Empty for a fresh system. */
+  /**
+   * The prefix for all key names, which gives each run on a shared system its own keys. Empty for a
+   * fresh system.
+   */
   readonly keyPrefix: string;
   readonly nodes: readonly string[];
   readonly clock: Clock;
@@ -71,38 +95,55 @@ export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantee
 export interface WorkloadRun {
   /** Generates a client's next operation. See generators.ts for generator combinators. */
   next(client: IdleClient): ReturnType<OperationGenerator>;
-  /** Generates the next operation for a read-only client. If this method is absent, the run has no read-only clients. */
+  /**
+   * Generates the next operation for a read-only client. If this method is absent, the run has no
+   * read-only clients.
+   */
   nextRead?(client: IdleClient): ReturnType<OperationGenerator>;
   /**
-   * Returns an operation that the harness sends to `node` to test whether the system has recovered. It should succeed only if the whole system works
-   * again, so it is typically a write.
+   * Returns an operation that the harness sends to `node` to test whether the system has recovered.
+   * It should succeed only if the whole system works again, so it is typically a write.
    */
   probe(node: string): Invocation;
-  /** Called when an operation completes, before the completion is recorded. `client` is the client number. */
+  /**
+   * Called when an operation completes, before the completion is recorded. `client` is the client
+   * number.
+   */
   completed?(invocation: Invocation, completion: Completion, client: number): void;
   /**
-   * Returns an operation that the client must still perform on its current node, such as releasing a lock that it holds. `next` must eventually return
-   * this operation too. The harness handles it as follows:
+   * Returns an operation that the client must still perform on its current node, such as releasing
+   * a lock that it holds. `next` must eventually return this operation too. The harness handles it
+   * as follows:
    * - While the load is running, the client stays on its node until `next` returns the operation.
    * - Once the load has ended, the operation is performed immediately.
-   * - If the client is closed before it performs the operation, the outcome is recorded as unknown. The service may perform it on its own, for
-   *   example by releasing the lock when the session ends.
+   * - If the client is closed before it performs the operation, the outcome is recorded as unknown.
+   *   The service may perform it on its own, for example by releasing the lock when the session
+   *   ends.
    */
   pendingCleanup?(client: number): Invocation | undefined;
   /**
-   * Finishes tasks that take several steps, such as emptying a queue. Called after all faults are healed and before the final reads.
-   * `nodes` lists the nodes that have recovered.
+   * Finishes tasks that take several steps, such as emptying a queue. Called after all faults are
+   * healed and before the final reads. `nodes` lists the nodes that have recovered.
    */
   settle?(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void>;
-  /** Returns the reads performed at the end of the run to reveal lost writes. Each is retried until it succeeds or the deadline passes. */
+  /**
+   * Returns the reads performed at the end of the run to reveal lost writes. Each is retried until
+   * it succeeds or the deadline passes.
+   */
   finalReads?(nodes: readonly string[]): readonly FinalRead[];
 }
 
-/** Generates a client's next operation. Returns `pending` if none is available yet, or `done` if there will be no more operations for any client. */
+/**
+ * Generates a client's next operation. Returns `pending` if none is available yet, or `done` if
+ * there will be no more operations for any client.
+ */
 export type OperationGenerator = (client: IdleClient) => Invocation | 'pending' | 'done';
 
 export interface IdleClient {
-  /** The zero-based client number. If there are at least as many clients as nodes, each client always uses the same node. */
+  /**
+   * The zero-based client number. If there are at least as many clients as nodes, each client
+   * always uses the same node.
+   */
   readonly number: number;
   /** The node that receives the client's next operation. */
   readonly node: string;
@@ -117,5 +158,8 @@ export interface FinalRead {
   readonly invocation: Invocation;
 }
 
-/** Uses an idle client to perform an operation on a node, and records the invocation and completion. Resolves to the completion. */
+/**
+ * Uses an idle client to perform an operation on a node, and records the invocation and completion.
+ * Resolves to the completion.
+ */
 export type Perform = (node: string, invocation: Invocation) => Promise<Completion>;

@@ -49,7 +49,10 @@ export function getWorkload(name: string): Workload {
 /** The largest value of a workload's option. */
 const maxOptionValue = 100_000;
 
-/** Throws a UsageError if the workload does not have one of the options, or if a value is out of range. */
+/**
+ * Throws a UsageError if the workload does not have one of the options, or if a value is out of
+ * range.
+ */
 export function validateWorkloadOptions({ name, options: known = {} }: Workload, options: WorkloadOptions): void {
   for (const [option, value] of Object.entries(options)) {
     const usageError = (problem: string, remedy: string) =>
@@ -72,7 +75,10 @@ export function supportedWorkloads(system: SystemDefinition): readonly Workload[
   return workloads.filter((workload) => clientOpener(workload, system) !== undefined);
 }
 
-/** Returns a system's default workload. Throws a UsageError if the system has no client for any workload. */
+/**
+ * Returns a system's default workload. Throws a UsageError if the system has no client for any
+ * workload.
+ */
 export function defaultWorkload(system: SystemDefinition): Workload {
   const [first] = supportedWorkloads(system);
   if (first !== undefined) {
@@ -85,7 +91,10 @@ export function defaultWorkload(system: SystemDefinition): Workload {
   });
 }
 
-/** Returns the function that opens the system's client for a workload, or undefined if the system has no such client. */
+/**
+ * Returns the function that opens the system's client for a workload, or undefined if the system
+ * has no such client.
+ */
 export function clientOpener(
   { name, client = name }: Workload,
   system: SystemDefinition,

@@ -2,7 +2,10 @@ import { type ClusterInfo, NotLeader, Refused, type SystemClients, type TestedNo
 import type { Body } from './services.ts';
 import { sessionOf } from './session.ts';
 
-/** Maelstrom's definite errors. After any other code, such as 0 (timeout), 13 (crash) or a program's own, the outcome is unknown. */
+/**
+ * Maelstrom's definite errors. After any other code, such as 0 (timeout), 13 (crash) or a program's
+ * own, the outcome is unknown.
+ */
 const definiteErrors = new Map<unknown, string>([
   [1, 'node-not-found'],
   [10, 'not-supported'],
@@ -15,10 +18,16 @@ const definiteErrors = new Map<unknown, string>([
   [30, 'txn-conflict'],
 ]);
 
-/** Sends a request. Resolves to the response if it is a success, or an error with one of the `expected` codes. */
+/**
+ * Sends a request. Resolves to the response if it is a success, or an error with one of the
+ * `expected` codes.
+ */
 type Call = (request: Body, ...expected: number[]) => Promise<Body>;
 
-/** Opens a client. If `seeksLeader` is set, an unavailable node is taken for a follower, so that the harness asks the others. */
+/**
+ * Opens a client. If `seeksLeader` is set, an unavailable node is taken for a follower, so that the
+ * harness asks the others.
+ */
 function open(node: TestedNode, cluster: ClusterInfo, { seeksLeader = false } = {}): Call {
   const session = sessionOf(cluster);
   const src = session.newClientName(node.name);
@@ -44,7 +53,9 @@ function open(node: TestedNode, cluster: ClusterInfo, { seeksLeader = false } = 
   };
 }
 
-/** Turns `k7` into 7. Maelstrom's keys are integers, and programs in typed languages rely on that. */
+/**
+ * Turns `k7` into 7. Maelstrom's keys are integers, and programs in typed languages rely on that.
+ */
 const keyNumber = (key: string) => Number(key.replace(/^.*k/, ''));
 
 function transactionClient(node: TestedNode, cluster: ClusterInfo) {

@@ -5,7 +5,10 @@ import { type ImageSource, UsageError } from 'raft-chaos';
 
 type Options = Readonly<Record<string, string>>;
 
-/** The Debian packages of the interpreters that a script may name. The base image has Node.js, Perl and the shells. */
+/**
+ * The Debian packages of the interpreters that a script may name. The base image has Node.js, Perl
+ * and the shells.
+ */
 const interpreters: Readonly<Record<string, readonly string[]>> = {
   python3: ['python3'],
   ruby: ['ruby'],
@@ -16,10 +19,16 @@ const interpreters: Readonly<Record<string, readonly string[]>> = {
   sh: [],
 };
 
-/** Names that are not copied with a script: hidden files, caches, and the results of runs, which would change the image each time. */
+/**
+ * Names that are not copied with a script: hidden files, caches, and the results of runs, which
+ * would change the image each time.
+ */
 const skipped = /^(\..*|runs|store|venv|__pycache__)$/;
 
-/** The command that starts the program in its container. Throws a UsageError if the program cannot run there. */
+/**
+ * The command that starts the program in its container. Throws a UsageError if the program cannot
+ * run there.
+ */
 export function commandOf(options: Options): readonly string[] {
   const { file, launcher, folder = dirname(file) } = inspect(options);
   return [...launcher, posix.join('/app', ...relative(folder, file).split(sep))];
@@ -42,7 +51,10 @@ export function imageOf(options: Options): ImageSource {
   };
 }
 
-/** Finds the program's file, the words that precede it in its command, and the folder to copy with it, if any. */
+/**
+ * Finds the program's file, the words that precede it in its command, and the folder to copy with
+ * it, if any.
+ */
 function inspect({ program = '', folder = '', packages = '' }: Options) {
   const refusal = (problem: string, remedy: string) =>
     new UsageError('bad-option', `--option program=${program}: ${problem}`, { remedy });
@@ -74,7 +86,8 @@ function inspect({ program = '', folder = '', packages = '' }: Options) {
       'Nodes run in Linux containers: compile for Linux, as with GOOS=linux.',
     );
   }
-  // The interpreter is found by its name, because its path on this machine need not exist in the container.
+  // The interpreter is found by its name, because its path on this machine need not exist in the
+  // container.
   const line = head.replace(/^#!\s*(\S*\/env\s+(-S\s+)?)?/, '').replace(/\s*\n.*/s, '');
   const [path = '', ...flags] = line.split(/\s+/);
   const interpreter = basename(path).replace(/^python[\d.]*$/, 'python3');

@@ -3,7 +3,10 @@ import { isDeepStrictEqual } from 'node:util';
 /** The body of a message. */
 export type Body = Readonly<Record<string, unknown>>;
 
-/** Maelstrom's services. Each store is linearizable, which `seq-kv` and `lww-kv` allow but do not promise. */
+/**
+ * Maelstrom's services. Each store is linearizable, which `seq-kv` and `lww-kv` allow but do not
+ * promise.
+ */
 export class Services {
   readonly #values = new Map<string, unknown>();
   #timestamp = 0;

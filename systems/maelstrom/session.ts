@@ -12,7 +12,10 @@ export function sessionOf(cluster: ClusterInfo): Session {
   return session;
 }
 
-/** The state that the clients of one run share. The services run here, beside the clients, so that no partition or kill affects them. */
+/**
+ * The state that the clients of one run share. The services run here, beside the clients, so that
+ * no partition or kill affects them.
+ */
 class Session {
   readonly #cluster: ClusterInfo;
   readonly #names: readonly string[];
@@ -32,7 +35,10 @@ class Session {
     this.connectServices();
   }
 
-  /** Connects to the bridges that have no connection, such as those that were restarted. Each request calls this, so no timer outlives the run. */
+  /**
+   * Connects to the bridges that have no connection, such as those that were restarted. Each
+   * request calls this, so no timer outlives the run.
+   */
   connectServices(): void {
     for (const node of this.#nodes.values()) {
       if (!this.#served.has(node.name)) {
@@ -41,12 +47,17 @@ class Session {
     }
   }
 
-  /** Returns an unused client name. Any node may answer a client, so its number modulo the node count tells the bridges where it waits. */
+  /**
+   * Returns an unused client name. Any node may answer a client, so its number modulo the node
+   * count tells the bridges where it waits.
+   */
   newClientName(node: string): string {
     return `c${++this.#clientCount * this.#names.length + this.#names.indexOf(node)}`;
   }
 
-  /** Resolves once all nodes know their neighbours. Before that, a node would not pass on a message. */
+  /**
+   * Resolves once all nodes know their neighbours. Before that, a node would not pass on a message.
+   */
   sendTopology(): Promise<unknown> {
     const topology = neighbours(this.#cluster.options['topology'] ?? '', this.#names);
     this.#topologySent ??= Promise.all([...this.#nodes.values()].map((node) => node.post('/topology', topology))).catch(

@@ -1,4 +1,6 @@
-/** Each topology says whether two of `count` nodes are neighbours, given their indexes `low < high`. */
+/**
+ * Each topology says whether two of `count` nodes are neighbours, given their indexes `low < high`.
+ */
 export const topologies: Readonly<Record<string, (low: number, high: number, count: number) => boolean>> = {
   grid: (low, high, count) => {
     const width = Math.ceil(Math.sqrt(count));

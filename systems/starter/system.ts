@@ -1,8 +1,8 @@
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
 /**
- * The system that `raft-chaos run` tests. This example is etcd and runs unmodified. Adapt it to your own system; every
- * field has a doc comment.
+ * The system that `raft-chaos run` tests. This example is etcd and runs unmodified. Adapt it to
+ * your own system; every field has a doc comment.
  */
 export default defineSystem({
   name: 'my-system',
@@ -14,7 +14,8 @@ export default defineSystem({
   //   image: { compose: 'shop', services: ['db1', 'db2', 'db3'] }   a running docker-compose project
   image: { packages: ['etcd-server'] },
 
-  // The command to run in each container. Nodes can reach each other by name or address. Their data belongs in /data.
+  // The command to run in each container. Nodes can reach each other by name or address. Their data
+  // belongs in /data.
   command: ({ name, host }, { id, nodes }) => [
     'etcd',
     `--name=${name}`,
@@ -27,18 +28,21 @@ export default defineSystem({
     `--initial-cluster-token=${id}`,
   ],
 
-  // The port for clients. A node counts as ready when it accepts connections there; add `ready` for further conditions.
+  // The port for clients. A node counts as ready when it accepts connections there; add `ready` for
+  // further conditions.
   port: 2379,
 
-  // Optional: reports whether a node is the leader. Some faults target the leader, and the report shows leader changes.
+  // Optional: reports whether a node is the leader. Some faults target the leader, and the report
+  // shows leader changes.
   status: async (node) => {
     const { leader, header } = await node.post<Status>('/v3/maintenance/status', {});
     return { isLeader: leader === header.member_id };
   },
 
-  // One client for each workload that you want to run. `register` reads and writes numbers by key. Use your own driver here, with
-  // `node.host` and `node.port`. Throw `new Refused(reason)` if an operation definitely had no effect. After any other error its
-  // outcome is unknown. Clients must not retry operations.
+  // One client for each workload that you want to run. `register` reads and writes numbers by key.
+  // Use your own driver here, with `node.host` and `node.port`. Throw `new Refused(reason)` if an
+  // operation definitely had no effect. After any other error its outcome is unknown. Clients must
+  // not retry operations.
   clients: {
     register: (node) => ({
       read: async (key) => {

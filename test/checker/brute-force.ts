@@ -5,7 +5,9 @@ export interface Expected {
   readonly valid: boolean | 'unknown';
   /** `kind subject` of every anomaly but `reordered`, sorted. */
   readonly found: readonly string[];
-  /** `reordered b a`: b overtook a, between any two boots. The checker need not find all of them. */
+  /**
+   * `reordered b a`: b overtook a, between any two boots. The checker need not find all of them.
+   */
   readonly reordered: ReadonlySet<string>;
 }
 
@@ -170,7 +172,10 @@ export function bruteForce(history: readonly Operation[]): Expected {
 
 type DeliveryOutcome = 'delivered' | 'restored' | 'lost' | 'unknown';
 
-/** The messages received in a snapshot: either the read reports it, or it starts late after a restart. */
+/**
+ * The messages received in a snapshot: either the read reports it, or it starts late after a
+ * restart.
+ */
 function restoredBy(read: Read, reads: readonly Read[]): number {
   const { asked: targetNodes, from, node, boot, snapshot = 0 } = read;
   if (typeof targetNodes !== 'number' || from <= targetNodes || boot === 1) {

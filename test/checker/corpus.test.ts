@@ -22,7 +22,10 @@ interface Entry {
 
 const corpus = needsCorpus();
 
-/** Verdicts that differ from those of the history's source, with reason: see test/checker/elle/README.md. */
+/**
+ * Verdicts that differ from those of the history's source, with reason: see
+ * test/checker/elle/README.md.
+ */
 const verdictOverrides: Readonly<Record<string, Validity>> = { 'elle-cli/rw-register.edn': false };
 
 describe.skipIf(corpus === false)('histories with known verdicts', () => {

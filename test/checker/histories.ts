@@ -1,6 +1,9 @@
 import type { DeliveriesValue, NewOperation, Operation } from '../../src/history/operation.ts';
 
-/** Draws choices from a list of numbers, so that a failing list can be shrunk. Returns zero once the list is exhausted. */
+/**
+ * Draws choices from a list of numbers, so that a failing list can be shrunk. Returns zero once the
+ * list is exhausted.
+ */
 export class Choices {
   readonly #numbers: readonly number[];
   #next = 0;
@@ -63,7 +66,10 @@ export class CorrectSystem {
     }
   }
 
-  /** Every node delivers everything and gets a final read from position 1. Some may have left by then. */
+  /**
+   * Every node delivers everything and gets a final read from position 1. Some may have left by
+   * then.
+   */
   finalReads(departed: readonly string[] = []): void {
     for (const node of departed) {
       this.record({ process: 'nemesis', type: 'info', f: 'leave', value: { node } });
@@ -95,7 +101,8 @@ export class CorrectSystem {
     // The first node takes no snapshots, so that every message is observed at least once.
     const hasSnapshots = node !== this.nodes[0];
     if (step === 1 && hasSnapshots) {
-      // A node that lags far behind receives a snapshot, and earlier positions can no longer be read from it.
+      // A node that lags far behind receives a snapshot, and earlier positions can no longer be
+      // read from it.
       node.delivered += choices.below(this.log.length - node.delivered + 1);
       node.restored = node.delivered;
       node.says = true;

@@ -7,7 +7,10 @@ export interface StartOptions {
   readonly reach?: { readonly hit: readonly string[]; readonly hub?: string; readonly nodeCount: number };
 }
 
-/** Builds histories with faults by hand. Only `at` advances time. A fault's nemesis is the part of its name before the dash. */
+/**
+ * Builds histories with faults by hand. Only `at` advances time. A fault's nemesis is the part of
+ * its name before the dash.
+ */
 export class NemesisScript {
   readonly history: Operation[] = [];
   #time = 0;

@@ -1,6 +1,9 @@
 import type { BroadcastValue, DeliveriesValue, NewOperation, Operation } from '../../src/history/operation.ts';
 
-/** Builds small histories by hand: each call is one operation, invoked and completed. Indices are returned. */
+/**
+ * Builds small histories by hand: each call is one operation, invoked and completed. Indices are
+ * returned.
+ */
 export class Script {
   readonly history: Operation[] = [];
   #process = 0;

@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { readHistory } from '../../src/history/read-file.ts';
 
-// These small histories are in the formats of Porcupine and Jepsen. Unlike the corpus, they are part of the repository.
+// These small histories are in the formats of Porcupine and Jepsen. Unlike the corpus, they are
+// part of the repository.
 it.each([
   ['timed-out-cas.log', 'porcupine', 'cas-register', true],
   ['stale-read.log', 'porcupine', 'cas-register', false],

@@ -11,7 +11,10 @@ const batch = 100;
 
 const messages = isLong ? 200_000 : 40_000;
 
-/** Every node is read in batches. A diverged node delivers two messages fewer, so that all its later positions conflict. */
+/**
+ * Every node is read in batches. A diverged node delivers two messages fewer, so that all its later
+ * positions conflict.
+ */
 function largeHistory(messages: number, split: boolean): readonly Operation[] {
   const script = new Script();
   const log = Array.from({ length: messages }, (_, at) => `m${at + 1}`);

@@ -13,7 +13,10 @@ function delivered(): Script {
   return script;
 }
 
-/** A read of the whole log whose response starts at a later position, optionally reporting a snapshot. */
+/**
+ * A read of the whole log whose response starts at a later position, optionally reporting a
+ * snapshot.
+ */
 function readLate(
   script: Script,
   node: string,

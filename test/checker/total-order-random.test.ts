@@ -6,7 +6,8 @@ import type { Operation } from '../../src/history/operation.ts';
 import { bruteForce } from './brute-force.ts';
 import { Choices, CorrectSystem, mutate } from './histories.ts';
 
-// A failing run prints its seed and the shrunk choices. Set `RAFT_CHAOS_TEST_SEED` to reproduce it, and `RAFT_CHAOS_HISTORIES` for the number of runs.
+// A failing run prints its seed and the shrunk choices. Set `RAFT_CHAOS_TEST_SEED` to reproduce it,
+// and `RAFT_CHAOS_HISTORIES` for the number of runs.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 150);
 const decisions = fc.array(fc.nat(119), { minLength: 60, maxLength: 400, size: 'max' });

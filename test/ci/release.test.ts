@@ -59,7 +59,8 @@ describe.runIf(isFull)('a release', () => {
       github.commit({
         'CHANGELOG.md': github.git('show', 'main:CHANGELOG.md').replace('ased\n', 'ased\n\n- A fix.\n'),
       });
-      // Both a repeated run of the workflow and a new one find the release commit, although the branch has moved on.
+      // Both a repeated run of the workflow and a new one find the release commit, although the
+      // branch has moved on.
       for (const start of [tested, 'main']) {
         expect(await pushRelease(github, '0.1.0', start)).toBe(commit);
       }
@@ -172,7 +173,10 @@ type Environment = Readonly<Record<string, string>>;
 type Files = Readonly<Record<string, string | Buffer>>;
 type GitHub = Awaited<ReturnType<typeof startGitHub>>;
 
-/** Stands in for GitHub: a bare repository with these files, and the API for releases, which creates their tags. */
+/**
+ * Stands in for GitHub: a bare repository with these files, and the API for releases, which creates
+ * their tags.
+ */
 async function startGitHub(directory: string, files: Files) {
   const origin = join(directory, 'origin');
   git(directory, 'init', '--bare', '--initial-branch=main', origin);
@@ -238,7 +242,10 @@ function finish(github: GitHub, commit: string): Promise<FinishedStep> {
   return github.step('Create the tags and the release', github.checkOut(commit));
 }
 
-/** Starts an npm registry in which only `maintainer` may publish the scoped packages. Dependencies come from this machine's registry. */
+/**
+ * Starts an npm registry in which only `maintainer` may publish the scoped packages. Dependencies
+ * come from this machine's registry.
+ */
 async function startRegistry(directory: string) {
   const folder = join(directory, 'registry');
   const upstream = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim();
@@ -262,7 +269,10 @@ async function startRegistry(directory: string) {
   const url = `http://${address}/`;
   await expect.poll(async () => (await fetch(`${url}-/ping`)).ok, { timeout: 120_000 }).toBe(true);
   return {
-    /** Returns the variables that make npm use this registry, and none of the credentials of this machine's user. */
+    /**
+     * Returns the variables that make npm use this registry, and none of the credentials of this
+     * machine's user.
+     */
     async logIn(name: string): Promise<Environment> {
       const response = await fetch(`${url}-/user/org.couchdb.user:${name}`, {
         method: 'PUT',

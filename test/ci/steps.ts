@@ -53,8 +53,8 @@ export interface FinishedStep {
 }
 
 /**
- * Runs a script in `directory` like a GitHub Actions step, with the built `raft-chaos` on the PATH. Inherited `GITHUB_*` and
- * `RAFT_CHAOS_*` variables are replaced by `environment`.
+ * Runs a script in `directory` like a GitHub Actions step, with the built `raft-chaos` on the PATH.
+ * Inherited `GITHUB_*` and `RAFT_CHAOS_*` variables are replaced by `environment`.
  */
 export async function runScript(
   script: string,
@@ -94,7 +94,10 @@ export async function runScript(
   };
 }
 
-/** Runs the step with this name. `values` resolves the expressions in its `env`, such as `inputs.shard`. */
+/**
+ * Runs the step with this name. `values` resolves the expressions in its `env`, such as
+ * `inputs.shard`.
+ */
 export function runStep(
   name: string,
   directory: string,

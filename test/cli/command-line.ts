@@ -77,8 +77,9 @@ export function run(
 }
 
 /**
- * Runs a command in this process, and captures its output by mocking `write`. A subprocess would need a second of CPU time to start, and
- * three more for JIT warm-up. Only for commands that exit without a signal.
+ * Runs a command in this process, and captures its output by mocking `write`. A subprocess would
+ * need a second of CPU time to start, and three more for JIT warm-up. Only for commands that exit
+ * without a signal.
  */
 export async function runInProcess(
   args: readonly string[],

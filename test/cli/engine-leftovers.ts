@@ -2,7 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The containers, networks and volumes of a run that still exist. Filters by label, because other tests share the engine. */
+/**
+ * The containers, networks and volumes of a run that still exist. Filters by label, because other
+ * tests share the engine.
+ */
 export function leftoversOf(runId: string): string[] {
   const filter = ['--filter', `label=raft-chaos.run=${runId}`];
   return [

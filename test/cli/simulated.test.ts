@@ -86,7 +86,8 @@ describe('raft-chaos run without an engine', () => {
         const { status, stdout, stderr } = await runInProcess([...args, '--runs-dir', runs, '--json']);
         const results = JSON.parse(stdout) as RunJson;
         expect(status, `${results.summary}\n${stderr}`).toBe(0);
-        // With so many overlapping faults, some have no effect. Other tests check the effect of each kind.
+        // With so many overlapping faults, some have no effect. Other tests check the effect of
+        // each kind.
         for (const { name } of nodeNemesisKinds) {
           const faults = results.faults.filter((fault) => fault.nemesis === name);
           expect(faults.length, name).toBeGreaterThan(0);

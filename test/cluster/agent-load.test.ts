@@ -12,7 +12,8 @@ beforeEach(() => {
 afterEach(() => rmSync(proc, { recursive: true }));
 
 /**
- * A line of `/proc/PID/schedstat` in nanoseconds: time running, time waiting for a CPU, and the number of times it was scheduled.
+ * A line of `/proc/PID/schedstat` in nanoseconds: time running, time waiting for a CPU, and the
+ * number of times it was scheduled.
  */
 function thread(name: string, waitedMs: number, ranMs = 5): string {
   const directory = join(proc, name);

@@ -16,7 +16,10 @@ import { isLong } from '../support/long.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
 import { log, newRunId, until } from './docker-support.ts';
 
-/** Responds with the output of waits.cpp: `/old` queries a program that has run from the start, `/new` starts another. `/time` waits for nothing. */
+/**
+ * Responds with the output of waits.cpp: `/old` queries a program that has run from the start,
+ * `/new` starts another. `/time` waits for nothing.
+ */
 const server = `
   const { spawn } = require('node:child_process');
   const old = spawn('/waits');
@@ -60,7 +63,10 @@ describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version
     afterEach(() => cluster.healAll());
     afterAll(() => cluster.stop());
 
-    /** Returns the wall clock that the program reports. A busy machine makes waits longer, but by far less than a skewed clock would. */
+    /**
+     * Returns the wall clock that the program reports. A busy machine makes waits longer, but by
+     * far less than a skewed clock would.
+     */
     const expectCorrectWaits = async (path: string): Promise<Told> => {
       const { startedS = 0, nowS = 0, ...waits } = await ask(cluster, path);
       expect(Object.keys(waits)).toHaveLength(6);

@@ -130,7 +130,8 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
       const after = await cluster.partitions.dropped();
       expect(names(after)).toEqual(['n2>n1', 'n3>n1']);
       const count = (counts: typeof after) => counts.find(({ from }) => from === 'n2')?.packets ?? 0;
-      // Two more probes have sent six packets each. If the counter had been reset, it would be lower.
+      // Two more probes have sent six packets each. If the counter had been reset, it would be
+      // lower.
       expect(count(after)).toBeGreaterThanOrEqual(count(before) + 10);
       await cluster.healAll();
       expect(names(await cluster.partitions.probe())).toEqual(names(links));

@@ -76,7 +76,8 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
       expect(await disks.flipBit('rot', 'db', 0, 1)).toMatchObject({ path: expect.stringMatching(/text$/) });
       await cluster.restart('web-1');
       expect(await restarted(cluster)).toBe('c');
-      // The new agent has the container's new network, and the faults have outlasted the change of agents.
+      // The new agent has the container's new network, and the faults have outlasted the change of
+      // agents.
       await until('both links are open', 10_000, async () => (await cluster.partitions.probe())[1] ?? null);
       expect(await ask(cluster, '/synced/d')).toBe('ENOSPC');
       // With no agent left, the sidecar must heal the faults.

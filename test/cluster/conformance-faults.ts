@@ -26,11 +26,14 @@ const parts: readonly (readonly [nemesis: string, part: Part])[] = [
 ];
 
 /**
- * Tests the faults that only some backends support, such as a power cut. This is part of the conformance suite. All scenarios
- * share a cluster, and each must leave it healthy.
+ * Tests the faults that only some backends support, such as a power cut. This is part of the
+ * conformance suite. All scenarios share a cluster, and each must leave it healthy.
  */
 export function faultConformance(subject: () => Cluster, isAttached: () => boolean): void {
-  /** Skipped if the cluster does not support the fault. Another test checks which faults it supports. */
+  /**
+   * Skipped if the cluster does not support the fault. Another test checks which faults it
+   * supports.
+   */
   const scenario = <P extends Part>(
     title: string,
     part: P,
@@ -104,7 +107,8 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
         await network.degrade('slow', [link], { delay: { kind: 'constant', ns: 20e6 } });
         const slow = await answeredEchoes();
         expect(slow).toMatchObject({ received: 50, duplicated: 0, reordered: 0 });
-        // The latency of the network itself varies with the load, so the difference between the medians may be less than the delay.
+        // The latency of the network itself varies with the load, so the difference between the
+        // medians may be less than the delay.
         expect(slow.medianMs).toBeGreaterThan(Math.max(19, whole.medianMs ?? 0));
         await network.restore('slow');
 

@@ -15,8 +15,8 @@ import { named, until, untilBroadcast, untilDelivered } from './conformance-step
 const timeoutMs = 20_000;
 
 /**
- * Tests membership changes and the transfer of leadership. This is part of the conformance suite. All scenarios share a cluster, and each
- * must leave it healthy.
+ * Tests membership changes and the transfer of leadership. This is part of the conformance suite.
+ * All scenarios share a cluster, and each must leave it healthy.
  */
 export function membershipConformance(subject: () => Cluster): void {
   const scenario = (title: string, body: (cluster: Cluster) => Promise<void>): void => {

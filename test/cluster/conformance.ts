@@ -28,13 +28,16 @@ export interface ClusterSubject {
   readonly cluster: Cluster;
   /** Kills a node's process without the cluster's knowledge. */
   crash(node: string): Promise<void>;
-  /** Set if the nodes are existing containers. Dead nodes then have no address, and no node can be upgraded. */
+  /**
+   * Set if the nodes are existing containers. Dead nodes then have no address, and no node can be
+   * upgraded.
+   */
   readonly isAttached?: true;
 }
 
 /**
- * Tests what every backend must do. `make` creates a cluster of at least five nodes. All tests share one cluster, and each must leave it
- * healthy.
+ * Tests what every backend must do. `make` creates a cluster of at least five nodes. All tests
+ * share one cluster, and each must leave it healthy.
  */
 export function clusterConformance(name: string, make: () => ClusterSubject): void {
   describe(`${name} as a cluster`, () => {
@@ -378,7 +381,8 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
           const boots = lines.map((line) => JSON.parse(line) as { event: string; boot: number });
           const incarnations = boots.filter(({ event }) => event === 'start').map(({ boot }) => boot);
           expect(incarnations.length).toBeGreaterThan(1);
-          // A process that was killed immediately may have written nothing, but the others appear in order.
+          // A process that was killed immediately may have written nothing, but the others appear
+          // in order.
           expect(incarnations).toEqual([...new Set(incarnations)].sort((one, other) => one - other));
           const printed = readFileSync(join(directory, node, 'stdout.log'), 'utf8');
           const ready = [...printed.matchAll(/is ready, boot (\d+)/g)].map(([, boot]) => Number(boot));

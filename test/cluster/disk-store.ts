@@ -1,8 +1,9 @@
 import type { SystemDefinition } from '../../src/system/definition.ts';
 
 /**
- * A server that keeps text in a file. `/synced/TEXT` and `/unsynced/TEXT` append to it, `/replace/TEXT` overwrites its beginning, and each request
- * returns the file or the code of an error. `/cache/TEXT` appends to another file, which is among Python's caches, without a sync.
+ * A server that keeps text in a file. `/synced/TEXT` and `/unsynced/TEXT` append to it,
+ * `/replace/TEXT` overwrites its beginning, and each request returns the file or the code of an
+ * error. `/cache/TEXT` appends to another file, which is among Python's caches, without a sync.
  */
 export const storeProgram = `
   const fs = require('node:fs');

@@ -109,8 +109,8 @@ describe.skipIf(!needsProgram('tar', '--version'))('unpacking an archive', () =>
   const index = (path: string) => join(directory, 'out', path);
 
   it.each(['ustar', 'gnu', 'pax'])('extracts every file of a %s archive', async (format) => {
-    // Longer than the 100 bytes of the normal field. The format ustar has a second field for directories; the others use an extended
-    // header.
+    // Longer than the 100 bytes of the normal field. The format ustar has a second field for
+    // directories; the others use an extended header.
     const long = format === 'ustar' ? `${'d'.repeat(90)}/${'n'.repeat(90)}` : `${'d'.repeat(120)}/${'n'.repeat(190)}`;
     mkdirSync(dirname(join(directory, 'in', long)));
     const big = Buffer.alloc(300_000, 'abc');

@@ -27,7 +27,8 @@ describe.skipIf(!canAssemble)('the machine code for containers', () => {
     const shifts = 'shifts:\n  .quad 0, 3600000000000, 0\n  .quad 0, 0, 0x80000000\n';
     const code = readFileSync(`${folder}/clock-arm64.s`, 'utf8').replace(/shifts:\n.*\n.*\n/, shifts);
     expect(code).toContain(shifts);
-    // The program prints five times, 16 bytes each: the real wall clock, the shifted one, the same for a monotonic clock, and gettimeofday.
+    // The program prints five times, 16 bytes each: the real wall clock, the shifted one, the same
+    // for a monotonic clock, and gettimeofday.
     const program = `
 ${code}
 .global _start

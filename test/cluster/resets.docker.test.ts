@@ -11,7 +11,10 @@ import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { log, newRunId } from './docker-support.ts';
 
-/** A client of n2, and a server that responds with 1001 bytes. Each reports what its kernel said about its latest connection. */
+/**
+ * A client of n2, and a server that responds with 1001 bytes. Each reports what its kernel said
+ * about its latest connection.
+ */
 const program = `
   import { once } from 'node:events';
   import { createServer } from 'node:http';

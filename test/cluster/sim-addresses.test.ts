@@ -6,7 +6,10 @@ import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf } from '../support/spec.ts';
 
-/** Responds with its name, the name of the peer that it calls, and whether that peer saw the address which DNS has for this node. */
+/**
+ * Responds with its name, the name of the peer that it calls, and whether that peer saw the address
+ * which DNS has for this node.
+ */
 const main = `
   const http = require('http');
   const { NODE_NAME: name, PEER } = process.env;

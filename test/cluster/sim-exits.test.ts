@@ -146,7 +146,8 @@ describe('a flipped bit', () => {
     await drive(async () => {
       await runOnce();
       await disks.flipBit('rot', 'n1', 0.5, 1);
-      // The process is paused while it reads the log, which is the last of six reads of a second each.
+      // The process is paused while it reads the log, which is the last of six reads of a second
+      // each.
       await disks.impair('slow', 'n1', { ...slow, operations: ['read'], extra: { kind: 'constant', ns: 1e9 } });
       const starting = starts();
       await advance(5500);
@@ -249,7 +250,8 @@ describe('an uncaught exception', () => {
       const call = toPromise(clock, (done) => requestClient.call({ host: 'n1', port: 8000 }, request, 1000, done));
       await expect(call).rejects.toMatchObject({ code: 'connection-lost' });
     });
-    // The node's log has the stack trace. It contains paths of this machine, so it must not be in the history.
+    // The node's log has the stack trace. It contains paths of this machine, so it must not be in
+    // the history.
     expect(node.log).toMatch(/stopped: client API: .*split.*\n\s+at /);
     expect(crashes.map(({ output }) => output)).toEqual([expect.stringMatching(/stopped: client API: .*split.*$/)]);
   });

@@ -6,7 +6,10 @@ import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf } from '../support/spec.ts';
 
-/** Simulates a supervised program that runs `code` at each start, which is counted in `start`. Resolves to the run. */
+/**
+ * Simulates a supervised program that runs `code` at each start, which is counted in `start`.
+ * Resolves to the run.
+ */
 function supervised(code: string, onRequest = '') {
   const main = `
     const fs = require('fs');

@@ -4,7 +4,10 @@ import type { Cluster } from '../../src/cluster/cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 
-/** Looks up the leader once a second with a 300 ms timeout. The only node is the leader, and `delaysMs` lists its response latencies. */
+/**
+ * Looks up the leader once a second with a 300 ms timeout. The only node is the leader, and
+ * `delaysMs` lists its response latencies.
+ */
 async function leadersFound(delaysMs: readonly number[]) {
   const clock = virtualClock();
   const found: (string | null)[] = [];

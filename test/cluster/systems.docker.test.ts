@@ -165,7 +165,10 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
   });
 });
 
-/** A registry on this machine with a single image, which has one empty layer (Docker Registry HTTP API, version 2). */
+/**
+ * A registry on this machine with a single image, which has one empty layer (Docker Registry HTTP
+ * API, version 2).
+ */
 async function serveImage(name: string, tag: string) {
   const digestOf = (bytes: Buffer) => `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
   const emptyArchive = Buffer.alloc(1024);

@@ -1,4 +1,5 @@
-// `settingsOf` reads members of GenericContainer that are not public. These tests fail if an upgrade of testcontainers changes one of them.
+// `settingsOf` reads members of GenericContainer that are not public. These tests fail if an
+// upgrade of testcontainers changes one of them.
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { GenericContainer } from 'testcontainers';

@@ -23,7 +23,9 @@ const okAfter =
   (afterMs: number): Outcome =>
   () => ({ afterMs, completion: { type: 'ok' } });
 
-/** The clients of a workload with numbered operations. `outcome` decides how each operation ends. */
+/**
+ * The clients of a workload with numbered operations. `outcome` decides how each operation ends.
+ */
 class Load {
   readonly clock: VirtualClock = virtualClock();
   readonly recorded: Recorded[] = [];
@@ -83,7 +85,9 @@ function byProcess(recorded: readonly Recorded[]): Map<number, Recorded[]> {
   return processes;
 }
 
-/** Every third operation ends with an unknown outcome, every fifth fails, and they take 1 to 90 ms. */
+/**
+ * Every third operation ends with an unknown outcome, every fifth fails, and they take 1 to 90 ms.
+ */
 const mixed: Outcome = ({ value }) => {
   const number = Number(value);
   const error = { code: 'timeout', message: 'no answer' };
@@ -157,7 +161,10 @@ describe('process numbers', () => {
 });
 
 describe('a cleanup operation', () => {
-  /** A workload whose clients must return everything that they have taken. `returned` is the result of doing so. */
+  /**
+   * A workload whose clients must return everything that they have taken. `returned` is the result
+   * of doing so.
+   */
   const load = (returned: Completion, settings: Partial<ClientSettings> = {}): Load => {
     const taken = new Set<number>();
     const cleanups = (client: number): Invocation | undefined =>

@@ -96,7 +96,10 @@ it('kills a dependency only if it guarantees durability, and always partitions i
   expect(nemesesIn(specOf({ backend: 'sim', system: guaranteeing }, 1))[0]).toBe('partition');
 });
 
-/** A dependency that generates numbers, and nodes that forward them. They could not start without it. */
+/**
+ * A dependency that generates numbers, and nodes that forward them. They could not start without
+ * it.
+ */
 const numbers = `
   const served = (server, clock, port, answer) => clock.promise((ready) =>
     server.serve({ host: '0.0.0.0', port }, (_, respond) => answer((body) => respond({ status: 200, body })), ready));

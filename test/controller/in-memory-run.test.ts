@@ -118,7 +118,8 @@ describe('a run in memory', () => {
         }));
       }
       expect(results?.valid, results?.summary).toBe(false);
-      // The sentence names two operations, or one and the value that replaced it, or the node that violated a Raft invariant.
+      // The sentence names two operations, or one and the value that replaced it, or the node that
+      // violated a Raft invariant.
       const [{ kind = '', operations = [], nodes = [] } = {}] = results?.anomalies ?? [];
       expect(isProtocolRule(kind) ? nodes.length + 1 : operations.length).toBeGreaterThanOrEqual(2);
     },

@@ -9,7 +9,10 @@ const nodes = ['n1', 'n2', 'n3'];
 const descriptors = nodes.map((name, index) => ({ name, host: `10.0.0.${index + 1}` }));
 type Behaviour = Error | 'leads' | 'hangs' | 'posts';
 
-/** Returns a function that adds an element through n1, and resolves to the outcome, its node and the nodes that were asked. */
+/**
+ * Returns a function that adds an element through n1, and resolves to the outcome, its node and the
+ * nodes that were asked.
+ */
 function cluster(...behaviours: Behaviour[]) {
   const clock = realClock();
   const search = new LeaderSearch(clock, nodes, () => descriptors);

@@ -7,8 +7,8 @@ import { specOf } from '../support/spec.ts';
 const maxSeeds = isLong ? 3 : 1;
 
 /**
- * Isolates leaders that serve reads, while the other nodes elect a new leader and write. Resolves to whether a run with any of the seeds
- * is not valid.
+ * Isolates leaders that serve reads, while the other nodes elect a new leader and write. Resolves
+ * to whether a run with any of the seeds is not valid.
  */
 async function findsAnomaly(systemOptions: SystemOptions, rate: number, seeds: number): Promise<boolean> {
   const nemeses = [`clock:fault=drift:rate=${rate}:every=4:for=3`, 'partition:shape=isolate-leader:every=3:for=2'];

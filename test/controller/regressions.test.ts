@@ -3,7 +3,10 @@ import { simulateRun } from '../../src/controller/simulation.ts';
 import { isLong } from '../support/long.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
-/** Swarm runs that once revealed a bug, with a description of it. Bugs that can be tested without random runs are tested elsewhere. */
+/**
+ * Swarm runs that once revealed a bug, with a description of it. Bugs that can be tested without
+ * random runs are tested elsewhere.
+ */
 const regressions: readonly (readonly [what: string, seed: number, given: TestRequest])[] = [
   [
     'a node answered a change twice, and died of it, when the word of the leader was lost and the entry was not',

@@ -49,7 +49,10 @@ it.runIf(isLong)('simulates a module that imports the harness by its path', asyn
   });
 });
 
-/** A node that counts, and uses Node's own clock, timers and random numbers. `THEN` stands for what it does after each step. */
+/**
+ * A node that counts, and uses Node's own clock, timers and random numbers. `THEN` stands for what
+ * it does after each step.
+ */
 const ids = `
   let last = 0;
   export default {
@@ -199,7 +202,8 @@ it.runIf(isLong)('a swarm finds the bug in a naive store and shrinks it, and its
       '20',
       '--seed',
       '1',
-      // The search ends by itself. A budget that a busy machine could use up would make the result depend on the load.
+      // The search ends by itself. A budget that a busy machine could use up would make the result
+      // depend on the load.
       '--shrink',
       '10m',
       ...args,

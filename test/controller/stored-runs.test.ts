@@ -4,7 +4,9 @@ import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { isReproduced, readOriginal } from '../../src/controller/store/replay.ts';
 
-/** Stored simulated runs: `lost-ack`, `stale-read` and `half-applied` are invalid, the others valid. */
+/**
+ * Stored simulated runs: `lost-ack`, `stale-read` and `half-applied` are invalid, the others valid.
+ */
 const folder = join(import.meta.dirname, 'stored-runs');
 
 it.each(readdirSync(folder))('the stored run %s is replayed exactly', async (name) => {

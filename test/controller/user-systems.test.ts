@@ -180,7 +180,8 @@ it("fails a run if a node's output shows a crash, and reports driver errors", ()
 
 it("requires progress within the system's own time limit", () => {
   const at = (seconds: number) => seconds * 1e9;
-  // The node serves clients, then refuses them for 6 seconds without any fault, and then serves them again.
+  // The node serves clients, then refuses them for 6 seconds without any fault, and then serves
+  // them again.
   const history: Operation[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9].flatMap((second) => {
     const isServed = second < 2 || second > 7;
     const about = { process: second, f: 'txn', value: [['r', 'k1', null]], node: 'n1' } as const;

@@ -15,7 +15,10 @@ import type { WorkloadRun } from '../../src/workload/workload.ts';
 /** None of these nodes crashes. */
 const crashes = new CrashMonitor({ onCrash: () => undefined } as unknown as Cluster);
 
-/** Checks the clients of two healthy nodes. The second node returns these responses, one per attempt. */
+/**
+ * Checks the clients of two healthy nodes. The second node returns these responses, one per
+ * attempt.
+ */
 async function checkTwoNodes(respond: (attempt: number) => Completion): Promise<void> {
   const clock = virtualClock();
   const cluster = { nodes: ['n1', 'n2'], clock, system: {} } as unknown as Cluster;

@@ -17,7 +17,10 @@ const commands = [
   ...[1, 2, 3, 4].map((seed) => drawnSpecOf({ backend: 'sim', timeLimitMs: timeLimitMs / 2 }, seed)),
 ].map((spec) => commandOf(spec));
 
-/** Runs the command lines that it is given in one process, because a first run costs as much as the next four. */
+/**
+ * Runs the command lines that it is given in one process, because a first run costs as much as the
+ * next four.
+ */
 const script = `
 import { runCommandLine } from ${JSON.stringify(program)};
 for (const words of JSON.parse(process.argv[1])) await runCommandLine(words);

@@ -5,13 +5,17 @@ import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
 import { reachableFrom, sourceOf } from '../support/modules.ts';
 
-/** Used by a `Raft` that is given no ports. The runs below, in which the real world is trapped, show that each node gets some. */
+/**
+ * Used by a `Raft` that is given no ports. The runs below, in which the real world is trapped, show
+ * that each node gets some.
+ */
 const withoutPorts = ['raft/real-environment.ts', 'raft/thread/threaded-member.ts'];
 
 /** Everything that a simulated history comes from. */
 const simulated = reachableFrom(
   ['controller/run.ts', 'cluster/sim/sim-cluster.ts', 'node/raft.ts', 'history/writer.ts'],
-  // The checkers that decide whether final reads have converged are pure. That module only adds time and memory limits for the others.
+  // The checkers that decide whether final reads have converged are pure. That module only adds
+  // time and memory limits for the others.
   [...withoutPorts, 'controller/check/named-checkers.ts'],
 );
 

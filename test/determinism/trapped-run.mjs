@@ -1,7 +1,8 @@
-// Runs simulations from the build, one after another, with real time, randomness and I/O trapped while a simulation is driven.
-// The argument is a JSON list of `{ seed, nemeses, timeLimitMs, leak }`. For each run, a JSON line has the SHA-256 of its
-// history and the names of what was caught, even if the trap's error was swallowed.
-// `leak` names a real API that a node calls when it restarts.
+// Runs simulations from the build, one after another, with real time, randomness and I/O trapped
+// while a simulation is driven. The argument is a JSON list of
+// `{ seed, nemeses, timeLimitMs, leak }`. For each run, a JSON line has the SHA-256 of its history
+// and the names of what was caught, even if the trap's error was swallowed. `leak` names a real API
+// that a node calls when it restarts.
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -56,7 +57,9 @@ globalThis.Date = new Proxy(Date, {
 trapped.set('Date', () => new Date());
 syncBuiltinESMExports();
 
-/** Injects a leak into a restarting node. It must be detected even if nobody reads the node's log. */
+/**
+ * Injects a leak into a restarting node. It must be detected even if nobody reads the node's log.
+ */
 function plant(cluster, leak) {
   const restart = cluster.restart.bind(cluster);
   cluster.restart = async (node) => {

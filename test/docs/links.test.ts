@@ -4,7 +4,10 @@ import { expect, it } from 'vitest';
 import { anchorOf } from '../../docs/.vitepress/sections.ts';
 import { captured, pageAt, pagePaths, root, withoutBlocks } from '../support/pages.ts';
 
-/** The targets of links and pictures, whether inline, by reference or in HTML, without those on other sites. */
+/**
+ * The targets of links and pictures, whether inline, by reference or in HTML, without those on
+ * other sites.
+ */
 function relativeLinksIn(text: string): string[] {
   const prose = withoutBlocks(text).replaceAll(/`[^`\n]*`/g, '');
   const patterns = [

@@ -9,10 +9,12 @@ import { pageAt, root } from '../support/pages.ts';
 /**
  * The code blocks of a tutorial. A page may have only these:
  *
- * - A file, after a paragraph that ends with its name and a colon. It must be TypeScript, which is type-checked, or be named by another block.
+ * - A file, after a paragraph that ends with its name and a colon. It must be TypeScript, which is
+ *   type-checked, or be named by another block.
  * - `diff`, after such a paragraph: it replaces the `-` lines of that file with the `+` lines.
  * - `sh`: commands that must succeed.
- * - `text`, after `sh`: lines of its output, in which numbers may differ and `…` stands for anything. If it begins with INVALID, the exit status must be 1.
+ * - `text`, after `sh`: lines of its output, in which numbers may differ and `…` stands for
+ *   anything. If it begins with INVALID, the exit status must be 1.
  * - `ts` without a name: fields of a system definition, which are type-checked.
  */
 interface Tutorial {
@@ -71,7 +73,10 @@ interface Departures {
   readonly substitutions?: Readonly<Record<string, string>>;
 }
 
-/** Does what a reader does, in an empty folder: saves the files, installs the packed package, and follows the steps in order. */
+/**
+ * Does what a reader does, in an empty folder: saves the files, installs the packed package, and
+ * follows the steps in order.
+ */
 export async function followTutorial(name: string, { environment, substitutions }: Departures = {}): Promise<void> {
   const { files, steps } = tutorialAt(name);
   await withDirectory(async (downloads) => {
@@ -126,7 +131,9 @@ async function run({ script, output = '' }: Commands, cwd: string, environment =
   expect(missingFrom(printed, output), printed).toEqual([]);
 }
 
-/** The quoted parts that the output does not have in this order, apart from numbers and line breaks. */
+/**
+ * The quoted parts that the output does not have in this order, apart from numbers and line breaks.
+ */
 export function missingFrom(printed: string, quoted: string): string[] {
   const normalize = (text: string) => text.replaceAll(/\d+([.,]\d+)*/g, '0').replaceAll(/\s+/g, ' ');
   let rest = normalize(printed);

@@ -81,7 +81,10 @@ export class RedisNodes {
     return runTool('redis-benchmark', ['-p', String(this.port(name)), ...args]);
   }
 
-  /** Sends the chunks one by one, and resolves to the node's reply once `replyBytes` bytes have arrived. */
+  /**
+   * Sends the chunks one by one, and resolves to the node's reply once `replyBytes` bytes have
+   * arrived.
+   */
   exchange(name: Name, chunks: readonly string[], replyBytes: number): Promise<string> {
     return new Promise((resolve, reject) => {
       let reply = '';

@@ -7,7 +7,8 @@ import { UsageError } from '../../src/base/errors.ts';
 import type { HistoryFormat } from '../../src/history/formats/format.ts';
 import { type HistoryFile, readHistory } from '../../src/history/read-file.ts';
 
-// A failing run prints its seed and the shrunk corruption. Set `RAFT_CHAOS_TEST_SEED` to reproduce it, and `RAFT_CHAOS_FUZZ_RUNS` for more runs.
+// A failing run prints its seed and the shrunk corruption. Set `RAFT_CHAOS_TEST_SEED` to reproduce
+// it, and `RAFT_CHAOS_FUZZ_RUNS` for more runs.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const numRuns = Number(process.env['RAFT_CHAOS_FUZZ_RUNS'] ?? 8);
 
@@ -100,7 +101,8 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
         return;
       }
       expect(found.operations).toEqual(all.slice(0, found.operations.length));
-      // Every complete line is read. A truncated one gives a warning, unless only its line break is missing.
+      // Every complete line is read. A truncated one gives a warning, unless only its line break is
+      // missing.
       const lines = whole.subarray(0, length).toString('latin1').split('\n').length - 1;
       expect(found.operations.length).toBeGreaterThanOrEqual(Math.min(lines, 2 * pairs));
       expect(found.operations.length).toBeLessThanOrEqual(lines + 1);

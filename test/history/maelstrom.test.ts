@@ -3,7 +3,10 @@ import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { EdnHistoryParser } from '../../src/history/formats/edn-history.ts';
 import { detectFormat } from '../../src/history/formats/format.ts';
 
-/** Maelstrom uses Jepsen's format in `store/latest/history.edn`: one operation per line, with workload-specific values. */
+/**
+ * Maelstrom uses Jepsen's format in `store/latest/history.edn`: one operation per line, with
+ * workload-specific values.
+ */
 function read(...lines: readonly string[]) {
   const text = `${lines.join('\n')}\n`;
   expect(detectFormat(text, 'history.edn')).toBe('edn');

@@ -9,7 +9,10 @@ import { TestNamespace } from './namespace.ts';
 
 const cleanupTimeoutMs = 40_000;
 
-/** Starts a run, and signals all of its Node.js processes but the watchdog as soon as `isMoment` is true. */
+/**
+ * Starts a run, and signals all of its Node.js processes but the watchdog as soon as `isMoment` is
+ * true.
+ */
 async function interrupt(
   namespace: TestNamespace,
   args: readonly string[],

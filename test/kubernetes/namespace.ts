@@ -11,7 +11,10 @@ import type { RoleName } from '../../src/cluster/kubernetes/rights.ts';
 import { raft } from '../../src/node/raft.ts';
 import { log } from '../cluster/docker-support.ts';
 
-/** A namespace in the cluster of cluster.sh, with a service account that has only the rights that a test gives it. */
+/**
+ * A namespace in the cluster of cluster.sh, with a service account that has only the rights that a
+ * test gives it.
+ */
 export class TestNamespace {
   readonly name = `test-${randomBytes(3).toString('hex')}`;
   readonly target = `test/${this.name}`;
@@ -57,7 +60,10 @@ export class TestNamespace {
     return this.admin.run(['get', 'statefulsets,services,persistentvolumeclaims,pods', '--output=name']);
   }
 
-  /** Lists agents, stopped processes and firewall rules. It asks this machine's kernel, not the harness or the kubelet. */
+  /**
+   * Lists agents, stopped processes and firewall rules. It asks this machine's kernel, not the
+   * harness or the kubelet.
+   */
   async traces(): Promise<readonly string[]> {
     return (await this.pods()).flatMap(({ metadata: { name, uid } }) => {
       const pids = pidsIn(uid);

@@ -1,5 +1,5 @@
-// Builds a runner image as a release and then a user would, pushes it to RAFT_CHAOS_REGISTRY, and prints its name.
-// Usage: node test/kubernetes/runner-image.mjs PROJECT_FOLDER
+// Builds a runner image as a release and then a user would, pushes it to RAFT_CHAOS_REGISTRY, and
+// prints its name. Usage: node test/kubernetes/runner-image.mjs PROJECT_FOLDER
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -18,7 +18,10 @@ import { ballGame } from './ball-game.ts';
 
 const wide: SearchBounds = { depth: 1000, timeMs: 1e9, memoryBytes: 1e12 };
 
-/** A clock on which each report takes a millisecond, so that slices end; its timers are run one after another. */
+/**
+ * A clock on which each report takes a millisecond, so that slices end; its timers are run one
+ * after another.
+ */
 function steppedClock(): { clock: Clock; run(): number } {
   let nowMs = 0;
   const due: (() => void)[] = [];
@@ -61,7 +64,8 @@ describe('background search', () => {
     background.start();
     expect(background.report()).toMatchObject({ status: 'searching', unique: 1 });
     expect(run()).toBeGreaterThan(1);
-    // The regular search stops once every property has an example, so remove the properties to make it exhaustive.
+    // The regular search stops once every property has an example, so remove the properties to make
+    // it exhaustive.
     const { states, unique, depth } = searchBreadthFirst({ ...model, properties: [] });
     expect(background.report()).toMatchObject({ status: 'done', states, unique, depth });
   });

@@ -2,7 +2,10 @@ import type { DiagramStep, Model } from '../../src/model/model.ts';
 import { plainModel } from '../../src/model/plain-model.ts';
 import type { StateView } from '../../src/model/state-view.ts';
 
-/** Two players throw a ball to each other: a tiny model that exercises every feature of the explorer page. */
+/**
+ * Two players throw a ball to each other: a tiny model that exercises every feature of the explorer
+ * page.
+ */
 export interface BallState {
   readonly passes: number;
   /** Null while it is in the air, or lies on the ground. */

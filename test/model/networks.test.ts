@@ -76,7 +76,8 @@ describe('networks', () => {
   });
 
   it('lossy: states also differ by the messages that are still on the network', () => {
-    // Neither received: each in flight or lost, 4. One received: the other in flight or lost, 2 by 2. Both: 2 orders.
+    // Neither received: each in flight or lost, 4. One received: the other in flight or lost, 2 by
+    // 2. Both: 2 orders.
     expect(searchBreadthFirst(letters('unordered-nonduplicating', { lossy: true })).unique).toBe(10);
   });
 
@@ -97,7 +98,8 @@ describe('networks', () => {
 
 describe('crashes and inputs', () => {
   it('a node that is down receives nothing until it restarts', () => {
-    // Up: '', a, b, ab, ba with no crash; a crashed actor keeps its state, because it defines no `crash`.
+    // Up: '', a, b, ab, ba with no crash; a crashed actor keeps its state, because it defines no
+    // `crash`.
     const stopped = searchBreadthFirst(letters('unordered-nonduplicating', { maxCrashes: 1 }));
     const again = searchBreadthFirst(letters('unordered-nonduplicating', { maxCrashes: 1, recovers: true }));
     // Five receiver states, each with no crash, a sender crash or a receiver crash.

@@ -5,8 +5,9 @@ import type { RaftModel } from '../../src/model/raft/raft-model.ts';
 import type { RaftScope } from '../../src/model/raft/scope.ts';
 
 /**
- * An independent implementation of node permutation: every value that looks like a node name or ID is
- * renamed, and per-node lists are reordered. The tests compare the model's symmetry reduction against it.
+ * An independent implementation of node permutation: every value that looks like a node name or ID
+ * is renamed, and per-node lists are reordered. The tests compare the model's symmetry reduction
+ * against it.
  */
 export type Permutation = readonly number[];
 
@@ -23,7 +24,10 @@ export function inverse(permutation: Permutation): Permutation {
   return permutation.map((_, id) => permutation.indexOf(id));
 }
 
-/** `key` is the property that holds the value. If `requests` is true, request IDs and payloads are one-based node IDs. */
+/**
+ * `key` is the property that holds the value. If `requests` is true, request IDs and payloads are
+ * one-based node IDs.
+ */
 export function renamed(value: unknown, permutation: Permutation, requests: boolean, key = ''): unknown {
   const node = (id: number): number => permutation[id]!;
   if (typeof value === 'string') {

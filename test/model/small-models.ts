@@ -26,8 +26,9 @@ export function permutations(count: number) {
 }
 
 /**
- * The sliding puzzle: of the (width * height)! arrangements those of one parity are reached, half of them (Johnson and
- * Story, 1879). 181,440 of 3 by 3; the farthest is 31 moves away (Reinefeld, 1993).
+ * The sliding puzzle: of the (width * height)! arrangements those of one parity are reached, half
+ * of them (Johnson and Story, 1879). 181,440 of 3 by 3; the farthest is 31 moves away (Reinefeld,
+ * 1993).
  */
 export function slidingPuzzle(width: number, height: number) {
   const cells = width * height;
@@ -48,7 +49,10 @@ export function slidingPuzzle(width: number, height: number) {
   });
 }
 
-/** Discs of the towers of Hanoi: each is on one of three pegs, 3^discs states, and 2^discs - 1 moves solve it (Lucas, 1883). */
+/**
+ * Discs of the towers of Hanoi: each is on one of three pegs, 3^discs states, and 2^discs - 1 moves
+ * solve it (Lucas, 1883).
+ */
 export function hanoi(discs: number) {
   return plainModel<readonly number[], { from: number; to: number }>({
     name: 'towers of Hanoi',
@@ -69,8 +73,9 @@ interface Increment {
 }
 
 /**
- * Threads that each read a counter, add one and write it back, as in stateright's example `increment`: 13 states of two
- * threads, 8 with symmetry (its documentation has both numbers); updates are lost.
+ * Threads that each read a counter, add one and write it back, as in stateright's example
+ * `increment`: 13 states of two threads, 8 with symmetry (its documentation has both numbers);
+ * updates are lost.
  */
 export function increment(threads: number, symmetry: boolean) {
   const fin: Property<Increment> = {
@@ -107,8 +112,9 @@ interface Jugs {
 }
 
 /**
- * Lamport's "Die Hard" from the TLA+ course: jugs of 3 and 5 gallons, and 4 gallons are wanted. A state that is reached has
- * one jug full or empty, which leaves the 16 on the edge of a 3 by 5 rectangle; six steps suffice.
+ * Lamport's "Die Hard" from the TLA+ course: jugs of 3 and 5 gallons, and 4 gallons are wanted. A
+ * state that is reached has one jug full or empty, which leaves the 16 on the edge of a 3 by 5
+ * rectangle; six steps suffice.
  */
 export function dieHard() {
   const moves = ['fill-small', 'fill-big', 'empty-small', 'empty-big', 'small-to-big', 'big-to-small'] as const;

@@ -26,7 +26,10 @@ const generators = [
   [1, 2, 0],
 ].map((predicate) => permutations.findIndex((order) => order.join() === predicate.join()));
 
-/** All states up to a depth, and their number of equivalence classes. `kind` returns a state's class. */
+/**
+ * All states up to a depth, and their number of equivalence classes. `kind` returns a state's
+ * class.
+ */
 function kinds<State>(plain: Model<State, unknown>, kind: (state: State) => string, depth: number) {
   const seen = new Set<string>();
   const found = new Set<string>();
@@ -58,7 +61,10 @@ function kinds<State>(plain: Model<State, unknown>, kind: (state: State) => stri
   return { states: seen.size, kinds: found.size };
 }
 
-/** Samples states with random walks. Half start after an election, because early crashes would otherwise dominate. */
+/**
+ * Samples states with random walks. Half start after an election, because early crashes would
+ * otherwise dominate.
+ */
 function sampleStates(model: RaftModel, steps: number): SystemState[] {
   const random = seededRandom(5);
   const states: SystemState[] = [];
@@ -183,7 +189,10 @@ describe('a node permutation', () => {
   });
 });
 
-/** Returns the sampled state parts that a symmetry permutes differently from the reference, or not invertibly. */
+/**
+ * Returns the sampled state parts that a symmetry permutes differently from the reference, or not
+ * invertibly.
+ */
 function findMismatches(scope: RaftScope, symmetry: ReturnType<typeof raftSymmetry>): unknown[] {
   const model = raftModel(scope);
   const renamer = new Renamer(model, scope);

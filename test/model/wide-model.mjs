@@ -1,7 +1,7 @@
 /**
- * A two-level model of configurable width, in a separate module so that worker threads can load it. States are integers,
- * `initial` of them initial ones, of which the first `parents` have `width` successors each, all different. With `failsAt`,
- * it is too large from that state on.
+ * A two-level model of configurable width, in a separate module so that worker threads can load it.
+ * States are integers, `initial` of them initial ones, of which the first `parents` have `width`
+ * successors each, all different. With `failsAt`, it is too large from that state on.
  */
 export function wideModel({ initial, parents, width, failsAt }) {
   return {

@@ -12,7 +12,10 @@ import { withOverrides } from './with-overrides.ts';
 
 type Change = Parameters<ClockFaults['set']>[1];
 
-/** Injects a clock fault into a cluster of one node. `clocks` replaces the cluster's own clock faults. */
+/**
+ * Injects a clock fault into a cluster of one node. `clocks` replaces the cluster's own clock
+ * faults.
+ */
 async function withFault(
   changes: readonly Change[],
   scenario: (fault: Fault, cluster: Cluster) => Promise<void>,

@@ -58,7 +58,8 @@ describe('a simulated program that makes synchronous calls', () => {
     ['in-place', false],
     ['by-rename', true],
   ] as const)('and saves its file %s is valid at each crash point: %s', async (save, valid) => {
-    // An unsynced truncation survives only half of the power cuts, so about one run in six loses nothing.
+    // An unsynced truncation survives only half of the power cuts, so about one run in six loses
+    // nothing.
     const verdicts = [];
     for (const seed of [1, 2, 3]) {
       const { results } = await simulateRun(...(await runArguments(save, ['power:call=1:every=1:for=0.2'], seed)));

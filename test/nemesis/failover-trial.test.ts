@@ -6,7 +6,10 @@ import { type FaultDeps, faultWindows, scheduleNemesis } from '../../src/nemesis
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { specOf } from '../support/spec.ts';
 
-/** The start and end of each fault in a run, in seconds. Clients are served again `servedAfterMs` after the start of the first fault. */
+/**
+ * The start and end of each fault in a run, in seconds. Clients are served again `servedAfterMs`
+ * after the start of the first fault.
+ */
 async function faultTimes(servedAfterMs: number, partitionPeriod = '', killPeriod = '') {
   const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
   await cluster.drive(cluster.start());
@@ -21,7 +24,8 @@ async function faultTimes(servedAfterMs: number, partitionPeriod = '', killPerio
     if (type !== 'info' || f !== 'start-partition') {
       return;
     }
-    // One client succeeds regularly. Another always fails, but only uses the node that the fault hits.
+    // One client succeeds regularly. Another always fails, but only uses the node that the fault
+    // hits.
     const request = (): void => {
       const isServed = clock.nowNs() - beginNs > servedAfterMs * 1e6;
       for (const [process, node] of ['n1', 'n2'].entries()) {

@@ -390,7 +390,8 @@ describe('triage', () => {
     const needed = failures[0]?.cleanRunsNeeded ?? 0;
     // The lowest likely rate for 2 failures in 12 runs is 4.7 %.
     expect(needed).toBe(96);
-    // An interrupted nightly run does not count its runs, because they are counted when it is resumed.
+    // An interrupted nightly run does not count its runs, because they are counted when it is
+    // resumed.
     expect(updateKnownFailures(failures, nightlyWith([batch('a', needed, [])]), false).failures).toEqual(failures);
     const better = updateKnownFailures(failures, nightlyWith([batch('a', needed - 1, [])]), true);
     expect(better).toMatchObject({ failures: [{ cleanRuns: needed - 1 }], fixed: [] });

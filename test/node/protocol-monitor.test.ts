@@ -12,7 +12,10 @@ import { Player, schedules } from '../raft/protocol/schedules.ts';
 import { members, smallConfig } from '../raft/protocol/setup.ts';
 import { isLong } from '../support/long.ts';
 
-/** Runs random schedules until the nodes violate a rule, and returns that rule. `step` replaces the protocol's own function. */
+/**
+ * Runs random schedules until the nodes violate a rule, and returns that rule. `step` replaces the
+ * protocol's own function.
+ */
 function firstViolation(maxSchedules: number, step?: Step): RuleViolation | undefined {
   for (const { config, events: faults } of fc.sample(schedules, { numRuns: maxSchedules, seed: 7 })) {
     const player = new Player(config, { ...(step && { step }), goesOn: true });
@@ -302,7 +305,10 @@ it('reports a second vote, and removed entries', () => {
   ]);
 });
 
-/** Returns the violations that a monitor reports for one step of n1. `change` is the step's state update. */
+/**
+ * Returns the violations that a monitor reports for one step of n1. `change` is the step's state
+ * update.
+ */
 function violationsOf(step: {
   change?: Partial<State>;
   events?: Event[];

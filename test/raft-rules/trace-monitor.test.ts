@@ -15,7 +15,10 @@ import { isLong } from '../support/long.ts';
 interface Found {
   /** The violations found by the simulation's monitor, which sees the nodes' states. */
   readonly seen: readonly RuleViolation[];
-  /** The violations found in complete, correctly ordered traces, and in traces like those of real nodes. */
+  /**
+   * The violations found in complete, correctly ordered traces, and in traces like those of real
+   * nodes.
+   */
   readonly whole: readonly RuleViolation[];
   readonly real: readonly RuleViolation[];
 }
@@ -43,7 +46,10 @@ class Traces {
     return this.#boots.flatMap(({ events }) => events).sort((a, b) => a.time - b.time);
   }
 
-  /** Traces as real nodes write them: the clocks differ, and lines are missing at the end of each incarnation except the last. */
+  /**
+   * Traces as real nodes write them: the clocks differ, and lines are missing at the end of each
+   * incarnation except the last.
+   */
   real(random: Random): TraceEvent[] {
     const offsets = new Map<NodeId, number>();
     const kept = this.#boots.flatMap(({ node, events }) => {
@@ -90,7 +96,10 @@ it('accepts the traces of correct nodes, despite faults, wrong clocks and missin
   }
 });
 
-/** Rules about stable facts, which can be checked in traces. The others need the states of several nodes at the same time. */
+/**
+ * Rules about stable facts, which can be checked in traces. The others need the states of several
+ * nodes at the same time.
+ */
 const traceableRules: readonly ProtocolRule[] = [
   ...(['election-safety', 'leader-completeness', 'state-machine-safety', 'snapshot', 'same-delivery'] as const),
 ];

@@ -39,7 +39,10 @@ beforeAll(async () => {
   expect([...backup.keys()]).toEqual([manifest, 'boot', log, expect.stringMatching(/\.snap$/)]);
 });
 
-/** Runs `use` on a disk that has only these files, in `backup`. Returns its error, if any, and the names in the root afterwards. */
+/**
+ * Runs `use` on a disk that has only these files, in `backup`. Returns its error, if any, and the
+ * names in the root afterwards.
+ */
 async function attempt(files: Files, use: (ports: ReturnType<Host['start']>) => Promise<unknown>) {
   const world = memoryWorld(1);
   const host = world.host('n1');

@@ -11,8 +11,9 @@ const names = ['n1', 'n2', 'n3'];
 const loadMs = isLong ? 6000 : 2000;
 
 /**
- * Three members of a cluster on virtual time, each the public `Raft` with users that call all of its methods, while nodes are
- * killed, lose power, are paused, partitioned, moved and removed. Returns the violated guarantees.
+ * Three members of a cluster on virtual time, each the public `Raft` with users that call all of
+ * its methods, while nodes are killed, lose power, are paused, partitioned, moved and removed.
+ * Returns the violated guarantees.
  */
 export function violatedGuarantees(seed: number, step?: Step): Promise<readonly string[]> {
   const cluster = new BusyCluster(seed, step);

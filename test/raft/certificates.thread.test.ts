@@ -21,7 +21,10 @@ afterEach(() => {
   }
 });
 
-/** A node whose wall clock can be put forward, and which reloads its certificates every 10 ms. They are valid for a day. */
+/**
+ * A node whose wall clock can be put forward, and which reloads its certificates every 10 ms. They
+ * are valid for a day.
+ */
 function nodeWith(initial: TlsOptions) {
   const real = realClock();
   const node = { tls: initial, aheadMs: 0, notices: [] as string[] };
@@ -111,7 +114,8 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     expect([first, second].map(({ connection }) => connection.peerNames)).toEqual([['b'], ['new-b']]);
     expect(first.state.closed).toBe(false);
 
-    // The certificate of b alone has expired. Messages that a has written before it hears of that still arrive.
+    // The certificate of b alone has expired. Messages that a has written before it hears of that
+    // still arrive.
     first.connection.write(new TextEncoder().encode(' again'));
     b.aheadMs = 25 * hourMs;
     await until(() => first.state.closed && atB[0]?.closed === true);

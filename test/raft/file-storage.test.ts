@@ -61,7 +61,10 @@ function steady(failing: (operation: DiskOperation) => string | null = () => nul
 }
 
 describe('what is reported durable survives', () => {
-  /** One incarnation's initial state, its writes, and those reported durable, which the next one must recover. */
+  /**
+   * One incarnation's initial state, its writes, and those reported durable, which the next one
+   * must recover.
+   */
   interface Guarantees {
     readonly states: readonly Contents[];
     readonly durable: number;

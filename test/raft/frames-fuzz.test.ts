@@ -66,7 +66,8 @@ describe('fuzzed frames', () => {
       const stream = mutated(original, random);
       const result = read(chunks(stream, random));
       tally.add(result);
-      // If a mutation has left the frame whole, because it is behind it or has undone itself, it is no mutant.
+      // If a mutation has left the frame whole, because it is behind it or has undone itself, it is
+      // no mutant.
       const taken = joined(...result.frames.map((item) => encodeFrame(item)));
       if (taken.length > 0 && !same(taken, original) && !same(taken, joined(original, original))) {
         expect.fail(`${hex(stream)} was accepted, made of ${hex(original)}`);

@@ -113,7 +113,10 @@ export function chunks(stream: Uint8Array, random: Random): Uint8Array[] {
   return parts;
 }
 
-/** The result of a reader for a stream: the frames before the end or a bad one. Any other error is thrown. */
+/**
+ * The result of a reader for a stream: the frames before the end or a bad one. Any other error is
+ * thrown.
+ */
 export function read(stream: readonly Uint8Array[]): { readonly frames: Frame[]; readonly malformed: string | null } {
   const reader = new FrameReader(maxFrameBytes);
   const frames: Frame[] = [];

@@ -9,7 +9,10 @@ const names = ['n1', 'n2', 'n3'];
 
 const MiB = 1024 * 1024;
 
-/** Runs a scenario on three nodes with default timeouts. The leader comes first. `limit` sets the bandwidth of a link in Mbit/s. */
+/**
+ * Runs a scenario on three nodes with default timeouts. The leader comes first. `limit` sets the
+ * bandwidth of a link in Mbit/s.
+ */
 async function onSlowLinks(
   scenario: (cluster: {
     readonly rafts: readonly [Raft, Raft, Raft];

@@ -3,7 +3,10 @@ import type { Raft, RaftError } from '../../src/raft/index.ts';
 import { isLong } from '../support/long.ts';
 import { bytes, configs, eventually, started } from './rafts.ts';
 
-/** n1 is the leader. An election would take half a minute, so a quick leader change must be a transfer. */
+/**
+ * n1 is the leader. An election would take half a minute, so a quick leader change must be a
+ * transfer.
+ */
 async function slowlyElected(count: number): Promise<Raft[]> {
   const params = { electionTimeoutMs: [3000, 3100], heartbeatIntervalMs: 75 } as const;
   const rafts = await started(await configs(count, () => ({ params })));
@@ -35,7 +38,8 @@ describe('a leader that is stopped', () => {
       const codes = await Promise.all(outcomes);
       expect(codes.slice(0, 200)).toEqual(Array.from({ length: 200 }, () => 'done'));
       expect(codes.slice(200)).toEqual(Array.from({ length: 200 }, () => 'stopped true'));
-      // Nobody had to wait for an election timeout, in which case there would have been no leader yet.
+      // Nobody had to wait for an election timeout, in which case there would have been no leader
+      // yet.
       const leaders = [second, third].filter((raft) => raft.status().role === 'leader');
       expect(leaders.map((raft) => raft.status().term)).toEqual([term + 1]);
       await second.read();

@@ -14,7 +14,10 @@ type Files = ReadonlyMap<string, Uint8Array>;
 
 const entries = ['a', 'b'.repeat(700), 'c'].map((text) => message(2, text));
 
-/** A log of three records, and where each of them ends, from its header on. It has no mark, so it may be torn anywhere. */
+/**
+ * A log of three records, and where each of them ends, from its header on. It has no mark, so it
+ * may be torn anywhere.
+ */
 async function threeRecords(): Promise<{ files: Files; ends: number[] }> {
   const disk = new PlainDisk();
   const incarnation = incarnationOn(disk);
@@ -152,7 +155,8 @@ describe('a log', () => {
   it('rejects a record after a torn one, but accepts other fragments of the torn one', async () => {
     const { files, ends } = await threeRecords();
     const content = files.get('log-00000001.wal') ?? bytes(0);
-    // The second record begins in the first sector of records and ends in the next, where the third stands too.
+    // The second record begins in the first sector of records and ends in the next, where the third
+    // stands too.
     const [, second = 0, third = 0] = ends;
     const withoutHead = content.slice().fill(0, second, 2 * sectorBytes);
     expect(await rejection(diskWith(files, 'log-00000001.wal', withoutHead))).toMatchObject({ code: 'corrupt-log' });

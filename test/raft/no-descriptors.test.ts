@@ -9,7 +9,10 @@ import { bytes, recorder } from './rafts.ts';
 
 const opening = ['open', 'list', 'lock', 'sync-directory'];
 
-/** A node with frequent snapshots and small segments. Disk calls of the kinds in `failing` fail with `code`. */
+/**
+ * A node with frequent snapshots and small segments. Disk calls of the kinds in `failing` fail with
+ * `code`.
+ */
 function setUp(code = 'EMFILE') {
   const failing = new Set<string>();
   const world = memoryWorld(1, {

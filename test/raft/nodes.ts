@@ -10,7 +10,9 @@ import { port } from './peers.ts';
 
 export const names = ['n1', 'n2', 'n3'];
 
-/** Nodes of one world that can be started again, also at other hosts; their notices are recorded. */
+/**
+ * Nodes of one world that can be started again, also at other hosts; their notices are recorded.
+ */
 export class Nodes {
   readonly world: MemoryWorld = memoryWorld(1);
   readonly notices: string[] = [];
@@ -53,7 +55,10 @@ export class Nodes {
     }
   }
 
-  /** Copies the directory of a node that does not run to another host, or keeps it under another path. */
+  /**
+   * Copies the directory of a node that does not run to another host, or keeps it under another
+   * path.
+   */
   async copy(from: string, to: string, [fromPath, toPath] = ['data', 'data']): Promise<void> {
     const hosts = new Map([...new Set([from, to])].map((name) => [name, this.world.host(name).start().disk]));
     const [source, target] = [hosts.get(from), hosts.get(to)] as [Disk, Disk];

@@ -18,12 +18,18 @@ import { isLong } from '../support/long.ts';
 import { addressOf, bytesOf, directories, forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 
 const MiB = 1024 * 1024;
-/** The bytes of a frame of `forward` beside its payload: the number of the message, and the forward's own fields. */
+/**
+ * The bytes of a frame of `forward` beside its payload: the number of the message, and the
+ * forward's own fields.
+ */
 const aroundPayload = bytesOf({ kind: 'message', number: 1, message: forward(1, 0) }).length;
 const headerBytes = 8;
 const pingLength = bytesOf({ kind: 'ping', sequence: 0 }).length;
 
-/** The network of a node, noting the length of what it writes, but for pings, to the connections that it opens. */
+/**
+ * The network of a node, noting the length of what it writes, but for pings, to the connections
+ * that it opens.
+ */
 function noting(network: Network): { network: Network; writes: number[] } {
   const writes: number[] = [];
   const connect: Network['connect'] = (address, events) => {

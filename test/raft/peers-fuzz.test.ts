@@ -10,7 +10,10 @@ import { addressOf, forward, hello, numbersOf, pass, port, range, start } from '
 const rounds = Math.ceil(fuzzCount / 500);
 const noise = validFrames(1000, 7);
 
-/** The frames of c, a peer of b, on one connection: true messages of these numbers, and a bad frame before good ones. */
+/**
+ * The frames of c, a peer of b, on one connection: true messages of these numbers, and a bad frame
+ * before good ones.
+ */
 function validStream(random: Random, firstNumber: number): { readonly stream: Uint8Array; readonly numbers: number[] } {
   const numbers = range(firstNumber, firstNumber + random.integer(0, 5));
   const args = numbers.map((number): Frame => ({ kind: 'message', number, message: forward(number) }));
@@ -18,7 +21,9 @@ function validStream(random: Random, firstNumber: number): { readonly stream: Ui
   return { stream: joined(...whole, flipped(random.pick(noise), random), random.pick(noise)), numbers };
 }
 
-/** Any bytes, frames out of turn, and a bad frame behind the good hello of d, and before good ones. */
+/**
+ * Any bytes, frames out of turn, and a bad frame behind the good hello of d, and before good ones.
+ */
 function writeGarbage(random: Random): Uint8Array {
   const kind = random.integer(1, 3);
   if (kind === 1) {

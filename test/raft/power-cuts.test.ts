@@ -7,7 +7,10 @@ import { type Cut, type CutSettings, PowerCuts } from './power-cuts.ts';
 import { appending, bytes, message, type StorageIncarnation, textOf } from './storage-incarnation.ts';
 import { incarnationOn, Script } from './storage-script.ts';
 
-/** RAFT_CHAOS_POWER_CUTS=full tries all subsets of up to 8 unsynced parts, and 1,000 if there are more. */
+/**
+ * RAFT_CHAOS_POWER_CUTS=full tries all subsets of up to 8 unsynced parts, and 1,000 if there are
+ * more.
+ */
 const full = process.env['RAFT_CHAOS_POWER_CUTS'] === 'full';
 const incarnations = full ? 12 : isLong ? 3 : 1;
 const settings: CutSettings = full ? { allSubsetsOf: 8, drawnSubsets: 1000 } : { allSubsetsOf: 5, drawnSubsets: 40 };
@@ -44,7 +47,10 @@ describe('a power failure at any moment', () => {
   );
 });
 
-/** Recovers after a power failure. The state must be a permitted one, with its newest snapshot intact. */
+/**
+ * Recovers after a power failure. The state must be a permitted one, with its newest snapshot
+ * intact.
+ */
 async function startAfter(
   cut: Cut,
   possible: ReadonlySet<string>,

@@ -18,8 +18,9 @@ export interface CutSettings {
 }
 
 /**
- * Tracks the states in which a power failure could leave the disk. Synced data survives. Any other part may or may not
- * be persisted, sector by sector. Directory entries and file contents are persisted independently.
+ * Tracks the states in which a power failure could leave the disk. Synced data survives. Any other
+ * part may or may not be persisted, sector by sector. Directory entries and file contents are
+ * persisted independently.
  */
 export class PowerCuts {
   readonly #durableNames: Map<string, PlainFile>;
@@ -45,7 +46,8 @@ export class PowerCuts {
         this.#settle((item) => item.kind === 'create' || item.kind === 'rename' || item.kind === 'remove');
         return;
       default:
-        // Only the latest mark is kept: it is the strictest, and the others would crowd out the subsets that matter.
+        // Only the latest mark is kept: it is the strictest, and the others would crowd out the
+        // subsets that matter.
         if (change.kind === 'write' && change.file === this.#mark) {
           this.#unsynced = this.#unsynced.filter((item) => item.kind !== 'write' || item.file !== change.file);
         }

@@ -3,7 +3,10 @@ import { defaultCompaction, type Raft, type RaftConfig } from '../../src/raft/in
 import { isLong } from '../support/long.ts';
 import { aloneInMemory, bytes, configs, eventually, newDirectory, node, received, recorder, started } from './rafts.ts';
 
-/** Twice `half` is more than is kept without a snapshot by default: in bytes, or in messages, which takes long. */
+/**
+ * Twice `half` is more than is kept without a snapshot by default: in bytes, or in messages, which
+ * takes long.
+ */
 const amounts: [what: string, half: number, eachBytes: number][] = [
   ['large they are', 9, 4 * 1024 * 1024],
   ['many there are', defaultCompaction.snapshotEvery / 2 + 500, 1],
@@ -91,7 +94,8 @@ describe('a node', () => {
     const { n1, n2 } = (all[0] as { peers: Record<string, string> }).peers as { n1: string; n2: string };
     await first?.changeMembership({ voters: { n1, n2 } });
     await first?.transferLeadership('n2');
-    // Until it commits an entry of its term, the new leader cannot know whether another change is in progress.
+    // Until it commits an entry of its term, the new leader cannot know whether another change is
+    // in progress.
     await second?.read();
     await second?.changeMembership({ voters: { n2 } });
     await first?.stop();

@@ -53,8 +53,8 @@ export async function started(all: readonly RaftConfig[]): Promise<Raft[]> {
 }
 
 /**
- * The result of `work` with nodes in a world in memory, which it has to start. Time there is virtual, so a busy machine
- * makes no request time out and deposes no leader.
+ * The result of `work` with nodes in a world in memory, which it has to start. Time there is
+ * virtual, so a busy machine makes no request time out and deposes no leader.
  */
 export function inMemory<T>(
   count: number,

@@ -9,8 +9,9 @@ import { isLong } from '../support/long.ts';
 import { aloneInMemory, bytes, inMemory, recorder } from './rafts.ts';
 
 /**
- * A session over a cluster that is either silent or answers at once, and that knows what it was sent: as the protocol does,
- * it delivers each number once, and forgets those that were acknowledged.
+ * A session over a cluster that is either silent or answers at once, and that knows what it was
+ * sent: as the protocol does, it delivers each number once, and forgets those that were
+ * acknowledged.
  */
 function scene() {
   const clock = virtualClock();

@@ -118,7 +118,8 @@ it.each([1, 2, 3])(
     let phase: 'healthy' | 'failing' | 'healed' = 'healthy';
     let delayed: Extract<Event, { type: 'receive' }> | null = null;
     let ignoredAtMs = 0;
-    // While elections are failing, only the former leader's pre-votes succeed, so its term and its backoff grow.
+    // While elections are failing, only the former leader's pre-votes succeed, so its term and its
+    // backoff grow.
     const faultyStep: Step = (state, event) => {
       if (event.type !== 'receive' || phase === 'healthy') {
         return step(state, event);
@@ -131,7 +132,8 @@ it.each([1, 2, 3])(
         const isDelivered = message.kind === 'request-prevote' || (message.kind === 'prevote' && message.granted);
         return isDelivered ? step(state, event) : { state, effects: [] };
       }
-      // A rejected pre-vote would tell the follower the new term, and it would then reject the delayed message.
+      // A rejected pre-vote would tell the follower the new term, and it would then reject the
+      // delayed message.
       if (message.kind === 'prevote' && !message.granted) {
         return { state, effects: [] };
       }

@@ -23,7 +23,10 @@ interface IntactDirectory {
 interface Segment {
   readonly name: string;
   readonly fragments: readonly { readonly start: number; readonly end: number }[];
-  /** The ends of its header and of each of its groups, and the log that is found if it is cut there: null if that is rejected. */
+  /**
+   * The ends of its header and of each of its groups, and the log that is found if it is cut there:
+   * null if that is rejected.
+   */
   readonly cuts: readonly { readonly end: number; readonly text: string | null }[];
 }
 
@@ -88,7 +91,9 @@ function partsOf(name: string, content: Uint8Array): { fragments: { start: numbe
   return { fragments, ends };
 }
 
-/** Opens a directory; what is found, as text. The description of the snapshots must be right, too. */
+/**
+ * Opens a directory; what is found, as text. The description of the snapshots must be right, too.
+ */
 async function open(files: ReadonlyMap<string, Uint8Array>): Promise<string> {
   const copies = new Map<string, PlainFile>();
   for (const [name, content] of files) {
@@ -133,8 +138,9 @@ async function openDamaged(
 }
 
 /**
- * Whether a power failure could have left it so, had the end of the log not been synced: whole groups are gone from there.
- * If a segment and all after it are gone, that is one from the end, too.
+ * Whether a power failure could have left it so, had the end of the log not been synced: whole
+ * groups are gone from there. If a segment and all after it are gone, that is one from the end,
+ * too.
  */
 function mayBeCut(
   { files, segments }: IntactDirectory,
@@ -149,8 +155,8 @@ function mayBeCut(
   }
   const indices = [...files.keys()].map((name) => Number(/^snapshot-([0-9]+)/.exec(name)?.[1] ?? 0));
   for (const [name, content] of files) {
-    // Older snapshots are read when they are asked for, a segment that was only made ready has nothing, and one that is
-    // missing had to be noticed unless a snapshot has made it needless.
+    // Older snapshots are read when they are asked for, a segment that was only made ready has
+    // nothing, and one that is missing had to be noticed unless a snapshot has made it needless.
     const matters = name.startsWith('log-') ? name < tail.name : name === `snapshot-${Math.max(...indices)}.snap`;
     if (matters && Buffer.compare(content, damaged.get(name) ?? content) !== 0) {
       return false;
@@ -194,7 +200,10 @@ function isCut(tail: Segment, before: Uint8Array, after: Uint8Array, found: stri
   return true;
 }
 
-/** The rest of a fragment that the file's end cuts off cannot be checked: it is taken for what was written. */
+/**
+ * The rest of a fragment that the file's end cuts off cannot be checked: it is taken for what was
+ * written.
+ */
 function withoutUnknown({ fragments }: Segment, before: Uint8Array, after: Uint8Array): Uint8Array {
   const last = fragments.find(({ start, end }) => start < after.length && after.length < end);
   if (last === undefined) {

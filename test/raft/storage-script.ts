@@ -86,9 +86,9 @@ export class Guarantees {
 }
 
 /**
- * A random incarnation of a node's storage, with every kind of operation: votes, entries large and small, alone and in
- * groups, truncations, snapshots taken while it is written, snapshots received and given up, restarts. After each step
- * `guarantees` says what is to be found.
+ * A random incarnation of a node's storage, with every kind of operation: votes, entries large and
+ * small, alone and in groups, truncations, snapshots taken while it is written, snapshots received
+ * and given up, restarts. After each step `guarantees` says what is to be found.
  */
 export class Script {
   readonly guarantees = new Guarantees();

@@ -4,7 +4,10 @@ import type { ChaosError, Raft, RaftConfig, StoredPosition, StreamedStateMachine
 import { at, type Nodes, scenario } from './nodes.ts';
 import { bytes, configs, eventually, node, recorder, started } from './rafts.ts';
 
-/** An application with its own database, which records every use of it and every failure of its node. */
+/**
+ * An application with its own database, which records every use of it and every failure of its
+ * node.
+ */
 function database(stored: number | StoredPosition) {
   const uses: string[] = [];
   const failures: string[] = [];

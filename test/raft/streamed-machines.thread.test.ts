@@ -5,7 +5,10 @@ import { bytes, configs, eventually, inMemory, started } from './rafts.ts';
 
 const paddingBytes = 700_000;
 
-/** Keeps texts. Its snapshots have padding, so that they are longer than what is stored or sent at once. */
+/**
+ * Keeps texts. Its snapshots have padding, so that they are longer than what is stored or sent at
+ * once.
+ */
 function streamed(betweenChunks: () => Promise<void> = async () => {}) {
   const calls = { applied: [] as string[], restored: [] as number[] };
   const machine: StreamedStateMachine & { texts: string[] } = {

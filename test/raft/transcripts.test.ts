@@ -4,7 +4,10 @@ import { play } from './transcripts/transcript.ts';
 
 const folder = new URL('./transcripts/', import.meta.url);
 
-/** `RAFT_CHAOS_REWRITE=1` writes what happens into the transcripts: read the difference before it is kept. */
+/**
+ * `RAFT_CHAOS_REWRITE=1` writes what happens into the transcripts: read the difference before it is
+ * kept.
+ */
 const rewrites = process.env['RAFT_CHAOS_REWRITE'] === '1';
 
 it.each(readdirSync(folder).filter((name) => name.endsWith('.txt')))('%s', (name) => {

@@ -3,7 +3,10 @@ import { Raft } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { aloneInMemory, bytes, recorder } from './rafts.ts';
 
-/** Three nodes in memory without a state machine, which compact often. `again` recreates a stopped node. */
+/**
+ * Three nodes in memory without a state machine, which compact often. `again` recreates a stopped
+ * node.
+ */
 function cluster() {
   const world = memoryWorld(1);
   const ids = ['n1', 'n2', 'n3'];

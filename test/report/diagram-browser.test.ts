@@ -22,7 +22,10 @@ function step(seconds: number, text: string, more: Partial<ExplanationStep> = {}
   return { timeNs: Math.round(seconds * 1e9), kind: 'event', nodes: ['n1'], text, priority: 2, ...more };
 }
 
-/** A page whose cause is far down in its explanation, and whose run has a step every 50 ms, with n1 down from 2 s to 15 s. */
+/**
+ * A page whose cause is far down in its explanation, and whose run has a step every 50 ms, with n1
+ * down from 2 s to 15 s.
+ */
 function render(): string {
   const cause = step(9, 'n1 responds too early', { isViolation: true, client: 'response' });
   const request = {

@@ -3,7 +3,10 @@ import type { ReportInput, RunData } from '../../src/report/input.ts';
 import type { Explanation } from '../../src/system/explanation.ts';
 import { nodeTraces } from './fixture-traces.ts';
 
-/** Creates an explanation with every kind of step, including malicious strings. Empty for a run without an anomaly. */
+/**
+ * Creates an explanation with every kind of step, including malicious strings. Empty for a run
+ * without an anomaly.
+ */
 function explain({ results, test }: RunData): Explanation[] {
   const [anomaly] = results.anomalies;
   const [node = '', other = ''] = test.options.nodes;

@@ -22,7 +22,10 @@ const FAULTS: readonly FaultRecord[] = [
   fault('pause', 'n2', 24, 24.4, false, []),
 ];
 
-/** A run without anomalies: five nodes, five faults, 30 seconds and `perSecond` operations per second by default. */
+/**
+ * A run without anomalies: five nodes, five faults, 30 seconds and `perSecond` operations per
+ * second by default.
+ */
 export function validRun(perSecond = 100, durationS = 30): RunData {
   const operations = history(seededRandom(7), perSecond, durationS);
   return { test: testRecord(), operations, results: validResults(operations) };
@@ -255,7 +258,10 @@ interface Ending {
   readonly code: string | null;
 }
 
-/** The result of an operation. It succeeds quickly unless its node is cut off, dead or paused at that time. */
+/**
+ * The result of an operation. It succeeds quickly unless its node is cut off, dead or paused at
+ * that time.
+ */
 function ending(random: Random, atS: number, node: string): Ending {
   const usual = Math.round(2e6 * (1 + 4 * random.fraction() ** 6));
   const cutOff = atS > 4 && atS < 9.2 && (node === 'n1' || node === 'n2');

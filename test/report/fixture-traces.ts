@@ -8,8 +8,8 @@ import { NODES, SECOND, traceStart } from './fixture-run.ts';
 type Role = 'follower' | 'candidate' | 'leader';
 
 /**
- * The role and term of each node over 30 seconds, with the start of each period in seconds. Null means that the node is dead from then
- * on.
+ * The role and term of each node over 30 seconds, with the start of each period in seconds. Null
+ * means that the node is dead from then on.
  */
 const EXPLANATIONS: Readonly<Record<string, readonly (readonly [number, Role, number] | null)[]>> = {
   n1: [
@@ -96,7 +96,10 @@ export function nodeTraces(durationS = 30): Map<string, NodeTrace> {
   return new Map(NODES.map((node) => [node, collect(node, traceEvents(node, durationS))]));
 }
 
-/** The trace of a node that changes its role at least ten times per second, which is the worst case for the report. */
+/**
+ * The trace of a node that changes its role at least ten times per second, which is the worst case
+ * for the report.
+ */
 export function flappingTrace(node: string, changes = 200_000): NodeTrace {
   const random = seededRandom(3);
   const start = traceStart(NODES.indexOf(node));

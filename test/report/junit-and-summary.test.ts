@@ -7,7 +7,10 @@ import { emptyRun, hostileRun, lostRun, validRun } from './fixture-run.ts';
 
 const HOSTILE = `</failure>]]><x y="'&\u0000\u001b[31m\ud800\ufffe\n| a | **b** \`c\` <script>`;
 
-/** The elements of an XML document in order. Throws if the tags do not match. Only supports the parts of XML that we write. */
+/**
+ * The elements of an XML document in order. Throws if the tags do not match. Only supports the
+ * parts of XML that we write.
+ */
 function elements(xml: string): string[] {
   const open: string[] = [];
   const found: string[] = [];

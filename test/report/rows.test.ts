@@ -300,7 +300,8 @@ describe.skipIf(!isLong || chromiumPath === false)('operations and logs in a bro
     }
   });
 
-  // The same scripts have needed from 0.4 to 1.4 s on different machines, so this limit must not decide a commit's CI.
+  // The same scripts have needed from 0.4 to 1.4 s on different machines, so this limit must not
+  // decide a commit's CI.
   it.runIf(isFull)(
     'opens and filters 500,000 operations within a second of processor time each',
     { timeout: 240_000 },

@@ -75,7 +75,8 @@ function begin(name: string, lines = 60): { readonly path: string; readonly fold
   cpSync(join(root, valid, 'test.json'), join(folder, 'test.json'));
   const history = readFileSync(join(root, valid, 'history.jsonl'), 'utf8').split('\n');
   writeFileSync(join(folder, 'history.jsonl'), `${history.slice(0, lines).join('\n')}\n`);
-  // Sets the time of the last change into the future, since a slow test could otherwise make the run look dead.
+  // Sets the time of the last change into the future, since a slow test could otherwise make the
+  // run look dead.
   utimesSync(join(folder, 'history.jsonl'), new Date(), new Date(Date.now() + 1e6));
   return { path, folder, rest: history.slice(lines).join('\n') };
 }
@@ -202,7 +203,8 @@ describe.skipIf(!isLong || chromiumPath === false)('in a browser', () => {
   async function expectSound(page: Page): Promise<void> {
     const { width } = page.viewportSize() ?? { width: 0 };
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
-    // The page's policy forbids other scripts, so the accessibility checker is injected through the browser's debugging interface.
+    // The page's policy forbids other scripts, so the accessibility checker is injected through the
+    // browser's debugging interface.
     await page.evaluate(await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
     const { violations } = await page.evaluate<AxeResults>('axe.run()');
     expect(violations.map(({ impact, id, nodes }) => `${impact} ${id}: ${nodes[0]?.html}`)).toEqual([]);

@@ -135,7 +135,8 @@ describe('smaller runs', () => {
 });
 
 describe('shrinking a history', () => {
-  // The other stored failures need most of their writes, because their reads return everything written before.
+  // The other stored failures need most of their writes, because their reads return everything
+  // written before.
   const storedFailures = [
     ['stale-read', 4],
     ['lost-ack', 120],

@@ -1,5 +1,6 @@
-// A fake worker of a swarm. Seed 5 ends its process, and seed 2001 does so in its second run. Seed 9 is invalid, seed 51 gives a different
-// history each time, seed 151 a longer one, and seed 2000 never ends.
+// A fake worker of a swarm. Seed 5 ends its process, and seed 2001 does so in its second run. Seed
+// 9 is invalid, seed 51 gives a different history each time, seed 151 a longer one, and seed 2000
+// never ends.
 let runCount = 0;
 
 export default function executeSwarmTask({ options }) {

@@ -10,8 +10,8 @@ import { isLong } from '../support/long.ts';
 import { requestOf } from '../support/spec.ts';
 
 /**
- * Runs a swarm with the fake worker, starting at seed 1. Returns the runs by seed (`runs`) and in the order in which they ended
- * (`ended`).
+ * Runs a swarm with the fake worker, starting at seed 1. Returns the runs by seed (`runs`) and in
+ * the order in which they ended (`ended`).
  */
 async function runsOf(
   count: number,
@@ -97,7 +97,8 @@ describe('a swarm', () => {
 
   it('gives every second run the options of one that reached a rare state', async () => {
     const { runs } = await runsOf(400, true, { firstSeed: 100 });
-    // The fake worker reports a rare state for clusters of seven nodes, one of twelve possible sizes.
+    // The fake worker reports a rare state for clusters of seven nodes, one of twelve possible
+    // sizes.
     const isLargeCluster = ({ options }: SwarmRun): boolean => options.nodes.length === 7;
     expect(runs.slice(0, 50).filter(isLargeCluster).length).toBeLessThan(12);
     const later = runs.slice(200);

@@ -173,7 +173,8 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect((await probe(failing, '--seeds 200 --shrink 0')).json['shrunk']).toBeNull();
     expect((await probe(failing, '--seeds 2 --shrink 5')).json['shrunk']).not.toBeNull();
   },
-  // test/cli/job.test.ts and test/kubernetes/jobs.kubernetes.test.ts have the effects of a Job's options.
+  // test/cli/job.test.ts and test/kubernetes/jobs.kubernetes.test.ts have the effects of a Job's
+  // options.
   '--shards': ({ raft }) => expectUsageError(raft('--shards 2'), '--shards'),
   '--runner-image': ({ raft }) => expectUsageError(raft('--runner-image runner'), '--runner-image'),
   '--pending-timeout': ({ raft }) => expectUsageError(raft('--pending-timeout 1'), '--pending-timeout'),

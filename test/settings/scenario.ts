@@ -21,13 +21,19 @@ export interface Runner {
   readonly directory: string;
   /** Runs the built-in node. Identical calls share one run. */
   raft(args: string): Promise<Outcome>;
-  /** Runs `app/probe.js`. `fields` is source code that adds to its definition or overrides it. Identical calls share one run. */
+  /**
+   * Runs `app/probe.js`. `fields` is source code that adds to its definition or overrides it.
+   * Identical calls share one run.
+   */
   probe(fields: string, args?: string): Promise<Outcome>;
 }
 
 type Check = (runner: Runner) => Promise<void>;
 
-/** Checks that a setting takes effect or is rejected. The check is either shared by both backends or given per backend. */
+/**
+ * Checks that a setting takes effect or is rejected. The check is either shared by both backends or
+ * given per backend.
+ */
 export type Case = Check | Readonly<Record<Backend, Check>>;
 
 export const probeProgram = JSON.stringify(join(import.meta.dirname, 'app/probe.js'));
@@ -50,7 +56,9 @@ export function invocations({ history }: Outcome): readonly Operation[] {
   return history().filter(({ type, process }) => type === 'invoke' && process !== 'nemesis');
 }
 
-/** Declares a test for each setting. `isSelected` gets its table and name, such as `option --seed`. */
+/**
+ * Declares a test for each setting. `isSelected` gets its table and name, such as `option --seed`.
+ */
 export function describeSettings(
   backend: Backend,
   tables: Readonly<Record<string, Readonly<Record<string, Case>>>>,
@@ -70,7 +78,10 @@ export function describeSettings(
   }
 }
 
-/** Inside the repository, the probe's image would include all of raft-chaos's dependencies, and every run would hash them. */
+/**
+ * Inside the repository, the probe's image would include all of raft-chaos's dependencies, and
+ * every run would hash them.
+ */
 function copyProbe(directory: string): string {
   cpSync(join(import.meta.dirname, 'app'), join(directory, 'app'), { recursive: true });
   return JSON.stringify(join(directory, 'app/probe.js'));

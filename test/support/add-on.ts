@@ -29,7 +29,10 @@ ref napi_register_module_v1(ref env, ref exports) {
   return exports;
 }`;
 
-/** Compiles the native add-on `adder.node`, which exports `add(a, b)`, into `folder`. Returns its path. */
+/**
+ * Compiles the native add-on `adder.node`, which exports `add(a, b)`, into `folder`. Returns its
+ * path.
+ */
 export function compileAddOn(folder: string): string {
   const file = join(folder, 'adder.node');
   mkdirSync(folder, { recursive: true });

@@ -14,7 +14,10 @@ export interface OpenedPage {
   readonly errors: string[];
 }
 
-/** A browser with a single page that all tests share, because opening a new page takes longer than most tests. */
+/**
+ * A browser with a single page that all tests share, because opening a new page takes longer than
+ * most tests.
+ */
 export class SharedPage {
   readonly browser: Browser;
   readonly #page: Page;

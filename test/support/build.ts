@@ -5,8 +5,8 @@ const root = join(import.meta.dirname, '../..');
 const compiler = 'node_modules/typescript-native/bin/tsc';
 
 /**
- * Compiles the package, the scripts of its pages and the examples into `dist`, for tests that run them in containers or child processes.
- * Fast if nothing has changed.
+ * Compiles the package, the scripts of its pages and the examples into `dist`, for tests that run
+ * them in containers or child processes. Fast if nothing has changed.
  */
 export async function buildProgram(): Promise<void> {
   await run(compiler, '--build', 'tsconfig.build.json');
@@ -17,7 +17,8 @@ export async function buildProgram(): Promise<void> {
 function run(...args: readonly string[]): Promise<void> {
   return new Promise((resolve, reject) => {
     execFile(process.execPath, args, { cwd: root }, (error, stdout, stderr) => {
-      // The compiler's status 2 means that there are type errors, but all files were written. Another check reports the errors.
+      // The compiler's status 2 means that there are type errors, but all files were written.
+      // Another check reports the errors.
       if (error === null || error.code === 2) {
         resolve();
       } else {

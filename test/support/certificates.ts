@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import type { TlsOptions } from '../../src/base/ports/network.ts';
 
 export interface Authority {
-  /** The certificate and key of a node. Its name is either an alternative DNS name or only the common name. */
+  /**
+   * The certificate and key of a node. Its name is either an alternative DNS name or only the
+   * common name.
+   */
   member(name: string, naming?: 'alternative' | 'common'): TlsOptions;
 }
 

@@ -4,12 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 
 /**
- * Takes a lock across processes, until the current test finishes. `clean` removes every abandoned cluster on the engine, including one
- * that a test in another file has left there on purpose. So tests that call it take turns.
+ * Takes a lock across processes, until the current test finishes. `clean` removes every abandoned
+ * cluster on the engine, including one that a test in another file has left there on purpose. So
+ * tests that call it take turns.
  */
 export async function lockClean(): Promise<void> {
   for (;;) {
-    // The kernel releases an abstract socket when its process dies, so the lock cannot become stale.
+    // The kernel releases an abstract socket when its process dies, so the lock cannot become
+    // stale.
     const server = createServer().listen('\0raft-chaos-test-clean');
     try {
       await once(server, 'listening');

@@ -1,5 +1,6 @@
-// A controller for tests that kill it. It starts a cluster, prints `started`, and then waits. The first argument is the id of the run.
-// With `faults` as the second argument it keeps injecting faults; with `stop` it stops the cluster.
+// A controller for tests that kill it. It starts a cluster, prints `started`, and then waits. The
+// first argument is the id of the run. With `faults` as the second argument it keeps injecting
+// faults; with `stop` it stops the cluster.
 import { DockerCluster } from '../../dist/cluster/docker/docker-cluster.js';
 import { raft } from '../../dist/node/raft.js';
 

@@ -3,7 +3,10 @@ import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { baseImage } from '../../src/cluster/docker/images/base-image.ts';
 import { needsDocker } from './needs.ts';
 
-/** Runs once before all Docker tests. On a new engine, preparing the base image takes longer than a single test may. */
+/**
+ * Runs once before all Docker tests. On a new engine, preparing the base image takes longer than a
+ * single test may.
+ */
 export default async function setup(): Promise<void> {
   if (!(await needsDocker())) {
     return;

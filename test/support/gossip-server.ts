@@ -1,8 +1,8 @@
 import { createServer, request } from 'node:http';
 
 /**
- * A naive replicated store: a node keeps values in memory, and sends each new one to the others without waiting
- * for all of them.
+ * A naive replicated store: a node keeps values in memory, and sends each new one to the others
+ * without waiting for all of them.
  */
 const { NODES = '', NODE_NAME, PORT } = process.env;
 const others = NODES.split(',').filter((name) => name !== NODE_NAME);

@@ -6,7 +6,10 @@ interface Entry {
   readonly by: string;
 }
 
-/** A naive replicated store: a write goes to all nodes that respond within 100 ms, reads are local, and the last writer wins. */
+/**
+ * A naive replicated store: a write goes to all nodes that respond within 100 ms, reads are local,
+ * and the last writer wins.
+ */
 export default defineSystem({
   name: 'last-writer-wins',
   port: 80,

@@ -1,5 +1,6 @@
 /**
- * A service with a set, a counter, a bank and a queue. n1 has the data, and the other nodes forward to it. STYLE is one of:
+ * A service with a set, a counter, a bank and a queue. n1 has the data, and the other nodes forward
+ * to it. STYLE is one of:
  * - `prompt`: writes are applied at once.
  * - `late`: writes are acknowledged at once, and applied 2 s later.
  * - `trickling`: one write is applied every 500 ms.

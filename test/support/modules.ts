@@ -37,8 +37,8 @@ export function importedFiles(file: string): string[] {
 }
 
 /**
- * The given files and everything that they import, directly or indirectly. Files in `excluded` are left out, together with their own
- * imports.
+ * The given files and everything that they import, directly or indirectly. Files in `excluded` are
+ * left out, together with their own imports.
  */
 export function reachableFrom(files: readonly string[], excluded: readonly string[] = []): string[] {
   const reached = new Set<string>();

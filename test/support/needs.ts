@@ -6,8 +6,9 @@ import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { findPrograms } from '../../src/simulator/databases/postgres/installed/programs.ts';
 
 /**
- * Checks whether a test can run on this machine. If something is missing, the test is skipped with a message; in CI (`CI=true`) that is
- * an error. Use it as `describe.skipIf(!(await needsDocker()))(...)`.
+ * Checks whether a test can run on this machine. If something is missing, the test is skipped with
+ * a message; in CI (`CI=true`) that is an error. Use it as
+ * `describe.skipIf(!(await needsDocker()))(...)`.
  */
 export async function needsDocker(): Promise<boolean> {
   try {
@@ -39,8 +40,9 @@ export function needsSimulatedRedis(): boolean {
 }
 
 /**
- * The directory of recorded histories with known verdicts: RAFT_CHAOS_CORPUS, or a folder beside the repository. False if there is none.
- * The corpus is not part of the repository, so its absence is an error only if RAFT_CHAOS_CORPUS names it.
+ * The directory of recorded histories with known verdicts: RAFT_CHAOS_CORPUS, or a folder beside
+ * the repository. False if there is none. The corpus is not part of the repository, so its absence
+ * is an error only if RAFT_CHAOS_CORPUS names it.
  */
 export function needsCorpus(): string | false {
   const configured = process.env['RAFT_CHAOS_CORPUS'];

@@ -15,7 +15,10 @@ export interface PostgresRun extends PostgresOptions, Pick<SimulatedMachine, 'ne
   readonly ends?: readonly (readonly [atMs: number, how: 'crash' | 'powerLoss'])[];
 }
 
-/** Runs programs beside a PostgreSQL server. Resolves to the lines that they print, without their times. */
+/**
+ * Runs programs beside a PostgreSQL server. Resolves to the lines that they print, without their
+ * times.
+ */
 export async function runWithPostgres(file: string, run: PostgresRun = {}): Promise<readonly string[]> {
   const { seed = 7, timeMs = 20_000, clients = 1, ends = [], nextWriteDelay = () => null, ...options } = run;
   const world = memoryWorld(seed);

@@ -1,4 +1,5 @@
-// A queue that is correct until its node restarts. Then `bad-forgets` is empty, and the others have the first element again.
+// A queue that is correct until its node restarts. Then `bad-forgets` is empty, and the others have
+// the first element again.
 import { defineSystem } from 'raft-chaos';
 
 function simulate({ incarnation, cluster, server, clock }) {

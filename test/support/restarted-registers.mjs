@@ -1,4 +1,5 @@
-// Registers that are correct until their node restarts. Then `bad-forgets` has lost them, and `bad-reads` can only write.
+// Registers that are correct until their node restarts. Then `bad-forgets` has lost them, and
+// `bad-reads` can only write.
 import { defineSystem } from 'raft-chaos';
 
 function simulate({ incarnation, cluster, server, clock }) {

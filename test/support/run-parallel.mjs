@@ -1,5 +1,6 @@
-// Runs npm scripts in parallel: `node run-parallel.mjs 'SCRIPT [ARGUMENT...]'...`. The output of the first one appears immediately, that of
-// the others when they end. If one fails, the others are stopped and the exit status is 1. The last line says which tests were skipped.
+// Runs npm scripts in parallel: `node run-parallel.mjs 'SCRIPT [ARGUMENT...]'...`. The output of
+// the first one appears immediately, that of the others when they end. If one fails, the others are
+// stopped and the exit status is 1. The last line says which tests were skipped.
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +14,8 @@ if (process.env.RAFT_CHAOS_SKIPPED === undefined) {
 const children = process.argv.slice(2).map((script, at) => {
   const [name, ...args] = script.split(' ');
   const child = spawn('npm', ['run', name, '--', ...args], {
-    // The script gets its own process group, so that it can be stopped together with everything it has started.
+    // The script gets its own process group, so that it can be stopped together with everything it
+    // has started.
     detached: true,
     stdio: ['ignore', at === 0 ? 'inherit' : 'pipe', at === 0 ? 'inherit' : 'pipe'],
   });

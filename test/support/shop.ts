@@ -1,6 +1,9 @@
 import { defineSystem } from '../../src/system/define-system.ts';
 
-/** Order services that share one ledger. A service retries a ledger request that got no response, so it may place an order twice. */
+/**
+ * Order services that share one ledger. A service retries a ledger request that got no response, so
+ * it may place an order twice.
+ */
 export default defineSystem({
   name: 'shop',
   program: './shop-server.ts',

@@ -20,7 +20,10 @@ export interface SimRunOptions {
   readonly addOns?: readonly string[];
   /** Disk faults, by machine. */
   readonly impairments?: Readonly<Record<string, DiskFault>>;
-  /** When the process of a machine is killed, or its power is cut. The program is started again at once. */
+  /**
+   * When the process of a machine is killed, or its power is cut. The program is started again at
+   * once.
+   */
   readonly endsMs?: Readonly<Record<string, readonly [atMs: number, how: 'crash' | 'powerLoss']>>;
   /** Receives the lines of the machines' traces. */
   readonly traced?: (line: string) => void;
@@ -37,8 +40,9 @@ export function createSimProgram({ file }: { readonly file: string }): Program {
 }
 
 /**
- * Runs unmodified programs, each on a simulated machine of its own. `programs` has the path of each by the name of its machine. Resolves to all
- * that they print, each line with its virtual time in milliseconds.
+ * Runs unmodified programs, each on a simulated machine of its own. `programs` has the path of each
+ * by the name of its machine. Resolves to all that they print, each line with its virtual time in
+ * milliseconds.
  */
 export async function runSimulated(
   programs: Readonly<Record<string, string>>,

@@ -6,7 +6,10 @@ import { formatNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
 
-/** A request in which the system may be omitted, and the workload and the nemeses may be written as on the command line. */
+/**
+ * A request in which the system may be omitted, and the workload and the nemeses may be written as
+ * on the command line.
+ */
 export interface TestRequest extends Omit<RunRequest, 'system' | 'workload' | 'nemeses'> {
   readonly system?: RunRequest['system'];
   readonly workload?: string | LoadedWorkload;

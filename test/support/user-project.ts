@@ -5,8 +5,8 @@ import { join } from 'node:path';
 const root = join(import.meta.dirname, '../..');
 
 /**
- * Creates a project like that of a user in `folder`, and returns its path. It contains copies of the given files and the package as npm
- * would install it. Dependencies come from this repository.
+ * Creates a project like that of a user in `folder`, and returns its path. It contains copies of
+ * the given files and the package as npm would install it. Dependencies come from this repository.
  */
 export function userProject(folder: string, files: readonly string[]): string {
   const project = join(folder, 'project');

@@ -4,7 +4,10 @@ import { expect, it } from 'vitest';
 
 const compiled = join(import.meta.dirname, '../../dist/system/driver-errors.js');
 
-/** A driver that causes uncaught exceptions and unhandled rejections, and a call that succeeds despite them. */
+/**
+ * A driver that causes uncaught exceptions and unhandled rejections, and a call that succeeds
+ * despite them.
+ */
 const script = `
   import { EventEmitter } from 'node:events';
   import { setTimeout as sleep } from 'node:timers/promises';

@@ -7,7 +7,10 @@ import { root } from '../support/pages.ts';
 
 const payments = join(root, 'bench/accuracy/systems/payments.mjs');
 
-/** The tests that stubs must pass on both backends. The bug shows at only one of the two moments, which proves when the stub has acted. */
+/**
+ * The tests that stubs must pass on both backends. The bug shows at only one of the two moments,
+ * which proves when the stub has acted.
+ */
 export function testStubs(backend: 'sim' | 'docker'): void {
   it.runIf(isLong).each([
     ['bad-new-key', 'before', true],

@@ -22,8 +22,9 @@ export interface InMemoryEnvironment {
 }
 
 /**
- * Runs a workload for ten seconds with clients that keep everything in memory. Some messages are lost, so that operations with unknown
- * outcomes occur. `createSystem` returns a function that creates the client of a node.
+ * Runs a workload for ten seconds with clients that keep everything in memory. Some messages are
+ * lost, so that operations with unknown outcomes occur. `createSystem` returns a function that
+ * creates the client of a node.
  */
 export async function runInMemory<Typed extends object>(
   workload: Workload<Typed>,

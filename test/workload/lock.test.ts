@@ -56,7 +56,10 @@ it('clients always have locks to use, although each lock is replaced after some 
   expect(acquired).toBeGreaterThan(500);
 });
 
-/** A lock service in which clients queue for a lock. A lock is released some time after its client was closed. */
+/**
+ * A lock service in which clients queue for a lock. A lock is released some time after its client
+ * was closed.
+ */
 function sessionLocks(
   { clock, random, networkDelay }: InMemoryEnvironment,
   hasSecondOwners: boolean,
@@ -117,7 +120,10 @@ describe.each([lock, lockSet])('session locks in the workload $name', (workload)
 });
 
 describe('no anomaly is reported', () => {
-  /** Checks operations written as `2 acquire fail held`: the process, the call, its result and the error code. */
+  /**
+   * Checks operations written as `2 acquire fail held`: the process, the call, its result and the
+   * error code.
+   */
   const verdict = (...operations: readonly string[]) => {
     const history = operations.map((text, index): Operation => {
       const [process, f = '', type = 'invoke', code] = text.split(' ');

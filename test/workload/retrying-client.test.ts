@@ -5,7 +5,10 @@ import { type Completion, type LoggedRequest, Refused, TestedNode } from '../../
 import { requests as workload } from '../../src/workload/requests.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';
 
-/** Performs operations that each send one request per response, an HTTP status or an error code. The client treats status 429 as a refusal. */
+/**
+ * Performs operations that each send one request per response, an HTTP status or an error code. The
+ * client treats status 429 as a refusal.
+ */
 async function outcomes(...operations: readonly (readonly (number | string)[])[]): Promise<string[]> {
   const clock = virtualClock();
   const responses = operations.flat();

@@ -521,7 +521,8 @@ describe.each(subjects as readonly Subject<object>[])('$workload.name', (subject
     const results = await run(seed, false);
     expect(results.anomalies).toEqual([]);
     expect(results.valid, results.summary).toBe(true);
-    // 100 operations per second for ten seconds, minus the time in which clients wait for lost responses.
+    // 100 operations per second for ten seconds, minus the time in which clients wait for lost
+    // responses.
     expect(results.history.filter(({ type }) => type === 'invoke').length).toBeGreaterThan(900);
   });
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// A broken broadcast node: it sends each message only once, so it is correct only while the network loses nothing.
+// A broken broadcast node: it sends each message only once, so it is correct only while the network
+// loses nothing.
 import { node, send, serve } from './node.mjs';
 
 const messages = new Set();

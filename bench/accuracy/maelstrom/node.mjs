@@ -15,7 +15,10 @@ export function call(dest, body) {
   return new Promise((resolve) => callbacks.set(lastId, resolve));
 }
 
-/** Speaks Maelstrom's protocol. Each handler gets a request's body, and returns the fields of the response, if it has any. */
+/**
+ * Speaks Maelstrom's protocol. Each handler gets a request's body, and returns the fields of the
+ * response, if it has any.
+ */
 export function serve(handlers) {
   createInterface({ input: process.stdin }).on('line', (line) => void handle(JSON.parse(line), handlers));
 }

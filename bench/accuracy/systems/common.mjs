@@ -7,7 +7,10 @@ export const styled = {
   environment: (_, { options }) => ({ STYLE: options.style }),
 };
 
-/** Returns a function that calls a method of services/serve.js on the node. Statuses 402 and 429 guarantee that the call had no effect. */
+/**
+ * Returns a function that calls a method of services/serve.js on the node. Statuses 402 and 429
+ * guarantee that the call had no effect.
+ */
 export function method(node, name) {
   return (...args) =>
     node.post(`/${name}`, args).catch((error) => {

@@ -1,6 +1,7 @@
 // A store on the Raft library in which only the leader serves clients. `ok-` styles are correct.
 // - `bad-deposed`: a node that has once led keeps serving reads from its own state.
-// - `bad-zombie`: after a restart, n3 never rejoins the cluster, but still says that it is not the leader.
+// - `bad-zombie`: after a restart, n3 never rejoins the cluster, but still says that it is not the
+//   leader.
 import { defineSystem, NotLeader } from 'raft-chaos';
 import { Raft } from 'raft-chaos/raft';
 import { styled } from './common.mjs';

@@ -32,7 +32,10 @@ export interface CheckResult extends Results {
   readonly error?: ErrorJson;
 }
 
-/** Checks a stored run or a history file. Throws a UsageError if an option is invalid or the input cannot be read. */
+/**
+ * Checks a stored run or a history file. Throws a UsageError if an option is invalid or the input
+ * cannot be read.
+ */
 export async function checkRunOrFile(path: string, options: CheckOptions, context: Context): Promise<CheckResult> {
   const values = parseOptions(checkOptions, options);
   const { report } = values;
@@ -80,7 +83,8 @@ function checkFile(
     warn(`the system's consistency model is not in this file. To apply it, pass the run folder: ${dirname(path)}`);
   }
   const check = ({ operations, format, lineOf }: HistoryStream): CheckedHistory => {
-    // Only a report needs the operations in memory. Otherwise each is checked as it is read, so the history can be arbitrarily long.
+    // Only a report needs the operations in memory. Otherwise each is checked as it is read, so the
+    // history can be arbitrarily long.
     const retainedOps: Operation[] = [];
     const source = hasReport ? copyOperationsInto(operations, retainedOps) : operations;
     const results = addLineNumbers(checkHistory(source, { ...request, format }), lineOf);
@@ -121,7 +125,10 @@ function* copyOperationsInto(operations: Iterable<Operation>, retainedOps: Opera
   }
 }
 
-/** Throws a UsageError if the report file cannot be written. Called before the history is checked, because checking can take a long time. */
+/**
+ * Throws a UsageError if the report file cannot be written. Called before the history is checked,
+ * because checking can take a long time.
+ */
 function requireReportPath(report: string, history: string): void {
   if (existsSync(report) && realpathSync(report) === realpathSync(history)) {
     throw new UsageError('bad-option', `--report ${report} would replace the history itself`, {

@@ -2,7 +2,10 @@ import { readFileSync } from 'node:fs';
 import { asChaosError, UsageError } from '../../base/errors.ts';
 import type { LogPattern } from '../../checker/health/log-patterns.ts';
 
-/** Reads a JSON array of log patterns, each of the form `{"kind","pattern","except"}`. Throws a UsageError if the file is unreadable or malformed. */
+/**
+ * Reads a JSON array of log patterns, each of the form `{"kind","pattern","except"}`. Throws a
+ * UsageError if the file is unreadable or malformed.
+ */
 export function readLogPatterns(path: string): LogPattern[] {
   try {
     const patterns: unknown = JSON.parse(readFileSync(path, 'utf8'));

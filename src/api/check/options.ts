@@ -26,7 +26,9 @@ import type { ReadOptions } from '../../history/read-file.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { readLogPatterns } from './log-pattern-file.ts';
 
-/** Any value. A string is read as EDN or JSON if it can be, so `0` is a number and `"0"` a string. */
+/**
+ * Any value. A string is read as EDN or JSON if it can be, so `0` is a number and `"0"` a string.
+ */
 const valueType: OptionType<unknown, unknown> = {
   placeholder: 'value',
   expected: 'a value',
@@ -157,7 +159,10 @@ export const checkOptions = {
 
 export type CheckOptions = InputOf<typeof checkOptions>;
 
-/** Converts options to a request for the checkers. The format is excluded, because it may depend on the file. */
+/**
+ * Converts options to a request for the checkers. The format is excluded, because it may depend on
+ * the file.
+ */
 export function checkRequestOf(values: HistoryValues): Omit<CheckerOptions, 'format'> {
   const { logPatterns, ...others } = withDefaults({ ...checkerOptions, ...limitOptions }, values);
   const enabled = Object.entries(others).filter(([key, value]) => value !== false || key === 'initial');
@@ -175,7 +180,10 @@ export function readOptionsOf({ rename = [], partial = false, clockErrorMs = 0 }
   return { renaming: new Map(Object.entries(pairs)), isPartial: partial, clockErrorNs: 1e6 * clockErrorMs };
 }
 
-/** Throws a UsageError if one of the options in `table` is set, because they apply only to `subject`. */
+/**
+ * Throws a UsageError if one of the options in `table` is set, because they apply only to
+ * `subject`.
+ */
 export function rejectOptions(table: OptionTable, values: Readonly<Record<string, unknown>>, subject: string): void {
   for (const [key, option] of Object.entries(table)) {
     if (values[key] === undefined || values[key] === (option.default ?? false)) {
@@ -186,7 +194,10 @@ export function rejectOptions(table: OptionTable, values: Readonly<Record<string
   }
 }
 
-/** Whether the path is a folder, and therefore a stored run. Throws a UsageError if the path does not exist. */
+/**
+ * Whether the path is a folder, and therefore a stored run. Throws a UsageError if the path does
+ * not exist.
+ */
 export function isFolder(path: string): boolean {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (stats !== undefined) {

@@ -17,26 +17,34 @@ import type { Context } from '../progress.ts';
 import { exitStatus } from '../status.ts';
 
 interface HistoryShrinkRequest {
-  /** Path to a run folder or a history file. The shrunk history is written inside the folder or next to the file. */
+  /**
+   * Path to a run folder or a history file. The shrunk history is written inside the folder or next
+   * to the file.
+   */
   readonly path: string;
   /** The run's test record, or null for a history file. */
   readonly test: TestRecord | null;
   readonly operations: readonly Operation[];
   readonly check: (history: readonly Operation[]) => Results;
-  /** Returns the command that checks the shrunk history at `path` in the same way as the original. */
+  /**
+   * Returns the command that checks the shrunk history at `path` in the same way as the original.
+   */
   readonly commandOf: (path: string, shrunk: ShrunkHistory) => string;
   readonly budgetMs: number;
 }
 
-/** The result of shrinking a history. `from` and `to` count operations, and `history` and `report` are paths. */
+/**
+ * The result of shrinking a history. `from` and `to` count operations, and `history` and `report`
+ * are paths.
+ */
 export type HistoryShrinkResult = { readonly status: number; readonly from: number; readonly isMinimal: boolean } & (
   | { readonly to: null; readonly reason: string }
   | ({ readonly to: number; readonly history: string; readonly report: string; readonly command: string } & Results)
 );
 
 /**
- * Shrinks the history of a run that cannot be repeated. Removes operations that are not needed to demonstrate the anomaly, then writes the shrunk
- * history and a report.
+ * Shrinks the history of a run that cannot be repeated. Removes operations that are not needed to
+ * demonstrate the anomaly, then writes the shrunk history and a report.
  */
 export async function shrinkHistory(
   request: HistoryShrinkRequest,
@@ -94,11 +102,14 @@ function fileOutput(path: string): Output {
   return { checkPath: history, history, report: `${stem}.html`, write };
 }
 
-/** Creates a run folder for the shrunk history inside the original run's folder, so that `raft-chaos check` uses the same checkers for both. */
+/**
+ * Creates a run folder for the shrunk history inside the original run's folder, so that
+ * `raft-chaos check` uses the same checkers for both.
+ */
 function runOutput(folder: string, test: TestRecord, results: Results): Output {
   const smallest = join(folder, 'smallest');
-  // A safety check: `listDirectory` throws if the `smallest` subfolder is a symlink. The run folder may be untrusted, and a symlink could
-  // redirect the writes below to any location.
+  // A safety check: `listDirectory` throws if the `smallest` subfolder is a symlink. The run folder
+  // may be untrusted, and a symlink could redirect the writes below to any location.
   listDirectory(folder, 'smallest');
   makeDirectories(smallest);
   const { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs } = test;

@@ -49,11 +49,15 @@ export type RunShrinkResult = {
     }
 );
 
-/** The extra time for finding the moment at which the failure became inevitable, as a fraction of the budget. */
+/**
+ * The extra time for finding the moment at which the failure became inevitable, as a fraction of
+ * the budget.
+ */
 const noReturnBudgetRatio = 1 / 2;
 
 /**
- * Searches for a smaller run with the same failure, and stores it with its report. An interrupt keeps the smallest run so far, unless it is forced.
+ * Searches for a smaller run with the same failure, and stores it with its report. An interrupt
+ * keeps the smallest run so far, unless it is forced.
  */
 export async function shrinkRun(request: RunShrinkRequest, context: Context): Promise<RunShrinkResult> {
   const { spec, pool, budgetMs, runsDirectory, results, operations } = request;
@@ -66,7 +70,8 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     throw new ChaosError('replay-differs', 'the run cannot be replayed exactly, so it cannot be shrunk', { remedy });
   }
   emit({ type: 'log', message: `shrinking ${describeSize(from)}: ${original.sentence}` });
-  // The budget begins after the recording, which could otherwise use all of a short one on a busy machine.
+  // The budget begins after the recording, which could otherwise use all of a short one on a busy
+  // machine.
   const endMs = performance.now() + budgetMs;
   const stopAt = (deadlineMs: number) => () => interrupt.requested || performance.now() > deadlineMs;
   const { smallest, attempts, isMinimal } = await raceForcedStop(
@@ -124,7 +129,10 @@ function describeSearchFailure(interrupt: Interrupt, timeoutMs: number | null): 
   return `${notFound} within ${Math.max(1, Math.round(timeoutMs / 1000))} s. Give the search more time.`;
 }
 
-/** Whether one run is smaller than another in at least one of the displayed metrics: duration, faults, operations or nodes. */
+/**
+ * Whether one run is smaller than another in at least one of the displayed metrics: duration,
+ * faults, operations or nodes.
+ */
 function isSmaller(size: RunSize, other: RunSize): boolean {
   const isShorter =
     size.seconds < other.seconds && formatDuration(size.seconds * 1e9) !== formatDuration(other.seconds * 1e9);

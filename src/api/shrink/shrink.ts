@@ -31,12 +31,18 @@ import { loadStoredCode, resolveSymlinks } from '../stored-code.ts';
 import { type HistoryShrinkResult, shrinkHistory } from './history.ts';
 import { type RunShrinkResult, shrinkRun } from './run.ts';
 
-/** `original` is the path of the input. A simulated run is shrunk to a smaller run, anything else to a part of its history. */
+/**
+ * `original` is the path of the input. A simulated run is shrunk to a smaller run, anything else to
+ * a part of its history.
+ */
 export type ShrinkResult = { readonly original: string } & (RunShrinkResult | HistoryShrinkResult);
 
 type ShrinkValues = WithDefaults<typeof shrinkOptions>;
 
-/** Shrinks a stored run, the report of a simulated one, or a history file. Throws a UsageError if it is not invalid. */
+/**
+ * Shrinks a stored run, the report of a simulated one, or a history file. Throws a UsageError if it
+ * is not invalid.
+ */
 export async function shrinkPath(path: string, options: ShrinkOptions, context: Context): Promise<ShrinkResult> {
   const values = withDefaults(shrinkOptions, parseOptions(shrinkOptions, options));
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
@@ -54,7 +60,8 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   warnings.forEach(loggerOf(context, 'warning'));
   const check = (history: readonly Operation[]): Results => checkHistory(history, { ...request, format });
   requireInvalid(path, check(operations));
-  // The shrunk history is written as JSON lines, whose defaults may differ from those of the original format.
+  // The shrunk history is written as JSON lines, whose defaults may differ from those of the
+  // original format.
   const { nilRead, failedCas } = formatSemantics[format];
   const checkSettings = withDefaults({ ...checkerOptions, ...limitOptions }, values);
   const inherited = {
@@ -65,7 +72,8 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   const commandOf = (output: string, shrunk: { operations: readonly Operation[]; results: Results }): string => {
     const semantics = semanticsOf({ ...request, format });
     const { summary } = checkHistory(shrunk.operations, { ...request, ...semantics, format: 'jsonl' });
-    // Pass on the original format's options only if the summary stays the same with them, because they also override the model's own defaults.
+    // Pass on the original format's options only if the summary stays the same with them, because
+    // they also override the model's own defaults.
     return checkCommandOf(output, summary === shrunk.results.summary ? inherited : checkSettings);
   };
   return shrinkHistory({ path, test: null, operations, check, commandOf, budgetMs: values.budgetMs }, context);

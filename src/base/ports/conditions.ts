@@ -1,11 +1,14 @@
-// Types that describe network, disk and clock faults and count their effects. Shared by nemeses and clusters.
+// Types that describe network, disk and clock faults and count their effects. Shared by nemeses and
+// clusters.
 
 /**
- * The faults that reset connections. Any message to the host that opened a connection counts as a response, and the server has processed the request.
+ * The faults that reset connections. Any message to the host that opened a connection counts as a
+ * response, and the server has processed the request.
  *
  * - `drop-responses`: instead of a response.
  * - `cut-responses`: after a part of a response, or right after all of it.
- * - `reset-handshakes`: instead of one of a connection's first responses, or of any on a connection older than the fault, which forces a new handshake.
+ * - `reset-handshakes`: instead of one of a connection's first responses, or of any on a connection
+ *   older than the fault, which forces a new handshake.
  * - `reset-idle`: while neither end sends anything.
  * - `drop-commits`: instead of a response that acknowledges a commit.
  */
@@ -18,9 +21,15 @@ export const resetFaults = [
 ] as const;
 export type ResetFault = (typeof resetFaults)[number];
 
-/** The number of a connection's responses that count as its handshake. Three cover a login with SCRAM. */
+/**
+ * The number of a connection's responses that count as its handshake. Three cover a login with
+ * SCRAM.
+ */
 export const handshakeResponseCount = 3;
-/** How long a connection must be silent to be idle, and how often `reset-idle` looks for such connections. */
+/**
+ * How long a connection must be silent to be idle, and how often `reset-idle` looks for such
+ * connections.
+ */
 export const idleMs = 100;
 
 export function byResetFault(valueFor: (fault: ResetFault, index: number) => number): Record<ResetFault, number> {
@@ -28,21 +37,32 @@ export function byResetFault(valueFor: (fault: ResetFault, index: number) => num
   return Object.fromEntries(entries) as Record<ResetFault, number>;
 }
 
-/** The effect of a fault on one direction of a link. A message is the data passed to a single `write`. */
+/**
+ * The effect of a fault on one direction of a link. A message is the data passed to a single
+ * `write`.
+ */
 export interface LinkCondition {
   /** The delay added to each message, on top of the network latency. */
   readonly delay?: DelayDistribution;
   /** The fraction of messages that are lost, from 0 to 1. */
   readonly lossRatio?: number;
-  /** The fraction of messages that are duplicated. The duplicate arrives shortly after the original. */
+  /**
+   * The fraction of messages that are duplicated. The duplicate arrives shortly after the original.
+   */
   readonly duplicateRatio?: number;
-  /** The fraction of messages that are delayed so that later ones overtake them. The delay is usually up to 100 ms, and occasionally up to 5 s. */
+  /**
+   * The fraction of messages that are delayed so that later ones overtake them. The delay is
+   * usually up to 100 ms, and occasionally up to 5 s.
+   */
   readonly reorderRatio?: number;
   /**
-   * The link's bandwidth in bytes per second. Excess messages are queued, and a message that would be queued for more than half a second is dropped.
+   * The link's bandwidth in bytes per second. Excess messages are queued, and a message that would
+   * be queued for more than half a second is dropped.
    */
   readonly bandwidthBytesPerS?: number;
-  /** For each fault, the fraction of its opportunities at which it resets a connection, from 0 to 1. */
+  /**
+   * For each fault, the fraction of its opportunities at which it resets a connection, from 0 to 1.
+   */
   readonly resetRatios?: Readonly<Partial<Record<ResetFault, number>>>;
   /** Whether a response from this host acknowledges a commit. `drop-commits` needs it. */
   readonly acknowledgesCommit?: (host: string, response: Uint8Array) => boolean;
@@ -78,11 +98,16 @@ function probabilityOfAny(ratios: readonly (number | undefined)[]): number {
 
 /** Transmission counters for a link, and the number of connections that each fault has reset. */
 export interface LinkTraffic extends Readonly<Record<ResetFault, number>> {
-  /** Transmissions of every kind, including connection set-up, acknowledgements and retransmissions. */
+  /**
+   * Transmissions of every kind, including connection set-up, acknowledgements and retransmissions.
+   */
   readonly sent: number;
   /** Transmissions that were lost because the link was cut. */
   readonly dropped: number;
-  /** The number of messages sent while a fault was degrading the link. The counts of lost, duplicated and reordered messages cover only these. */
+  /**
+   * The number of messages sent while a fault was degrading the link. The counts of lost,
+   * duplicated and reordered messages cover only these.
+   */
   readonly messages: number;
   readonly lost: number;
   readonly duplicated: number;
@@ -123,7 +148,10 @@ export type DiskOperationKind =
 export type DiskFault =
   /** Creating or extending a file fails with ENOSPC. Existing bytes can still be overwritten. */
   | { readonly kind: 'full' }
-  /** A fraction `ratio` (0 to 1) of the listed operations fail without taking effect. A failed sync loses the writes it should have made durable. */
+  /**
+   * A fraction `ratio` (0 to 1) of the listed operations fail without taking effect. A failed sync
+   * loses the writes it should have made durable.
+   */
   | {
       readonly kind: 'error';
       readonly code: 'EIO';
@@ -159,8 +187,8 @@ export interface ClockChange {
 }
 
 /**
- * A probability distribution of delays in integer nanoseconds. To give the same delays on every JavaScript engine, sampling avoids logarithms, whose
- * low-order bits may differ between engines.
+ * A probability distribution of delays in integer nanoseconds. To give the same delays on every
+ * JavaScript engine, sampling avoids logarithms, whose low-order bits may differ between engines.
  */
 export type DelayDistribution =
   | { readonly kind: 'constant'; readonly ns: number }
@@ -168,8 +196,14 @@ export type DelayDistribution =
   | { readonly kind: 'uniform'; readonly minNs: number; readonly maxNs: number }
   /** `minNs` plus an exponentially distributed time with the given mean, capped at `maxNs`. */
   | { readonly kind: 'exponential'; readonly minNs: number; readonly meanNs: number; readonly maxNs: number }
-  /** A heavy tail: the bounded Pareto distribution with alpha 1. Half of the values above x are above 2x. `minNs` must be positive. */
+  /**
+   * A heavy tail: the bounded Pareto distribution with alpha 1. Half of the values above x are
+   * above 2x. `minNs` must be positive.
+   */
   | { readonly kind: 'pareto'; readonly minNs: number; readonly maxNs: number };
 
-/** The files that lose unsynced writes in a power cut: the node's data, or also the image's own files. A simulated disk holds only data. */
+/**
+ * The files that lose unsynced writes in a power cut: the node's data, or also the image's own
+ * files. A simulated disk holds only data.
+ */
 export type PowerCutFiles = 'data' | 'all';

@@ -1,8 +1,9 @@
 import { ChaosError, failure, type Outcome, success } from '../errors.ts';
 
 /**
- * Splits a `Disk` path into its components, outermost first. The root (`.`, `/` or the empty string) has no components. Fails with `bad-path` if the
- * path escapes the root or is not a valid file path.
+ * Splits a `Disk` path into its components, outermost first. The root (`.`, `/` or the empty
+ * string) has no components. Fails with `bad-path` if the path escapes the root or is not a valid
+ * file path.
  */
 export function splitDiskPath(path: string): Outcome<readonly string[]> {
   if (path === '.' || path === '' || path === '/') {

@@ -3,15 +3,16 @@ import { type Callback, ChaosError } from '../errors.ts';
 /**
  * The interface to a disk. Paths are relative to the disk's root and use `/` as the separator.
  *
- * Durability: a write is guaranteed to survive a power loss once the file has been synced with `fdatasync`. Creating, renaming or removing an entry
- * is durable once its directory has been synced with `syncDirectory`.
+ * Durability: a write is guaranteed to survive a power loss once the file has been synced with
+ * `fdatasync`. Creating, renaming or removing an entry is durable once its directory has been
+ * synced with `syncDirectory`.
  *
  * Errors carry the OS error code, such as `ENOSPC`.
  */
 export interface Disk {
   /**
-   * Opens a file for reading and writing, creating an empty one if it does not exist. If `access` is `read`, the file is opened read-only and must
-   * exist.
+   * Opens a file for reading and writing, creating an empty one if it does not exist. If `access`
+   * is `read`, the file is opened read-only and must exist.
    */
   open(path: string, done: Callback<DiskFile>, access?: 'read'): void;
   /** Reads the whole file. The result is null if the file does not exist. */
@@ -23,8 +24,9 @@ export interface Disk {
   remove(path: string, done: Callback<void>): void;
   syncDirectory(path: string, done: Callback<void>): void;
   /**
-   * Locks an existing directory against all other processes on the machine, including those in containers. Fails with `directory-in-use` if another
-   * process holds the lock. The lock is released when its holder dies.
+   * Locks an existing directory against all other processes on the machine, including those in
+   * containers. Fails with `directory-in-use` if another process holds the lock. The lock is
+   * released when its holder dies.
    */
   lock(directory: string, done: Callback<DirectoryLock>): void;
 }

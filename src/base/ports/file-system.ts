@@ -1,16 +1,23 @@
 import type { Callback } from '../errors.ts';
 
 /**
- * File system calls as used by ordinary programs. Programs written for this project use the `Disk` interface instead. Paths are absolute and contain
- * no `..`. Errors carry the OS error code, such as `ENOENT`.
+ * File system calls as used by ordinary programs. Programs written for this project use the `Disk`
+ * interface instead. Paths are absolute and contain no `..`. Errors carry the OS error code, such
+ * as `ENOENT`.
  */
 export interface FileSyscalls {
   /** Returns a file descriptor, which may be reused after `close`. */
   open(path: string, flags: OpenFlags): number;
   close(fd: number): void;
-  /** Reads up to `length` bytes. If `position` is null, reads from the current file offset and advances it. */
+  /**
+   * Reads up to `length` bytes. If `position` is null, reads from the current file offset and
+   * advances it.
+   */
   read(fd: number, position: number | null, length: number): Uint8Array;
-  /** Returns the number of bytes written. If `position` is null, writes at the current file offset and advances it. */
+  /**
+   * Returns the number of bytes written. If `position` is null, writes at the current file offset
+   * and advances it.
+   */
   write(fd: number, position: number | null, bytes: Uint8Array): number;
   truncate(fd: number, length: number): void;
   /** Makes a file's contents or a directory's entries durable. */
@@ -39,7 +46,10 @@ export interface OpenFlags {
   readonly truncate: boolean;
   /** Whether each write is durable when it returns. */
   readonly sync: boolean;
-  /** Whether a power loss keeps the file's unsynced writes only up to some point, without gaps. ext4 and XFS do so for appends; POSIX does not. */
+  /**
+   * Whether a power loss keeps the file's unsynced writes only up to some point, without gaps. ext4
+   * and XFS do so for appends; POSIX does not.
+   */
   readonly orderedWrites?: boolean;
   /** The permissions of a new file. */
   readonly mode: number;
@@ -56,7 +66,10 @@ interface FileAttributes {
   readonly isSocket: boolean;
 }
 
-/** The status of a file. Times are in milliseconds since the Unix epoch, according to the machine's clock. */
+/**
+ * The status of a file. Times are in milliseconds since the Unix epoch, according to the machine's
+ * clock.
+ */
 export interface FileStatus extends FileAttributes {
   readonly isDirectory: boolean;
   readonly bytes: number;
@@ -71,31 +84,41 @@ export interface DirectoryEntry {
   readonly isDirectory: boolean;
 }
 
-/** One process's view of a simulated machine's file system. It is backed by the same simulated disk as the `Disk` interface. */
+/**
+ * One process's view of a simulated machine's file system. It is backed by the same simulated disk
+ * as the `Disk` interface.
+ */
 export interface FileSystem {
   /**
-   * Makes a synchronous file system call, which takes effect immediately. To simulate blocking, the process's clock jumps ahead by the call's
-   * duration, and the process handles no further event until that much virtual time has passed. Data that it sends later in the current event still
+   * Makes a synchronous file system call, which takes effect immediately. To simulate blocking, the
+   * process's clock jumps ahead by the call's duration, and the process handles no further event
+   * until that much virtual time has passed. Data that it sends later in the current event still
    * leaves without this delay.
    */
   callSync<Name extends keyof FileSyscalls>(
     name: Name,
     ...args: Parameters<FileSyscalls[Name]>
   ): ReturnType<FileSyscalls[Name]>;
-  /** Makes an asynchronous call. The process continues in the meantime, and `done` receives the result. */
+  /**
+   * Makes an asynchronous call. The process continues in the meantime, and `done` receives the
+   * result.
+   */
   callAsync<Name extends keyof FileSyscalls>(
     name: Name,
     args: Parameters<FileSyscalls[Name]>,
     done: Callback<ReturnType<FileSyscalls[Name]>>,
   ): void;
   /**
-   * Adds files to the simulated disk as if they had been there from the start. Does nothing if the path exists, or if it was provided earlier and has
-   * since been removed.
+   * Adds files to the simulated disk as if they had been there from the start. Does nothing if the
+   * path exists, or if it was provided earlier and has since been removed.
    */
   provide(path: string, image: DiskImage): void;
 }
 
-/** A file or directory that exists on a simulated disk from the start. Its contents are loaded lazily. */
+/**
+ * A file or directory that exists on a simulated disk from the start. Its contents are loaded
+ * lazily.
+ */
 export type DiskImage =
   | { readonly kind: 'file'; readonly size: () => number; readonly read: () => Uint8Array }
   | { readonly kind: 'directory'; readonly list: () => readonly (readonly [name: string, image: DiskImage])[] };

@@ -18,7 +18,10 @@ const maxPort = 65_535;
 export const addressRemedy =
   'Use host:port with a port from 1 to 65535. Put an IPv6 address in brackets, as in [fd00::1]:7000.';
 
-/** Parses an address in the format produced by `formatAddress`. The port must be nonzero. Throws `bad-address` for any other input. */
+/**
+ * Parses an address in the format produced by `formatAddress`. The port must be nonzero. Throws
+ * `bad-address` for any other input.
+ */
 export function parseAddress(text: string): Address {
   const parts = text.length > maxAddressLength ? undefined : addressPattern.exec(text)?.groups;
   const host = parts?.['v6'] ?? parts?.['name'];
@@ -31,14 +34,15 @@ export function parseAddress(text: string): Address {
 }
 
 /**
- * Provides network connections, which are ordered byte streams. A connection may break at any time and lose the tail of the stream, but it never
- * reorders, duplicates or corrupts bytes.
+ * Provides network connections, which are ordered byte streams. A connection may break at any time
+ * and lose the tail of the stream, but it never reorders, duplicates or corrupts bytes.
  */
 export interface Network {
   listen(address: Address, accept: (connection: Connection) => void, done: Callback<Listener>): void;
   /**
-   * Starts connecting and later reports `opened` or `closed`. If either side rejects the other's TLS certificate, `closed` receives an error with
-   * code `untrusted`. This can happen after `opened`.
+   * Starts connecting and later reports `opened` or `closed`. If either side rejects the other's
+   * TLS certificate, `closed` receives an error with code `untrusted`. This can happen after
+   * `opened`.
    */
   connect(address: Address, events: ConnectionEvents): Connection;
 }
@@ -52,27 +56,40 @@ export interface Listener {
 
 export interface ConnectionEvents {
   /**
-   * Called with true when the host name lookup starts, and with false when it ends. Both calls come before `opened`, and never synchronously from
-   * `connect`. An implementation whose lookups are never slow need not call it.
+   * Called with true when the host name lookup starts, and with false when it ends. Both calls come
+   * before `opened`, and never synchronously from `connect`. An implementation whose lookups are
+   * never slow need not call it.
    */
   onLookup?(isPending: boolean): void;
   opened(): void;
-  /** Delivers the next chunk of the stream. The receiver owns the bytes. Chunk boundaries need not match message boundaries. */
+  /**
+   * Delivers the next chunk of the stream. The receiver owns the bytes. Chunk boundaries need not
+   * match message boundaries.
+   */
   received(bytes: Uint8Array): void;
-  /** The final event, reported exactly once regardless of which side closed the connection. `error` is null after a graceful close. */
+  /**
+   * The final event, reported exactly once regardless of which side closed the connection. `error`
+   * is null after a graceful close.
+   */
   closed(error: ChaosError | null): void;
 }
 
 export interface Connection {
-  /** The node names in the peer's TLS certificate, available once the connection is open. Null if the network does not use certificates. */
+  /**
+   * The node names in the peer's TLS certificate, available once the connection is open. Null if
+   * the network does not use certificates.
+   */
   readonly peerNames: readonly string[] | null;
   /** The IP address or name of the host that opened this connection, or undefined if unknown. */
   readonly remoteHost?: string | undefined;
-  /** The number of bytes written but not yet sent. The caller is responsible for keeping it bounded. */
+  /**
+   * The number of bytes written but not yet sent. The caller is responsible for keeping it bounded.
+   */
   readonly bufferedBytes: number;
   /**
-   * Sets the event handlers for an accepted connection. Must be called synchronously from the `accept` callback. Do not trust the peer yet: its TLS
-   * certificate is only guaranteed to have been verified once `received` is called.
+   * Sets the event handlers for an accepted connection. Must be called synchronously from the
+   * `accept` callback. Do not trust the peer yet: its TLS certificate is only guaranteed to have
+   * been verified once `received` is called.
    */
   observe(events: ConnectionEvents): void;
   /** Writes all parts in order. Network faults treat them as a single message. */
@@ -91,15 +108,24 @@ export interface TlsOptions {
 
 export const tlsKeys = ['certificate', 'key', 'authority'] as const satisfies readonly (keyof TlsOptions)[];
 
-/** A client request to a node. Requests use HTTP in containers and simulated connections in simulations. */
+/**
+ * A client request to a node. Requests use HTTP in containers and simulated connections in
+ * simulations.
+ */
 export interface ApiRequest {
   /** An HTTP method, in upper case. */
   readonly method: string;
   /** The path and query string, such as `/deliveries?from=1`. */
   readonly path: string;
-  /** The body, which is sent as JSON. Over HTTP, bytes are sent as they are, and so is a string with a `content-type` other than JSON. */
+  /**
+   * The body, which is sent as JSON. Over HTTP, bytes are sent as they are, and so is a string with
+   * a `content-type` other than JSON.
+   */
   readonly body?: unknown;
-  /** HTTP headers for a server under test, such as `authorization`. A `RequestServer` need not pass them to its handler. */
+  /**
+   * HTTP headers for a server under test, such as `authorization`. A `RequestServer` need not pass
+   * them to its handler.
+   */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
@@ -107,7 +133,10 @@ export interface ApiResponse {
   /** An HTTP status code. */
   readonly status: number;
   readonly body: unknown;
-  /** The headers of a response that came over HTTP, by lowercase name. Several `set-cookie` headers are joined by newlines. */
+  /**
+   * The headers of a response that came over HTTP, by lowercase name. Several `set-cookie` headers
+   * are joined by newlines.
+   */
   readonly headers?: Readonly<Record<string, string>>;
   /** Set if the body is not JSON. It is then text, or bytes unless it is UTF-8. */
   readonly isRaw?: true;
@@ -120,8 +149,10 @@ export interface RequestServer {
 }
 
 /**
- * Sends client requests. The error code of a failed `call` indicates what is known about the outcome. `connection-refused` means that the request was
- * never sent and had no effect. After `timeout`, `connection-lost` or `bad-response`, the request may have taken effect or may still do so.
+ * Sends client requests. The error code of a failed `call` indicates what is known about the
+ * outcome. `connection-refused` means that the request was never sent and had no effect. After
+ * `timeout`, `connection-lost` or `bad-response`, the request may have taken effect or may still do
+ * so.
  */
 export interface RequestClient {
   call(address: Address, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
@@ -132,7 +163,10 @@ export interface RequestClient {
 /** The maximum request body size in bytes. The server rejects larger requests with status 413. */
 export const maxRequestBodyBytes = 1 << 20;
 
-/** Creates the error response for a request that was rejected before processing and therefore had no effect. */
+/**
+ * Creates the error response for a request that was rejected before processing and therefore had no
+ * effect.
+ */
 export function rejectionResponse(status: number, code: string, message: string): ApiResponse {
   return { status, body: { error: { code, message, definite: true } } };
 }
@@ -143,13 +177,19 @@ export function tooLargeResponse(): ApiResponse {
 
 /** A network whose connections use TLS. Its certificates can be replaced while it is in use. */
 export interface TlsNetwork extends Network {
-  /** The period during which both this node's certificate and its CA are valid, in milliseconds since the Unix epoch. */
+  /**
+   * The period during which both this node's certificate and its CA are valid, in milliseconds
+   * since the Unix epoch.
+   */
   readonly validity: ValidityPeriod;
-  /** Switches to these certificates for new connections. If they are invalid, throws `bad-certificate` and keeps the previous ones. */
+  /**
+   * Switches to these certificates for new connections. If they are invalid, throws
+   * `bad-certificate` and keeps the previous ones.
+   */
   renew(options: TlsOptions): void;
   /**
-   * Closes each connection that still uses certificates from before a `renew`, if they have expired by the wall-clock time `wallMs`. Bytes already
-   * written by either side are still delivered.
+   * Closes each connection that still uses certificates from before a `renew`, if they have expired
+   * by the wall-clock time `wallMs`. Bytes already written by either side are still delivered.
    */
   closeExpired(wallMs: number): void;
 }

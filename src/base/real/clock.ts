@@ -1,7 +1,10 @@
 import { assert } from '../assert.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
-/** The machine's real clock. Time is measured from boot, so it is shared by all processes and containers on the machine. Timers never fire early. */
+/**
+ * The machine's real clock. Time is measured from boot, so it is shared by all processes and
+ * containers on the machine. Timers never fire early.
+ */
 export function realClock(): Clock {
   return {
     nowNs,
@@ -21,7 +24,8 @@ function nowNs(): number {
 }
 
 /**
- * Sets a timer that never fires early. `setTimeout` can fire a millisecond early and is limited to 24 days, so it is rearmed until the timer is due.
+ * Sets a timer that never fires early. `setTimeout` can fire a millisecond early and is limited to
+ * 24 days, so it is rearmed until the timer is due.
  */
 function setRealTimer(delayMs: number, fire: () => void): Timer {
   assert(Number.isFinite(delayMs) && delayMs >= 0, () => `timer delay must be finite and non-negative: ${delayMs}`);

@@ -7,20 +7,23 @@ import { asChaosError, type Callback, errorCode, failure, success } from '../err
 import { type DirectoryLock, directoryInUse } from '../ports/disk.ts';
 
 /**
- * Locks a directory by listening on a Unix socket inside it. The kernel closes the socket when the holder dies, so a new process can tell immediately
- * whether the holder is alive, even from another container. Processes on other machines that share the file system are not detected.
+ * Locks a directory by listening on a Unix socket inside it. The kernel closes the socket when the
+ * holder dies, so a new process can tell immediately whether the holder is alive, even from another
+ * container. Processes on other machines that share the file system are not detected.
  *
- * Only one process may take over from a dead holder, so a socket's name is never reused. Instead, sockets are numbered by generation (`lock-1`,
- * `lock-2`, ...), and the highest generation holds the lock. To acquire it, a process:
+ * Only one process may take over from a dead holder, so a socket's name is never reused. Instead,
+ * sockets are numbered by generation (`lock-1`, `lock-2`, ...), and the highest generation holds
+ * the lock. To acquire it, a process:
  *
  * 1. Finds the highest generation N and checks that nobody is listening on it.
  * 2. Creates `lock-<N+1>` with `link`, which succeeds for only one process.
- * 3. Lists the directory again, and starts over if a higher generation exists. This catches a slow process that has recreated an old, deleted
- *    generation.
+ * 3. Lists the directory again, and starts over if a higher generation exists. This catches a slow
+ *    process that has recreated an old, deleted generation.
  * 4. Deletes the older files. Only the holder may do this.
  *
- * The highest file is kept after release. Otherwise step 3 would not stop a process that acts on a stale listing. Many programs cannot copy sockets,
- * so `release` replaces the socket with an empty file. A holder that is killed leaves its socket behind.
+ * The highest file is kept after release. Otherwise step 3 would not stop a process that acts on a
+ * stale listing. Many programs cannot copy sockets, so `release` replaces the socket with an empty
+ * file. A holder that is killed leaves its socket behind.
  */
 export function lockDirectory(directory: string, done: Callback<DirectoryLock>): void {
   acquire(directory).then(
@@ -63,14 +66,14 @@ async function acquire(directory: string): Promise<HeldLock> {
 }
 
 /**
- * Checks whether the caller, which has just created the lock file numbered `generation`, holds the lock. It does if no higher-numbered file exists,
- * in which case all older lock files are removed.
+ * Checks whether the caller, which has just created the lock file numbered `generation`, holds the
+ * lock. It does if no higher-numbered file exists, in which case all older lock files are removed.
  */
 async function isHolder(directory: string, generation: number): Promise<boolean> {
   const name = `lock-${generation}`;
   if (Math.max(...(await listGenerations(directory))) > generation) {
-    // A higher-numbered lock file exists. This process was slow and has merely recreated an old file that a later holder had deleted, so it does not
-    // hold the lock.
+    // A higher-numbered lock file exists. This process was slow and has merely recreated an old
+    // file that a later holder had deleted, so it does not hold the lock.
     await removeFile(join(directory, name));
     return false;
   }
@@ -84,8 +87,8 @@ async function isHolder(directory: string, generation: number): Promise<boolean>
 }
 
 /**
- * Returns the number N of each `lock-N` file in a directory. A small directory is read in a single system call, so the result is a consistent
- * snapshot.
+ * Returns the number N of each `lock-N` file in a directory. A small directory is read in a single
+ * system call, so the result is a consistent snapshot.
  */
 async function listGenerations(directory: string): Promise<number[]> {
   const names = await fs.promises.readdir(directory);
@@ -93,8 +96,9 @@ async function listGenerations(directory: string): Promise<number[]> {
 }
 
 /**
- * Creates the socket `lock-<generation>`, or returns null if another process won the race. The socket starts listening under a temporary name and is
- * then hard-linked to its final name, so other processes never mistake it for a dead holder's socket.
+ * Creates the socket `lock-<generation>`, or returns null if another process won the race. The
+ * socket starts listening under a temporary name and is then hard-linked to its final name, so
+ * other processes never mistake it for a dead holder's socket.
  */
 async function claim(directory: string, generation: number): Promise<Server | null> {
   const name = `lock-${generation}.${randomBytes(8).toString('hex')}`;
@@ -106,8 +110,8 @@ async function claim(directory: string, generation: number): Promise<Server | nu
   } catch (error) {
     await closeServer(server);
     await removeFile(join(directory, name));
-    // Both codes mean that the race is lost. EEXIST: another process created this lock file first. ENOENT: another process acquired the lock and
-    // deleted our temporary socket while cleaning up.
+    // Both codes mean that the race is lost. EEXIST: another process created this lock file first.
+    // ENOENT: another process acquired the lock and deleted our temporary socket while cleaning up.
     if (errorCode(error) === 'EEXIST' || errorCode(error) === 'ENOENT') {
       return null;
     }
@@ -125,8 +129,9 @@ function listen(directory: string, name: string): Promise<Server> {
     // A lock must not keep the process alive, as an open server normally would.
     server.unref();
     await once(server.listen({ path }), 'listening');
-    // Ignore errors from here on: they only mean that `accept` failed. The lock still works, because the kernel completes another process's
-    // `connect` without it, and that is all a liveness check needs.
+    // Ignore errors from here on: they only mean that `accept` failed. The lock still works,
+    // because the kernel completes another process's `connect` without it, and that is all a
+    // liveness check needs.
     return server.on('error', () => {});
   });
 }
@@ -155,7 +160,10 @@ function isAlive(directory: string, name: string): Promise<boolean> {
 /** The maximum length of a Unix socket address in bytes, on the most restrictive platform. */
 const maxSocketPathBytes = 103;
 
-/** Calls `use` with the socket's path. If the path is too long for a socket address, passes a shorter equivalent under `/proc` (Linux only). */
+/**
+ * Calls `use` with the socket's path. If the path is too long for a socket address, passes a
+ * shorter equivalent under `/proc` (Linux only).
+ */
 async function withSocketPath<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, name);
   if (Buffer.byteLength(path) <= maxSocketPathBytes) {
@@ -173,16 +181,16 @@ async function releaseLock({ server, file, inode }: HeldLock): Promise<void> {
   const empty = `${file}.${randomBytes(8).toString('hex')}`;
   try {
     await fs.promises.writeFile(empty, '', { mode: 0o600 });
-    // Replace the file only if it is still this lock's socket. The directory may have been deleted and recreated, and the file may now be another
-    // node's lock.
+    // Replace the file only if it is still this lock's socket. The directory may have been deleted
+    // and recreated, and the file may now be another node's lock.
     if ((await inodeOf(file)) === inode) {
       await fs.promises.rename(empty, file);
     } else {
       await removeFile(empty);
     }
   } catch {
-    // If the socket cannot be replaced (the directory was removed or the disk is full), leave it. That is harmless: the next process treats it like
-    // the socket of a killed holder.
+    // If the socket cannot be replaced (the directory was removed or the disk is full), leave it.
+    // That is harmless: the next process treats it like the socket of a killed holder.
     await removeFile(empty).catch(() => {});
   }
   await closeServer(server);

@@ -6,9 +6,10 @@ import { splitDiskPath } from '../ports/disk-path.ts';
 import { lockDirectory } from './directory-lock.ts';
 
 /**
- * Implements `Disk` for the files under `root`. Paths cannot escape `root`, except through symlinks inside it. `makeDirectory` creates missing
- * parents and succeeds if the directory already exists. `remove` works only on files. New files are accessible only to their owner. Errors carry the
- * OS error code, the operation and the path.
+ * Implements `Disk` for the files under `root`. Paths cannot escape `root`, except through symlinks
+ * inside it. `makeDirectory` creates missing parents and succeeds if the directory already exists.
+ * `remove` works only on files. New files are accessible only to their owner. Errors carry the OS
+ * error code, the operation and the path.
  */
 export function realDisk(root: string): Disk {
   const withPath = <T>(path: string, done: Callback<T>, operate: (file: string) => void): void => {
@@ -96,10 +97,12 @@ function syncDirectory(directory: string, done: Callback<void>): void {
 }
 
 /**
- * Implements `DiskFile` for an open file. Calls after `close` fail with EBADF. `close` waits for pending calls, because the OS reuses descriptor
- * numbers and a late call could hit a different file.
+ * Implements `DiskFile` for an open file. Calls after `close` fail with EBADF. `close` waits for
+ * pending calls, because the OS reuses descriptor numbers and a late call could hit a different
+ * file.
  *
- * Writes through `durable`, a second descriptor for the same file, are durable when the call returns. A read-only file has only one.
+ * Writes through `durable`, a second descriptor for the same file, are durable when the call
+ * returns. A read-only file has only one.
  */
 function createDiskFile(file: string, descriptor: number, durable = descriptor): DiskFile {
   let pendingCalls = 0;

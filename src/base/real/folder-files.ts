@@ -15,14 +15,16 @@ import { join } from 'node:path';
 import { asChaosError, UsageError } from '../errors.ts';
 
 /*
- * Safe access to the files of a stored run. The folder is untrusted, because it may have come with a bug report. Reads must stay inside the folder
- * and must terminate, and writes must not affect anything outside it. Therefore symbolic links are not followed, and pipes and devices are not
+ * Safe access to the files of a stored run. The folder is untrusted, because it may have come with
+ * a bug report. Reads must stay inside the folder and must terminate, and writes must not affect
+ * anything outside it. Therefore symbolic links are not followed, and pipes and devices are not
  * opened. The folder itself may be a link, because the user named it.
  */
 
 /**
- * Returns the path of a regular file under `folder`, or null if it does not exist. `path` is relative and uses `/`. Throws a UsageError with code
- * `unsafe-file` if the path escapes the folder, or if the file is not a regular file or is larger than `maxBytes`.
+ * Returns the path of a regular file under `folder`, or null if it does not exist. `path` is
+ * relative and uses `/`. Throws a UsageError with code `unsafe-file` if the path escapes the
+ * folder, or if the file is not a regular file or is larger than `maxBytes`.
  */
 export function resolveFile(folder: string, path: string, maxBytes = Number.POSITIVE_INFINITY): string | null {
   const found = find(folder, path);
@@ -38,7 +40,10 @@ export function resolveFile(folder: string, path: string, maxBytes = Number.POSI
   return found.path;
 }
 
-/** Returns the sorted names in a directory under `folder`, or an empty list if it does not exist. Throws the same errors as `resolveFile`. */
+/**
+ * Returns the sorted names in a directory under `folder`, or an empty list if it does not exist.
+ * Throws the same errors as `resolveFile`.
+ */
 export function listDirectory(folder: string, path: string): string[] {
   const found = find(folder, path);
   if (found === null) {
@@ -50,7 +55,10 @@ export function listDirectory(folder: string, path: string): string[] {
   return readdirSync(found.path).sort();
 }
 
-/** Returns the sorted names of all subdirectories, excluding symlinks. The list is empty if the directory cannot be read. */
+/**
+ * Returns the sorted names of all subdirectories, excluding symlinks. The list is empty if the
+ * directory cannot be read.
+ */
 export function listSubdirectories(directory: string): string[] {
   const directories = readEntries(directory).filter((entry) => entry.isDirectory());
   return directories.map(({ name }) => name).sort();
@@ -76,8 +84,8 @@ export function listFilesRecursive(folder: string): { readonly path: string; rea
 }
 
 /**
- * Replaces a file atomically by writing a new file and renaming it. Throws a UsageError with code `unsafe-file` if `path` is a symlink or a device.
- * Disk failures are thrown as OS errors.
+ * Replaces a file atomically by writing a new file and renaming it. Throws a UsageError with code
+ * `unsafe-file` if `path` is a symlink or a device. Disk failures are thrown as OS errors.
  */
 export function replaceFile(path: string, chunks: Iterable<string>): void {
   const { file, temporary } = createTempFile(path);
@@ -90,7 +98,10 @@ export function replaceFile(path: string, chunks: Iterable<string>): void {
   }
 }
 
-/** Writes a command's output to a user-specified path. A file is replaced atomically (see `replaceFile`); a device or pipe is written to directly. */
+/**
+ * Writes a command's output to a user-specified path. A file is replaced atomically (see
+ * `replaceFile`); a device or pipe is written to directly.
+ */
 export function writeOutput(path: string, chunks: Iterable<string>): void {
   if (!isStream(path)) {
     replaceFile(path, chunks);
@@ -100,8 +111,8 @@ export function writeOutput(path: string, chunks: Iterable<string>): void {
 }
 
 /**
- * Checks that `writeOutput` can write to `path`, and throws the same error if it cannot. Long-running commands call this up front so that their
- * result is not lost.
+ * Checks that `writeOutput` can write to `path`, and throws the same error if it cannot.
+ * Long-running commands call this up front so that their result is not lost.
  */
 export function checkOutput(path: string): void {
   if (isStream(path)) {
@@ -131,8 +142,8 @@ function writeAndClose(file: number, chunks: Iterable<string>): void {
 const noFollow = constants.O_NOFOLLOW ?? 0;
 
 /**
- * Creates a new file with a random name next to `path`. It never opens an existing file, so an attacker cannot redirect the output by planting a
- * symlink.
+ * Creates a new file with a random name next to `path`. It never opens an existing file, so an
+ * attacker cannot redirect the output by planting a symlink.
  */
 function createTempFile(path: string): { readonly file: number; readonly temporary: string } {
   const stats = lstatSync(path, { throwIfNoEntry: false });

@@ -23,7 +23,8 @@ export function startLagMonitor(onTick: () => void = () => undefined): LagMonito
   let timer = setTimeout(tick, periodMs).unref();
   return {
     takeMaxLagMs: () => {
-      // Take one more sample first, so that a timer that is overdue but has not fired yet is included.
+      // Take one more sample first, so that a timer that is overdue but has not fired yet is
+      // included.
       sample();
       const lagMs = maxLagMs;
       maxLagMs = 0;

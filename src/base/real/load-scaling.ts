@@ -6,8 +6,9 @@ const maxLoadFactor = 10;
 const pollIntervalMs = 250;
 
 /**
- * Creates a deadline for waiting on something that the harness has started, such as a container or a thread. On an overloaded machine, the timeout is
- * multiplied by the load average per CPU, up to a factor of 10.
+ * Creates a deadline for waiting on something that the harness has started, such as a container or
+ * a thread. On an overloaded machine, the timeout is multiplied by the load average per CPU, up to
+ * a factor of 10.
  */
 export function loadScaledDeadline(timeoutMs: number, slowdown = loadFactor): Deadline {
   let remainingMs = timeoutMs;
@@ -22,7 +23,10 @@ export function loadScaledDeadline(timeoutMs: number, slowdown = loadFactor): De
   };
 }
 
-/** Calls `expire` after `timeoutMs`, or later if the machine is overloaded. Returns a function that cancels the call. */
+/**
+ * Calls `expire` after `timeoutMs`, or later if the machine is overloaded. Returns a function that
+ * cancels the call.
+ */
 export function loadScaledTimeout(timeoutMs: number, expire: () => void, slowdown = loadFactor): () => void {
   const deadline = loadScaledDeadline(timeoutMs, slowdown);
   const poll = (): void => {
@@ -36,7 +40,10 @@ export function loadScaledTimeout(timeoutMs: number, expire: () => void, slowdow
   return () => clearTimeout(timer);
 }
 
-/** Waits for `promise`. Rejects with the result of `createError` after `timeoutMs`, or later if the machine is overloaded. */
+/**
+ * Waits for `promise`. Rejects with the result of `createError` after `timeoutMs`, or later if the
+ * machine is overloaded.
+ */
 export function withLoadScaledTimeout<T>(timeoutMs: number, promise: Promise<T>, createError: () => Error): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancelTimeout = loadScaledTimeout(timeoutMs, () => reject(createError()));

@@ -5,7 +5,10 @@ import { pipeline } from 'node:stream';
 import { present } from '../assert.ts';
 import { asChaosError, ChaosError } from '../errors.ts';
 
-/** The response that a handler returns. Handlers never see non-GET or cross-origin requests, because the server rejects them first. */
+/**
+ * The response that a handler returns. Handlers never see non-GET or cross-origin requests, because
+ * the server rejects them first.
+ */
 export interface LoopbackResponse {
   readonly status: number;
   readonly type: string;
@@ -23,12 +26,16 @@ export interface LoopbackServer {
 }
 
 const host = '127.0.0.1';
-/** The maximum size of the request headers, in bytes. It is generous because the request line may contain a long path. */
+/**
+ * The maximum size of the request headers, in bytes. It is generous because the request line may
+ * contain a long path.
+ */
 const maxHeaderBytes = 64 * 1024;
 
 /**
- * Serves pages to a browser on this machine. `handler` receives the raw, undecoded request target and must not throw. Port 0 selects a free port.
- * Rejects with code `port-taken` if the port is in use.
+ * Serves pages to a browser on this machine. `handler` receives the raw, undecoded request target
+ * and must not throw. Port 0 selects a free port. Rejects with code `port-taken` if the port is in
+ * use.
  */
 export function serveOnLoopback(
   port: number,
@@ -63,11 +70,13 @@ export function jsonErrorResponse(status: number, code: string, message: string)
 }
 
 /**
- * Returns an error response if the request must be rejected, or null if it is allowed. Two checks keep other websites from reading from this server:
+ * Returns an error response if the request must be rejected, or null if it is allowed. Two checks
+ * keep other websites from reading from this server:
  *
  * - The `Origin` header, if present, must be this server's own origin.
- * - The `Host` header must be a loopback name. This defeats DNS rebinding, in which the header holds the attacker's domain. Any port is accepted,
- *   because the user may be connecting through a tunnel.
+ * - The `Host` header must be a loopback name. This defeats DNS rebinding, in which the header
+ *   holds the attacker's domain. Any port is accepted, because the user may be connecting through a
+ *   tunnel.
  */
 function validateRequest({ method, headers }: IncomingMessage): LoopbackResponse | null {
   if (method !== 'GET') {
@@ -97,7 +106,8 @@ function send(response: ServerResponse, { status, type, body, policy }: Loopback
   if (typeof body === 'string' || body.bytes === 0) {
     response.end(typeof body === 'string' ? body : '');
   }
-  // If the file is shorter than expected, the connection is aborted so that the browser notices the error.
+  // If the file is shorter than expected, the connection is aborted so that the browser notices the
+  // error.
   else {
     pipeline(createReadStream(body.path, { end: body.bytes - 1 }), response, () => undefined);
   }

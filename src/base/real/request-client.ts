@@ -14,9 +14,10 @@ import {
 type HttpClient = Pick<typeof http, 'Agent' | 'request'>;
 
 /**
- * Creates an HTTP client that reuses connections. A `connection-refused` error means that no connection was established, so the request was not sent.
- * Later connection failures are reported as `connection-lost`. `module` is `node:http` or its simulated replacement. It is typed as `object` so that
- * users of this package do not need the Node.js type definitions.
+ * Creates an HTTP client that reuses connections. A `connection-refused` error means that no
+ * connection was established, so the request was not sent. Later connection failures are reported
+ * as `connection-lost`. `module` is `node:http` or its simulated replacement. It is typed as
+ * `object` so that users of this package do not need the Node.js type definitions.
  */
 export function httpRequestClient(clock: Clock, module: object = http): RequestClient {
   const { Agent, request: send } = module as HttpClient;
@@ -45,7 +46,10 @@ export function httpRequestClient(clock: Clock, module: object = http): RequestC
   };
 }
 
-/** Starts a call. `done` is called exactly once, and never before this function returns. Returns a function that aborts the call with an error. */
+/**
+ * Starts a call. `done` is called exactly once, and never before this function returns. Returns a
+ * function that aborts the call with an error.
+ */
 function startCall(
   clock: Clock,
   { agent, send }: { readonly agent: Agent; readonly send: HttpClient['request'] },
@@ -86,8 +90,8 @@ function startCall(
       ...request.headers,
     },
   });
-  // On timeout, let Node process pending I/O once before failing the call. If this process was busy, the response may have arrived in time and just
-  // not been read yet.
+  // On timeout, let Node process pending I/O once before failing the call. If this process was
+  // busy, the response may have arrived in time and just not been read yet.
   const timer = clock.setTimer(timeoutMs, () =>
     clock.soon(() => {
       if (!settled) {
@@ -96,7 +100,8 @@ function startCall(
     }),
   );
   httpRequest.on('socket', (socket: Socket) => {
-    // Wait for `connect` only on a new connection. A reused one never emits it again, so the listener would leak.
+    // Wait for `connect` only on a new connection. A reused one never emits it again, so the
+    // listener would leak.
     connected = !socket.connecting;
     if (connected) {
       return;
@@ -119,7 +124,10 @@ function startCall(
   return () => abort('connection-lost', 'the client was closed');
 }
 
-/** Returns the error code for a call whose connection failed. Node error codes starting with `HPE_` mean that the response was not valid HTTP. */
+/**
+ * Returns the error code for a call whose connection failed. Node error codes starting with `HPE_`
+ * mean that the response was not valid HTTP.
+ */
 function connectionErrorCode(error: NodeJS.ErrnoException): string {
   return error.code?.startsWith('HPE_') ? 'bad-response' : 'connection-lost';
 }

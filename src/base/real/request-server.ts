@@ -13,8 +13,9 @@ import {
 import { listenAt } from './sockets.ts';
 
 /**
- * Serves a JSON API over HTTP. The server itself rejects invalid requests: 400 if the body is not JSON, 405 for methods other than GET and POST, and
- * 413 if the body exceeds 1 MiB. An error thrown by the handler is a bug and crashes the process.
+ * Serves a JSON API over HTTP. The server itself rejects invalid requests: 400 if the body is not
+ * JSON, 405 for methods other than GET and POST, and 413 if the body exceeds 1 MiB. An error thrown
+ * by the handler is a bug and crashes the process.
  */
 export function httpRequestServer(): RequestServer {
   return {
@@ -43,7 +44,8 @@ function receive(request: IncomingMessage, response: ServerResponse, handler: Ap
       reject(response, tooLargeResponse());
     }
   });
-  // Ignore the error: it means that the client disconnected before its request was complete. The request had no effect and needs no response.
+  // Ignore the error: it means that the client disconnected before its request was complete. The
+  // request had no effect and needs no response.
   request.on('error', () => {});
   request.on('end', () => {
     if (response.headersSent) {

@@ -18,11 +18,15 @@ export interface SocketAdapter {
   /** The event emitted when the connection is ready for use. */
   readonly readyEvent: 'connect' | 'secureConnect';
   /**
-   * Returns a function that authenticates the peer of each accepted TCP socket. On success, that function calls `opened` with two sockets: the
-   * accepted one, and the one that carries the data. With TLS, the second is the encrypted wrapper; with plain TCP, they are the same.
+   * Returns a function that authenticates the peer of each accepted TCP socket. On success, that
+   * function calls `opened` with two sockets: the accepted one, and the one that carries the data.
+   * With TLS, the second is the encrypted wrapper; with plain TCP, they are the same.
    */
   acceptor(opened: (accepted: Socket, dataSocket: Socket) => void): (accepted: Socket) => void;
-  /** Returns the authenticated names from the peer's certificate (`Connection.peerNames`). Called once, when the socket opens. */
+  /**
+   * Returns the authenticated names from the peer's certificate (`Connection.peerNames`). Called
+   * once, when the socket opens.
+   */
   peerNames(socket: Socket): readonly string[] | null;
   toError(error: Error, context: string): ChaosError;
 }
@@ -32,7 +36,8 @@ export interface SocketAdapter {
  *
  * - Nagle's algorithm is disabled because callers already batch small writes.
  * - `close` flushes pending data, but gives up if the peer accepts nothing for one second.
- * - A listener's `accept` callback runs before the TLS handshake, but no data is sent or received until the peer has authenticated.
+ * - A listener's `accept` callback runs before the TLS handshake, but no data is sent or received
+ *   until the peer has authenticated.
  * - Buffers must not be modified after they are written.
  */
 export function socketNetwork(adapter: SocketAdapter): Network {
@@ -53,7 +58,9 @@ export function socketNetwork(adapter: SocketAdapter): Network {
   };
 }
 
-/** How long a closed connection waits for the peer to accept the remaining data, in milliseconds. */
+/**
+ * How long a closed connection waits for the peer to accept the remaining data, in milliseconds.
+ */
 const closeLingerMs = 1000;
 
 function listen(
@@ -85,8 +92,8 @@ function listen(
 }
 
 /**
- * Starts a server listening on `address`. Calls `done` with the bound address or an error. `closeAll` is called when the server stops, and must close
- * its connections.
+ * Starts a server listening on `address`. Calls `done` with the bound address or an error.
+ * `closeAll` is called when the server stops, and must close its connections.
  */
 export function listenAt(
   server: Server,
@@ -99,8 +106,8 @@ export function listenAt(
   server.once('error', onListenError);
   server.listen({ host: address.host, port: address.port }, () => {
     server.off('error', onListenError);
-    // Ignore errors once the server is listening. They only mean that a single connection could not be accepted, and that client sees the failure
-    // itself.
+    // Ignore errors once the server is listening. They only mean that a single connection could not
+    // be accepted, and that client sees the failure itself.
     server.on('error', () => {});
     const bound = present(server.address() as AddressInfo | null, 'a listening server must have an address');
     const close = (): void => {
@@ -119,7 +126,10 @@ class SocketConnection implements Connection {
   #socket: Socket;
   #events: ConnectionEvents | null = null;
   #open = false;
-  /** Buffers writes to an accepted connection until the peer has authenticated, when they are sent. Null after that, and for outgoing connections. */
+  /**
+   * Buffers writes to an accepted connection until the peer has authenticated, when they are sent.
+   * Null after that, and for outgoing connections.
+   */
   #pendingWrites: Uint8Array[] | null = null;
   #closing = false;
   #error: ChaosError | null = null;
@@ -137,7 +147,10 @@ class SocketConnection implements Connection {
     this.#pendingWrites = [];
   }
 
-  /** Called when the peer of an accepted connection has authenticated. `socket` is the socket to use from then on. */
+  /**
+   * Called when the peer of an accepted connection has authenticated. `socket` is the socket to use
+   * from then on.
+   */
   onAuthenticated(socket: Socket): void {
     if (this.#closing) {
       socket.destroy();
@@ -158,8 +171,8 @@ class SocketConnection implements Connection {
   }
 
   /**
-   * Called when an accepted connection's socket closes. Emits the `closed` event if the peer never authenticated. After authentication, the regular
-   * socket handlers emit it instead.
+   * Called when an accepted connection's socket closes. Emits the `closed` event if the peer never
+   * authenticated. After authentication, the regular socket handlers emit it instead.
    */
   onRawSocketClosed(): void {
     if (!this.#open && !this.#closing) {
@@ -190,7 +203,8 @@ class SocketConnection implements Connection {
         this.#events?.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
       }
     });
-    // The peer has closed its side and would not receive any further writes. Report `closed` now rather than when our side has finished closing.
+    // The peer has closed its side and would not receive any further writes. Report `closed` now
+    // rather than when our side has finished closing.
     this.#socket.on('end', () => {
       if (this.#closing) {
         return;

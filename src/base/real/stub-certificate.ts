@@ -10,8 +10,9 @@ export interface StubCertificate {
 const certificates = new Map<string, StubCertificate>();
 
 /**
- * Returns this process's self-signed certificate for a host. It is valid at any date, so clock faults do not affect it. Ed25519 signatures have a fixed
- * length, so a simulated handshake has the same size in every run.
+ * Returns this process's self-signed certificate for a host. It is valid at any date, so clock
+ * faults do not affect it. Ed25519 signatures have a fixed length, so a simulated handshake has the
+ * same size in every run.
  */
 export function stubCertificate(host: string): StubCertificate {
   return getOrCreate(certificates, host, () => createCertificate(host));

@@ -14,10 +14,16 @@ interface StubProxyOptions {
   readonly nextStatus: (when: HttpError['when'], callerAddress: string | undefined) => number | null;
 }
 
-/** Session tickets vary in length, and sessions expire in real time. Either would make simulations nondeterministic. */
+/**
+ * Session tickets vary in length, and sessions expire in real time. Either would make simulations
+ * nondeterministic.
+ */
 const sessionOptions = { secureOptions: constants.SSL_OP_NO_TICKET, sessionTimeout: 7 * 24 * 3600 };
 
-/** Creates the reverse proxy in front of a stub, which terminates TLS and injects errors. Its two servers are not listening yet. */
+/**
+ * Creates the reverse proxy in front of a stub, which terminates TLS and injects errors. Its two
+ * servers are not listening yet.
+ */
 export function createStubProxy({ http, https, certificate, stubPort, nextStatus }: StubProxyOptions) {
   const forward: http.RequestListener = (request, response) => {
     const { method, url: path, headers, socket } = request;
@@ -26,7 +32,8 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
     if (refusal !== null) {
       return respondWithError(response, refusal, 'before');
     }
-    // A reused connection could be closed by the stub just as a request is sent, which would be a fault that nobody injected.
+    // A reused connection could be closed by the stub just as a request is sent, which would be a
+    // fault that nobody injected.
     const upstream = http.request({ host: '127.0.0.1', port: stubPort, method, path, headers, agent: false });
     upstream.on('error', () => response.destroy());
     upstream.on('response', (stubResponse) => {
@@ -39,7 +46,8 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
         stubResponse.pipe(response.writeHead(stubResponse.statusCode ?? 502, stubResponse.headers));
       }
     });
-    // Like a real service's load balancer, pass on only whole requests. Stubs rarely handle aborted ones.
+    // Like a real service's load balancer, pass on only whole requests. Stubs rarely handle aborted
+    // ones.
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => upstream.end(Buffer.concat(chunks)));

@@ -19,21 +19,23 @@ interface Credentials extends ValidityPeriod {
 }
 
 /**
- * Creates a `Network` that uses TLS 1.3. Both sides of a connection must present a certificate from the same CA. Certificates identify nodes rather
- * than hosts, so the caller must check `peerNames` against the expected node.
+ * Creates a `Network` that uses TLS 1.3. Both sides of a connection must present a certificate from
+ * the same CA. Certificates identify nodes rather than hosts, so the caller must check `peerNames`
+ * against the expected node.
  */
 export function tlsNetwork(initial: TlsOptions): TlsNetwork {
   let current = loadCredentials(initial);
   const servers: Server[] = [];
   /**
-   * The open connections, tracked so that they can be closed when a replaced certificate expires. Each entry holds the certificates that this node
-   * used for the connection, and a function that closes it.
+   * The open connections, tracked so that they can be closed when a replaced certificate expires.
+   * Each entry holds the certificates that this node used for the connection, and a function that
+   * closes it.
    */
   const connections = new Set<{ readonly credentials: Credentials; readonly end: () => void }>();
 
   /**
-   * Returns a function that starts TLS on an accepted TCP connection. The caller must limit the number of connections and how long each peer may take
-   * to authenticate.
+   * Returns a function that starts TLS on an accepted TCP connection. The caller must limit the
+   * number of connections and how long each peer may take to authenticate.
    */
   const acceptor = (opened: (accepted: Socket, dataSocket: Socket) => void): ((accepted: Socket) => void) => {
     const handshakes = new Map<string, { readonly accepted: Socket; readonly credentials: Credentials }>();
@@ -84,8 +86,8 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
     };
     const connection = network.connect(address, { ...events, closed });
     const end = (): void => {
-      // Emit the `closed` event before closing the socket. The caller then stops writing to this connection, instead of writing data that would be
-      // dropped.
+      // Emit the `closed` event before closing the socket. The caller then stops writing to this
+      // connection, instead of writing data that would be dropped.
       closed(null);
       connection.close();
     };
@@ -123,14 +125,17 @@ function remoteEndpoint({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }
 
-/** Matches OS error codes such as `ECONNRESET`. All other codes indicate certificate or TLS protocol errors. */
+/**
+ * Matches OS error codes such as `ECONNRESET`. All other codes indicate certificate or TLS protocol
+ * errors.
+ */
 const systemCode = /^E[A-Z\d]+$/;
 
 function loadCredentials(options: TlsOptions): Credentials {
   const { certificate, key, authority } = options;
   try {
-    // Parse the CA certificates ourselves so that an invalid one causes an error here. The TLS library would silently ignore it and then trust no
-    // peer.
+    // Parse the CA certificates ourselves so that an invalid one causes an error here. The TLS
+    // library would silently ignore it and then trust no peer.
     const authorities = parseCertificates(authority);
     const secureContext = createSecureContext({ cert: certificate, key, ca: authority, minVersion: 'TLSv1.3' });
     const chain = parseCertificates(certificate);
@@ -149,15 +154,18 @@ function loadCredentials(options: TlsOptions): Credentials {
   }
 }
 
-/** Parses all certificates in a PEM string. Throws if any of them is invalid or if there are none. */
+/**
+ * Parses all certificates in a PEM string. Throws if any of them is invalid or if there are none.
+ */
 function parseCertificates(pem: string): readonly X509Certificate[] {
   const texts = pem.match(/-----BEGIN [^-]*CERTIFICATE-----[^-]+-----END [^-]*CERTIFICATE-----/g) ?? [pem];
   return texts.map((text) => new X509Certificate(text));
 }
 
 /**
- * Returns a certificate's DNS names, or its common name if it has none. OpenSSL quotes a name that contains special characters, such as a comma. Such
- * a list cannot be split safely, so the result is then empty.
+ * Returns a certificate's DNS names, or its common name if it has none. OpenSSL quotes a name that
+ * contains special characters, such as a comma. Such a list cannot be split safely, so the result
+ * is then empty.
  */
 function certificateNames(certificate: X509Certificate | undefined): readonly string[] {
   if (certificate === undefined || certificate.subjectAltName?.includes('"')) {

@@ -1,8 +1,12 @@
 import { builtFolder } from '../real/package-folder.ts';
 
-/** The locations on the call stack below `callee`, innermost first, such as `/srv/shop/server.js:12:3`. Built-in functions have none. */
+/**
+ * The locations on the call stack below `callee`, innermost first, such as
+ * `/srv/shop/server.js:12:3`. Built-in functions have none.
+ */
 export function callStack(callee: (...args: never[]) => unknown, maxFrames: number): readonly string[] {
-  // Programs and test runners may have changed `Error.stackTraceLimit` and `Error.prepareStackTrace`, so override both temporarily.
+  // Programs and test runners may have changed `Error.stackTraceLimit` and
+  // `Error.prepareStackTrace`, so override both temporarily.
   const { stackTraceLimit, prepareStackTrace } = Error;
   Object.assign(Error, { stackTraceLimit: maxFrames, prepareStackTrace: undefined });
   const holder = { stack: '' };
@@ -19,7 +23,10 @@ export function parseStack(stack: string): readonly string[] {
   return [...frames].map(([, location = '']) => location);
 }
 
-/** Whether a stack frame's location is in user code, rather than in Node.js, the harness or the TypeScript compiler. */
+/**
+ * Whether a stack frame's location is in user code, rather than in Node.js, the harness or the
+ * TypeScript compiler.
+ */
 export function isUserCode(location = 'node:'): boolean {
   if (location.startsWith(builtFolder)) {
     return location.startsWith(`${builtFolder}/examples/`);

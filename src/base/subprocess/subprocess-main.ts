@@ -27,7 +27,8 @@ process.on('message', async (request: SubprocessRequest) => {
   if (request.kind !== 'call') {
     return request.kind === 'stop' ? context.interrupt.request() : context.interrupt.force();
   }
-  // The IPC channel must not keep the process alive. Otherwise a task that awaits a promise that can never settle would hang forever.
+  // The IPC channel must not keep the process alive. Otherwise a task that awaits a promise that
+  // can never settle would hang forever.
   process.channel?.unref();
   try {
     startWatchdog(4);

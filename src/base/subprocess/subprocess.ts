@@ -8,7 +8,10 @@ export type SubprocessRequest =
   | { readonly kind: 'call'; readonly module: string; readonly task: unknown }
   | { readonly kind: 'stop' | 'force' };
 
-/** Lets a task receive stop requests from its caller and send events to it. The caller may be in another process. */
+/**
+ * Lets a task receive stop requests from its caller and send events to it. The caller may be in
+ * another process.
+ */
 export interface TaskContext<Event> {
   readonly interrupt: Interrupt;
   readonly emit: (event: Event) => void;
@@ -23,7 +26,10 @@ export type SubprocessResponse =
 
 const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError, UsageError };
 
-/** A child process for user code, which may spin, exit or exhaust its memory without harm to this process. It ends when this process does. */
+/**
+ * A child process for user code, which may spin, exit or exhaust its memory without harm to this
+ * process. It ends when this process does.
+ */
 export class Subprocess {
   readonly child: ChildProcess;
   readonly #watchdog: Duplex;
@@ -51,8 +57,9 @@ export class Subprocess {
   }
 
   /**
-   * Calls the default export of `module` with `task` and a proxy for `context`. Only one call may be pending. Rejects with the
-   * ChaosError that it throws, or with an AbortedError if the process ends.
+   * Calls the default export of `module` with `task` and a proxy for `context`. Only one call may
+   * be pending. Rejects with the ChaosError that it throws, or with an AbortedError if the process
+   * ends.
    */
   call<Result, Event = never>(module: URL, task: unknown, context?: TaskContext<Event>): Promise<Result> {
     const send = (request: SubprocessRequest): void => void this.child.send(request, () => undefined);
@@ -82,7 +89,10 @@ export class Subprocess {
     });
   }
 
-  /** Aborts the child process if user code blocks its event loop, now or later. After a second call, aborts it no matter what code blocks it. */
+  /**
+   * Aborts the child process if user code blocks its event loop, now or later. After a second call,
+   * aborts it no matter what code blocks it.
+   */
   abortIfBlocked(): void {
     this.#watchdog.write('.');
   }

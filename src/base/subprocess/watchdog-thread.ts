@@ -13,14 +13,20 @@ const tickMs = 100;
 const maxSlowdown = 3;
 /** How long the watched thread may stay blocked after the user has asked to stop. */
 const graceMs = 2000;
-/** The maximum memory growth, in bytes, while the watched thread is blocked. Soon after that, V8 would abort without a stack trace. */
+/**
+ * The maximum memory growth, in bytes, while the watched thread is blocked. Soon after that, V8
+ * would abort without a stack trace.
+ */
 const maxBurstBytes = 2 ** 30;
 /** The maximum memory growth during a run, in bytes. V8 limits only its heap, not buffers. */
 const maxGrowthBytes = getHeapStatistics().heap_size_limit;
 
 const kill = (): void => void process.kill(process.pid, 'SIGKILL');
 
-/** The parent writes a byte for each request to stop, and closes the socket when this process must end. */
+/**
+ * The parent writes a byte for each request to stop, and closes the socket when this process must
+ * end.
+ */
 let stopRequests = 0;
 if (parentFd !== null) {
   const killSoon = (): void => void setTimeout(kill, graceMs);
@@ -32,7 +38,10 @@ if (parentFd !== null) {
     .on('error', killSoon);
 }
 
-/** Interrupts the watched thread to see what it executes. Native code, such as `execSync`, cannot be interrupted. */
+/**
+ * Interrupts the watched thread to see what it executes. Native code, such as `execSync`, cannot be
+ * interrupted.
+ */
 async function inspect(): Promise<Activity> {
   const unknown = { actor: 'a program or client', location: '', isCompiling: false };
   if (!canInspect) {
@@ -54,14 +63,18 @@ async function abort(code: string, problem: string, remedy: string): Promise<voi
 }
 
 let heartbeats = -1;
-/** The time since the watched thread's last heartbeat. Counted in timer ticks, so a suspended or starved process is not mistaken for an infinite loop. */
+/**
+ * The time since the watched thread's last heartbeat. Counted in timer ticks, so a suspended or
+ * starved process is not mistaken for an infinite loop.
+ */
 let sinceHeartbeat = { ticks: 0, scaledMs: 0, rss: 0 };
 let idleRss = process.memoryUsage.rss();
 for (;;) {
   await sleep(tickMs);
   const rss = process.memoryUsage.rss();
   const currentHeartbeats = Atomics.load(counters, 0);
-  // Do not watch while the inspector is open, because a debugger's breakpoint also blocks the thread.
+  // Do not watch while the inspector is open, because a debugger's breakpoint also blocks the
+  // thread.
   const isWatching = Atomics.load(counters, 1) > 0 && Atomics.load(counters, 2) === 0;
   const isCompiling = isWatching && sinceHeartbeat.ticks % 5 === 4 && (await inspect()).isCompiling;
   sinceHeartbeat =

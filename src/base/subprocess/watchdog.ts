@@ -9,12 +9,17 @@ import { builtModule } from '../real/built-module.ts';
 import { callStack, isUserCode } from './call-stack.ts';
 
 /*
- * User code shares the harness's thread, so no timer or signal handler runs while it spins. A second thread (watchdog-thread.ts) notices that, asks
- * this one for its stack through the inspector, and kills the process. Unwinding the stack instead would skip Node's own `finally` blocks.
+ * User code shares the harness's thread, so no timer or signal handler runs while it spins. A
+ * second thread (watchdog-thread.ts) notices that, asks this one for its stack through the
+ * inspector, and kills the process. Unwinding the stack instead would skip Node's own `finally`
+ * blocks.
  */
 
 export interface WatchdogData {
-  /** Counters shared with the watchdog thread: `[0]` counts heartbeats, `[1]` the pending calls of `withWatchdog`, and `[2]` open inspectors. */
+  /**
+   * Counters shared with the watchdog thread: `[0]` counts heartbeats, `[1]` the pending calls of
+   * `withWatchdog`, and `[2]` open inspectors.
+   */
   readonly counters: Int32Array;
   readonly timeoutMs: number;
   /** The socket to the parent process (subprocess.ts), or null if this is not a subprocess. */
@@ -27,7 +32,10 @@ export interface WatchdogData {
 export interface Activity {
   /** The node or client whose code is running, such as `n1`. */
   readonly actor: string;
-  /** The source location of the running code, such as ` at /srv/shop/server.js:12:3`. Empty if unknown. */
+  /**
+   * The source location of the running code, such as ` at /srv/shop/server.js:12:3`. Empty if
+   * unknown.
+   */
   readonly location: string;
   readonly isCompiling: boolean;
 }
@@ -41,12 +49,17 @@ export function heartbeat(): void {
   Atomics.add(counters, 0, 1);
 }
 
-/** Registers a function that returns the name of the node or client whose code is running, if known. */
+/**
+ * Registers a function that returns the name of the node or client whose code is running, if known.
+ */
 export function addNodeLocator(locate: () => string | undefined): void {
   nodeLocators.push(locate);
 }
 
-/** How long tested code may run without yielding, in milliseconds on an idle machine. Throws a UsageError if the configured value is invalid. */
+/**
+ * How long tested code may run without yielding, in milliseconds on an idle machine. Throws a
+ * UsageError if the configured value is invalid.
+ */
 export function yieldTimeoutMs(): number {
   return parseDurationMs(process.env['RAFT_CHAOS_YIELD_TIMEOUT'] || '10s', 'RAFT_CHAOS_YIELD_TIMEOUT') || Infinity;
 }
@@ -72,7 +85,10 @@ export function startWatchdog(parentFd: number | null): void {
   new Worker(module, { workerData: config, execArgv: [], trackUnmanagedFds: false }).unref();
 }
 
-/** Runs `work`, which executes user code. If that code does not yield, exhausts the memory or exits, the process ends and reports why. */
+/**
+ * Runs `work`, which executes user code. If that code does not yield, exhausts the memory or exits,
+ * the process ends and reports why.
+ */
 export async function withWatchdog<Value>(work: () => Promise<Value>): Promise<Value> {
   startWatchdog(null);
   const allowExit = guardExit();
@@ -86,7 +102,10 @@ export async function withWatchdog<Value>(work: () => Promise<Value>): Promise<V
   }
 }
 
-/** Runs user code that may block for minutes, such as a compiler or a download through `execFileSync`. */
+/**
+ * Runs user code that may block for minutes, such as a compiler or a download through
+ * `execFileSync`.
+ */
 export function withoutWatchdog<Value>(work: () => Value): Value {
   const pendingCalls = Atomics.exchange(counters, 1, 0);
   try {
@@ -99,7 +118,10 @@ export function withoutWatchdog<Value>(work: () => Value): Value {
 
 let exitGuards = 0;
 
-/** Until the returned function is called, treats a process exit as unexpected: reports it and sets the exit status to 2. */
+/**
+ * Until the returned function is called, treats a process exit as unexpected: reports it and sets
+ * the exit status to 2.
+ */
 export function guardExit(): () => void {
   if (exitGuards++ === 0) {
     process.on('exit', onExit);
@@ -123,7 +145,10 @@ function onExit(): void {
   process.exitCode = 2;
 }
 
-/** Reports why the process is about to end: to its parent, or else on standard error. Works in any thread, and without an event loop. */
+/**
+ * Reports why the process is about to end: to its parent, or else on standard error. Works in any
+ * thread, and without an event loop.
+ */
 export function reportAbort({ code, message, remedy }: AbortedError, parentFd: number | null): void {
   try {
     if (parentFd === null) {
@@ -136,7 +161,10 @@ export function reportAbort({ code, message, remedy }: AbortedError, parentFd: n
   }
 }
 
-/** Describes what the watched thread is executing. The inspector calls it while that code is interrupted, so it sees that code's stack. */
+/**
+ * Describes what the watched thread is executing. The inspector calls it while that code is
+ * interrupted, so it sees that code's stack.
+ */
 function activity(): Activity {
   const frames = callStack(activity, 200);
   const userFrames = frames.filter((frame) => isAbsolute(frame) && isUserCode(frame));

@@ -4,7 +4,10 @@ import type { DiagramStep } from '../../model/model.ts';
 import { byId } from '../dom.ts';
 import { h } from './element.ts';
 
-/** The SVG path of a 16x16 icon for each kind of action. The order of the keys is also the order in which the page lists a node's actions. */
+/**
+ * The SVG path of a 16x16 icon for each kind of action. The order of the keys is also the order in
+ * which the page lists a node's actions.
+ */
 const iconPaths: Readonly<Record<DiagramStep['kind'], string>> = {
   deliver: 'M2,4h12v8h-12z M2,4l6,5l6,-5',
   timeout: 'M8,2a6,6 0 1 0 0.01,0z M8,5v3l2,2',
@@ -29,7 +32,10 @@ function createIcon(kind: DiagramStep['kind']): SVGElement {
   return svg;
 }
 
-/** Lists the possible next actions, grouped by node. The first nine are numbered for keyboard shortcuts. */
+/**
+ * Lists the possible next actions, grouped by node. The first nine are numbered for keyboard
+ * shortcuts.
+ */
 export function drawActions(
   { actions, noopCount, path }: StateResponse,
   lifelines: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * An attribute value. A function is registered as a listener for the event of the same name. `true` sets the attribute with no value; `null` and
- * `false` omit it.
+ * An attribute value. A function is registered as a listener for the event of the same name. `true`
+ * sets the attribute with no value; `null` and `false` omit it.
  */
 type Attribute = string | boolean | null | (() => void);
 type Child = Node | string | null | readonly Child[];

@@ -10,7 +10,10 @@ let lifelines: readonly string[] = [];
 /** The currently displayed state and the path to it. Null while the first state is loading. */
 let current: StateResponse | null = null;
 let search: SearchResponse | null = null;
-/** The sequence number of the latest request for a state. A response to an earlier request is ignored. */
+/**
+ * The sequence number of the latest request for a state. A response to an earlier request is
+ * ignored.
+ */
 let lastRequestId = 0;
 
 async function fetchJson<Body>(path: string): Promise<Body> {
@@ -128,8 +131,8 @@ function onKey(event: KeyboardEvent): void {
 }
 
 /**
- * Returns the handler for a key press, or undefined if there is none. The up and down arrows move through the list of actions. All other keys work
- * only if the user has shortcuts enabled.
+ * Returns the handler for a key press, or undefined if there is none. The up and down arrows move
+ * through the list of actions. All other keys work only if the user has shortcuts enabled.
  */
 function actionFor(key: string): (() => unknown) | undefined {
   const buttons = actionButtons();

@@ -18,7 +18,10 @@ export function drawSearch({ description, states, unique, depth, seconds }: Sear
 
 const titles = { always: 'Always', sometimes: 'Sometimes', eventually: 'Eventually, on every path' } as const;
 
-/** Shows whether each property holds in the current state, and what the search has found. `search` is null until the first search result arrives. */
+/**
+ * Shows whether each property holds in the current state, and what the search has found. `search`
+ * is null until the first search result arrives.
+ */
 export function drawProperties({ properties, path }: StateResponse, search: SearchResponse | null): void {
   const elements = Object.entries(titles).flatMap(([expectation, title]) => {
     const items = properties.flatMap((property, index) => {
@@ -30,7 +33,8 @@ export function drawProperties({ properties, path }: StateResponse, search: Sear
     return items.length === 0 ? [] : [h('h3', {}, title), h('ul', {}, items)];
   });
   const container = byId('properties');
-  // Leave the page alone if the content is unchanged, so that readers do not lose their place or focus.
+  // Leave the page alone if the content is unchanged, so that readers do not lose their place or
+  // focus.
   const updated = h('div', {}, elements);
   if (container.innerHTML === updated.innerHTML) {
     return;

@@ -1,8 +1,9 @@
 import type { PropertyStatus } from '../../model/explorer/api.ts';
 
 /**
- * Returns a note such as `violated at step 3` or `holds here` for a property on the displayed path. `step` is the current step number. Returns null
- * if the path has not decided the property yet, for example if an invariant has held so far.
+ * Returns a note such as `violated at step 3` or `holds here` for a property on the displayed path.
+ * `step` is the current step number. Returns null if the path has not decided the property yet, for
+ * example if an invariant has held so far.
  */
 export function propertyNote(
   { expectation, holds, decidedAt }: PropertyStatus,

@@ -5,7 +5,10 @@ import type { InFlightMessage, LogBox, NodeCard } from '../../model/state-view.t
 import { byId } from '../dom.ts';
 import { h, listItems, srOnly } from './element.ts';
 
-/** Draws the current state: the latest changes, a card for each node, the pending messages and the sequence diagram. */
+/**
+ * Draws the current state: the latest changes, a card for each node, the pending messages and the
+ * sequence diagram.
+ */
 export function drawState(current: StateResponse, lifelines: readonly string[]): void {
   const view = current.state?.kind === 'view' ? current.state : null;
   const before = current.before?.kind === 'view' ? current.before : null;
@@ -24,7 +27,9 @@ export function drawState(current: StateResponse, lifelines: readonly string[]):
   drawDiagram(current.diagram);
 }
 
-/** Shows the current step and what it changed, plus the number of next actions for screen readers. */
+/**
+ * Shows the current step and what it changed, plus the number of next actions for screen readers.
+ */
 function drawCurrentStep({ path, withinBoundary, changes, actions }: StateResponse): void {
   const index = path.length - 1;
   const titles = ['Choose an initial state.', 'Initial state.'];
@@ -36,14 +41,20 @@ function drawCurrentStep({ path, withinBoundary, changes, actions }: StateRespon
   );
 }
 
-/** Renders a state that the model describes only as lines of text. Lines that have just changed are highlighted. */
+/**
+ * Renders a state that the model describes only as lines of text. Lines that have just changed are
+ * highlighted.
+ */
 function drawLines({ state, changes }: StateResponse): HTMLElement {
   const all = state?.kind === 'lines' ? state.lines : [];
   const elements = all.map((line) => h('li', { class: changes.includes(line) ? 'changed' : null }, line));
   return h('ul', { class: 'lines' }, elements);
 }
 
-/** Draws a node's card. `before` is the same node before the last step, or null in the initial state. */
+/**
+ * Draws a node's card. `before` is the same node before the last step, or null in the initial
+ * state.
+ */
 function drawCard(node: NodeCard, before: NodeCard | null): HTMLElement {
   const { name, tone, status, fields, log, timers, details } = node;
   const changeClass = (value: string, old: string | undefined): string => {

@@ -56,8 +56,8 @@ const verdictSymbols: Plugin<ChartKind> = {
 
 function drawVerdicts(): void {
   /**
-   * Returns the bars for one kind of run. Bars have a minimum height so that small counts stay visible next to large ones. A count of zero gets no
-   * bar.
+   * Returns the bars for one kind of run. Bars have a minimum height so that small counts stay
+   * visible next to large ones. A count of zero gets no bar.
    */
   const bars = (name: 'failed' | 'inconclusive', colour: string): Series => {
     const data = nightlies.map((nightly) => (nightly[name] === 0 ? null : nightly[name]));
@@ -126,5 +126,8 @@ if (document.getElementById('recovery') !== null) {
 drawSuccesses();
 enableRedraw();
 
-/** The page's charts, exposed as `raftChaos.charts` for tests and for ad hoc analysis in the browser console. */
+/**
+ * The page's charts, exposed as `raftChaos.charts` for tests and for ad hoc analysis in the browser
+ * console.
+ */
 export { charts };

@@ -19,7 +19,10 @@ export interface Drawing {
 /** The distance from the top of a row to the middle of its first line of text, in pixels. */
 const rowMiddle = 13;
 
-/** Renders the column names and a list with a row for each step. That is the whole diagram on a narrow screen. */
+/**
+ * Renders the column names and a list with a row for each step. That is the whole diagram on a
+ * narrow screen.
+ */
 export function stepRows({ nodes, steps, cause, noReturn }: Drawing): Html {
   const rows = steps.map((step, index) => {
     const { timeNs, text, isViolation, fault } = step;
@@ -45,7 +48,10 @@ function stepDetails({ operation, source, headers = [] }: ExplanationStep): Cont
   ];
 }
 
-/** Draws the lifelines and arrows beside the rows in `box`, whose heights depend on how their text wraps. */
+/**
+ * Draws the lifelines and arrows beside the rows in `box`, whose heights depend on how their text
+ * wraps.
+ */
 export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): void {
   const columns = ['clients', ...nodes];
   const longest = Math.max(...nodes.map(({ length }) => length));
@@ -55,7 +61,8 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
   box.style.setProperty('--columns', `${gap * columns.length}px`);
   const heights = [...box.querySelectorAll('li')].map((row) => row.getBoundingClientRect().height);
   const lifelineOf = (node: string): number => (nodes.includes(node) ? nodes.indexOf(node) + 1 : -1);
-  // The first row lies above the visible area. It stands for the past: earlier crashes, and the origin of messages that were sent earlier.
+  // The first row lies above the visible area. It stands for the past: earlier crashes, and the
+  // origin of messages that were sent earlier.
   const past = markStep('crash', down.map(lifelineOf), '');
   const drawn = steps.map((_, index) => diagramStep(steps, index, lifelineOf));
   const size = { firstX: gap / 2, lifelineGap: gap, rowHeights: [2 * rowMiddle, ...heights] };
@@ -81,7 +88,8 @@ function diagramStep(
   lifelineOf: (node: string) => number,
 ): DiagramStep {
   const { kind, nodes, text, from, client, sentNs, timeNs } = steps[index]!;
-  // Some faults, such as a leadership transfer, list no nodes, so fall back to the names in their description.
+  // Some faults, such as a leadership transfer, list no nodes, so fall back to the names in their
+  // description.
   const lifelines = (nodes.length > 0 ? nodes : text.split(/[\s,;]+/))
     .map(lifelineOf)
     .filter((lifeline) => lifeline >= 0);

@@ -30,7 +30,10 @@ class Diagram {
   #steps: readonly ExplanationStep[] = [];
   #first = 0;
   #drawing: Drawing = { nodes: [], steps: [], down: [], cause: -1, noReturn: -1 };
-  /** The index of the step at the cursor. The cursor alone does not determine it, because steps can share a time. */
+  /**
+   * The index of the step at the cursor. The cursor alone does not determine it, because steps can
+   * share a time.
+   */
   #current = -1;
 
   constructor(data: DiagramData, steps: readonly ExplanationStep[]) {
@@ -119,7 +122,9 @@ class Diagram {
     return this.#box.querySelectorAll('li')[index - this.#first];
   }
 
-  /** Scrolls the diagram to a row that is out of sight. `scrollIntoView` would scroll the page too. */
+  /**
+   * Scrolls the diagram to a row that is out of sight. `scrollIntoView` would scroll the page too.
+   */
   #reveal(index: number): void {
     const row = this.#row(index)?.getBoundingClientRect();
     const { top, bottom, height } = this.#box.getBoundingClientRect();
@@ -127,7 +132,8 @@ class Diagram {
     if (row === undefined || (row.top >= top + namesHeight && row.bottom <= bottom)) {
       return;
     }
-    // Scroll to the top of a row, so that none is cut in half. Near the end, that takes some padding.
+    // Scroll to the top of a row, so that none is cut in half. Near the end, that takes some
+    // padding.
     const viewHeight = height - namesHeight;
     const rows = [...this.#box.querySelectorAll('li')].map((each) => each.getBoundingClientRect());
     const end = rows.at(-1)?.bottom ?? row.bottom;
@@ -164,7 +170,10 @@ class Diagram {
   }
 }
 
-/** Returns the index of the step nearest to the cursor. Of equally near ones, it prefers the cause, or else the most important. Without a cursor, it is the cause or the end. */
+/**
+ * Returns the index of the step nearest to the cursor. Of equally near ones, it prefers the cause,
+ * or else the most important. Without a cursor, it is the cause or the end.
+ */
 function stepAt(steps: readonly ExplanationStep[], seconds: number | null, cause: number): number {
   if (seconds === null) {
     return cause < 0 ? steps.length - 1 : cause;

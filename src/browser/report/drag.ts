@@ -11,7 +11,10 @@ export interface TimeSurface {
 /** A shorter movement, in pixels, is a click. */
 const minDragPx = 5;
 
-/** Lets the user click on a time axis, or drag across it with the mouse to select a range. A finger does not drag, because it scrolls the page. */
+/**
+ * Lets the user click on a time axis, or drag across it with the mouse to select a range. A finger
+ * does not drag, because it scrolls the page.
+ */
 export function enablePointer({ element, timeAt, click }: TimeSurface): void {
   const band = document.createElement('div');
   band.className = 'dragged';

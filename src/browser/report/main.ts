@@ -19,5 +19,8 @@ enableRows();
 enableTimeline();
 enableNavigation();
 
-/** The page's charts, exposed as `raftChaos.charts` for tests and for ad hoc analysis in the browser console. */
+/**
+ * The page's charts, exposed as `raftChaos.charts` for tests and for ad hoc analysis in the browser
+ * console.
+ */
 export { charts };

@@ -2,7 +2,10 @@ import { html } from '../../report/html.ts';
 import { byId } from '../dom.ts';
 import { onSelect, parseSelection, select } from './selection.ts';
 
-/** Lists the sections in the timeline, and handles links within the page. Left to the browser, they would replace the selection and the filters. */
+/**
+ * Lists the sections in the timeline, and handles links within the page. Left to the browser, they
+ * would replace the selection and the filters.
+ */
 export function enableNavigation(): void {
   const headings = [...document.querySelectorAll('#timeline ~ section > h2, #panels > section h2')];
   const links = headings.map(
@@ -31,13 +34,17 @@ export function enableNavigation(): void {
       element.classList.toggle('selected', element.id === item);
     }
   });
-  // Sections are scrolled to just below the timeline, whose height depends on the run and the window.
+  // Sections are scrolled to just below the timeline, whose height depends on the run and the
+  // window.
   new ResizeObserver(() => {
     document.documentElement.style.setProperty('--timeline-height', `${byId('timeline').offsetHeight}px`);
   }).observe(byId('timeline'));
 }
 
-/** Selects the moment that a URL fragment describes. The browser's back button returns to the previous one. */
+/**
+ * Selects the moment that a URL fragment describes. The browser's back button returns to the
+ * previous one.
+ */
 export function selectLink(fragment: string): void {
   const { at, range, item } = parseSelection(new URLSearchParams(fragment.slice(1)));
   history.pushState(null, '');

@@ -7,7 +7,10 @@ import { currentSelection } from './selection.ts';
 const rowHeight = 13;
 const maxRows = 4;
 
-/** Draws faults as labelled, coloured bands behind the data, along with the anomalies and the time cursor. */
+/**
+ * Draws faults as labelled, coloured bands behind the data, along with the anomalies and the time
+ * cursor.
+ */
 export const overlay: Plugin<ChartKind> = {
   id: 'overlay',
   beforeDatasetsDraw({ ctx: context, scales: { x: time }, chartArea: { left, right, top, height } }) {
@@ -35,7 +38,10 @@ export const overlay: Plugin<ChartKind> = {
     }
     context.restore();
   },
-  /** Draws the anomalies as ticks above the data, which thousands of full lines would hide, and the time cursor as a line across it. */
+  /**
+   * Draws the anomalies as ticks above the data, which thousands of full lines would hide, and the
+   * time cursor as a line across it.
+   */
   afterDatasetsDraw({ ctx: context, scales: { x: time }, chartArea: { left, right, top, height } }) {
     const line = (seconds: number, lengthPx: number): void => {
       const x = time?.getPixelForValue(seconds) ?? Number.NaN;

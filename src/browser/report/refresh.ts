@@ -1,6 +1,9 @@
 const intervalMs = 2000;
 
-/** Reloads a live report until the stored one replaces it. The selection survives, because it is in the URL. */
+/**
+ * Reloads a live report until the stored one replaces it. The selection survives, because it is in
+ * the URL.
+ */
 export function enableRefresh(): void {
   const toggle = document.getElementById('refresh');
   if (!(toggle instanceof HTMLInputElement)) {

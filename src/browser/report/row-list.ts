@@ -1,12 +1,18 @@
 import { type Content, type Html, html } from '../../report/html.ts';
 import type { PanelData, Row } from '../../report/rows/row.ts';
 
-/** The number of rows in the document. Scrolling near either end of them moves this window by a third. */
+/**
+ * The number of rows in the document. Scrolling near either end of them moves this window by a
+ * third.
+ */
 const windowRows = 90;
 const edgePx = 150;
 const maxLabels = 3;
 
-/** A table of any number of rows, of which only a window is rendered. Rows differ in height, since long lines wrap. */
+/**
+ * A table of any number of rows, of which only a window is rendered. Rows differ in height, since
+ * long lines wrap.
+ */
 export class RowList {
   readonly #box: HTMLElement;
   readonly #body: HTMLTableSectionElement;
@@ -51,7 +57,10 @@ export class RowList {
     });
   }
 
-  /** Shows `rows`, with the one at `cursor` highlighted and in view. If it is in view already, it stays where it is. */
+  /**
+   * Shows `rows`, with the one at `cursor` highlighted and in view. If it is in view already, it
+   * stays where it is.
+   */
   show(rows: readonly Row[], cursor: number | null): void {
     const target = rows[cursor ?? -1];
     const top = target === undefined ? null : this.#topOf(this.#rows.indexOf(target));
@@ -78,7 +87,10 @@ export class RowList {
     return element === undefined ? null : element.offsetTop - this.#box.scrollTop;
   }
 
-  /** Renders the window that begins at `first`, and scrolls only the box, so that the row at `anchor` is `top` pixels, or else a third, down the box. */
+  /**
+   * Renders the window that begins at `first`, and scrolls only the box, so that the row at
+   * `anchor` is `top` pixels, or else a third, down the box.
+   */
   #render(first: number, anchor: number, top: number | null): void {
     this.#first = Math.max(0, Math.min(first, this.#rows.length - windowRows));
     const rows = this.#rows.slice(this.#first, this.#first + windowRows);

@@ -66,7 +66,10 @@ function find<Tag extends keyof HTMLElementTagNameMap>(section: HTMLElement, tag
   return element;
 }
 
-/** Removes the columns and filters for which this run has no values, such as the key in a workload without keys. */
+/**
+ * Removes the columns and filters for which this run has no values, such as the key in a workload
+ * without keys.
+ */
 function removeUnusedColumns(section: HTMLElement, { faults }: PanelData, entries: readonly Row[]): void {
   for (const element of section.querySelectorAll<HTMLElement>('[data-column]')) {
     const { column = '' } = element.dataset;
@@ -87,7 +90,10 @@ function addChoices(choice: HTMLSelectElement, entries: readonly Row[]): void {
   }
 }
 
-/** A column's filter needs the exact value. The search needs each of its words somewhere in the row, in any case. */
+/**
+ * A column's filter needs the exact value. The search needs each of its words somewhere in the row,
+ * in any case.
+ */
 function testFor(name: string, value: string): (row: Row) => boolean {
   if (name !== 'search') {
     return ({ cells: { [name]: cell } }) => (typeof cell === 'object' ? cell.includes(value) : cell === value);
@@ -107,7 +113,10 @@ function isInRange({ time, end }: Row, range: Selection['range']): boolean {
 /** Times in links are rounded to milliseconds. */
 const toleranceS = 0.001;
 
-/** Returns the row that is selected, or else the last one that began by the time of the cursor. Null if there is no cursor. */
+/**
+ * Returns the row that is selected, or else the last one that began by the time of the cursor. Null
+ * if there is no cursor.
+ */
 function cursorPosition(rows: readonly Row[], { at, item }: Selection): number | null {
   const around = at === null ? null : ([at - toleranceS, at + toleranceS] as const);
   const isItem = ({ items, cells }: Row): boolean =>

@@ -58,8 +58,8 @@ function drawThroughput(): void {
     return { label: name, colour: name, data: bucketCenters(data.throughput[name]) };
   });
   /**
-   * A chart plugin that makes each bar as wide as its time bucket. The Chart.js default width depends on the axis ticks and is too narrow when zoomed
-   * in.
+   * A chart plugin that makes each bar as wide as its time bucket. The Chart.js default width
+   * depends on the axis ticks and is too narrow when zoomed in.
    */
   const wideBars: Plugin<ChartKind> = {
     id: 'wideBars',
@@ -151,7 +151,8 @@ function drawOverTime(id: string, spec: Omit<ChartSpec, 'x' | 'options' | 'top'>
       offset: false,
       stacked: spec.type === 'bar',
       ticks: { maxRotation: 0, includeBounds: false, autoSkipPadding: 24 },
-      // Removes the padding that Chart.js adds for the last label on the time axis, so that all charts on the page line up.
+      // Removes the padding that Chart.js adds for the last label on the time axis, so that all
+      // charts on the page line up.
       afterFit: (scale) => {
         scale.paddingLeft = 0;
         scale.paddingRight = 0;

@@ -1,13 +1,17 @@
 /**
- * The moment that the page shows. Every view subscribes to it, and every control changes it. It is kept in the URL's fragment, so a link restores
- * it. Times are in seconds since the start of the run.
+ * The moment that the page shows. Every view subscribes to it, and every control changes it. It is
+ * kept in the URL's fragment, so a link restores it. Times are in seconds since the start of the
+ * run.
  */
 export interface Selection {
   /** The time cursor. */
   readonly at: number | null;
   /** The visible range. Null for the whole run. */
   readonly range: readonly [from: number, to: number] | null;
-  /** The selected item: an anomaly such as `A1`, a fault such as `F2`, or an operation such as `op417`. */
+  /**
+   * The selected item: an anomaly such as `A1`, a fault such as `F2`, or an operation such as
+   * `op417`.
+   */
   readonly item: string | null;
 }
 
@@ -38,7 +42,9 @@ export function parseSelection(parameters: URLSearchParams): Selection {
   };
 }
 
-/** Changes the given parts of the selection. If the cursor leaves the range, the range follows it. */
+/**
+ * Changes the given parts of the selection. If the cursor leaves the range, the range follows it.
+ */
 export function select(change: Partial<Selection>): void {
   const { at, range: requested, item } = { ...currentSelection(), ...change };
   const range = change.range === undefined ? rangeAround(at, requested) : requested;

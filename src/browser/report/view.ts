@@ -15,7 +15,10 @@ const overview = byId('overview');
 /** The lanes of the nodes' roles. Null if the nodes have none. */
 const lanes = document.getElementById('lanes');
 
-/** Enables the controls of the time cursor, and makes the timeline, the charts and the lanes follow it. */
+/**
+ * Enables the controls of the time cursor, and makes the timeline, the charts and the lanes follow
+ * it.
+ */
 export function enableTimeline(): void {
   menu.addEventListener('change', () => selectLink(menu.value));
   onClick('data-step', (direction) => stepToAnomaly(Number(direction)));
@@ -63,7 +66,10 @@ function stepToAnomaly(direction: number): void {
   }
 }
 
-/** The keys of a slider. The steps are fractions of the visible range, so zooming in makes them finer. */
+/**
+ * The keys of a slider. The steps are fractions of the visible range, so zooming in makes them
+ * finer.
+ */
 function moveByKey(event: KeyboardEvent): void {
   const steps = { ArrowLeft: -0.01, ArrowRight: 0.01, PageDown: -0.1, PageUp: 0.1, Home: -Infinity, End: Infinity };
   const step = new Map(Object.entries(steps)).get(event.key);
@@ -149,8 +155,8 @@ function setAll(selector: string, attributes: Readonly<Record<string, string>>):
 }
 
 /**
- * Keeps the label of each timeline bar within the part of the bar that is visible at the current zoom. Labels that do not fit are shortened or
- * hidden. Also draws the time axis.
+ * Keeps the label of each timeline bar within the part of the bar that is visible at the current
+ * zoom. Labels that do not fit are shortened or hidden. Also draws the time axis.
  */
 function drawLabels(container: HTMLElement, [from, to]: Range): void {
   const axis = container.querySelector('svg.axis');

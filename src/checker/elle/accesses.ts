@@ -5,34 +5,41 @@ import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
 
 /**
- * The reads and writes through which register transactions affect each other, stored as flat integer arrays. If a transaction writes a key several
- * times, only its last write counts. A read is ignored if the same transaction has already written the key.
+ * The reads and writes through which register transactions affect each other, stored as flat
+ * integer arrays. If a transaction writes a key several times, only its last write counts. A read
+ * is ignored if the same transaction has already written the key.
  *
- * A *state* is anything that a key can hold: a written value (a version) or the key's initial value. With V versions in total, states 0 to V - 1 are
- * the versions, and state V + k is the initial state of key k.
+ * A *state* is anything that a key can hold: a written value (a version) or the key's initial
+ * value. With V versions in total, states 0 to V - 1 are the versions, and state V + k is the
+ * initial state of key k.
  */
 export interface Accesses {
   /**
-   * `reads` holds the states that each transaction read, in read order. Transaction `t` occupies the range [`readStarts[t]`, `readStarts[t + 1]`).
+   * `reads` holds the states that each transaction read, in read order. Transaction `t` occupies
+   * the range [`readStarts[t]`, `readStarts[t + 1]`).
    */
   readonly readStarts: Int32Array;
   readonly reads: Int32Array;
   /**
-   * `writes` holds the versions that each transaction wrote, sorted by key. Transaction `t` occupies the range [`writeStarts[t]`,
-   * `writeStarts[t + 1]`).
+   * `writes` holds the versions that each transaction wrote, sorted by key. Transaction `t`
+   * occupies the range [`writeStarts[t]`, `writeStarts[t + 1]`).
    */
   readonly writeStarts: Int32Array;
   readonly writes: Int32Array;
-  /** `writers` maps each state to the transaction that wrote it, or `none`. `keys` maps each state to its key. */
+  /**
+   * `writers` maps each state to the transaction that wrote it, or `none`. `keys` maps each state
+   * to its key.
+   */
   readonly writers: Int32Array;
   readonly keys: Int32Array;
   readonly keyCount: number;
 }
 
 /**
- * Extracts the externally visible reads and writes from a history. `isExcluded` selects keys to ignore because several transactions may have written
- * the same value to them. A transaction with an unknown outcome is included only if another transaction read from it; otherwise it cannot affect the
- * result.
+ * Extracts the externally visible reads and writes from a history. `isExcluded` selects keys to
+ * ignore because several transactions may have written the same value to them. A transaction with
+ * an unknown outcome is included only if another transaction read from it; otherwise it cannot
+ * affect the result.
  */
 export function extractAccesses(
   transactions: Transactions,
@@ -70,8 +77,8 @@ export function extractAccesses(
       }
       const version = operands[mop]!;
       const writer = version === none ? none : writers[version]!;
-      // Whether the read observed the initial state or another transaction's final write. Reads of intermediate or never-written values are reported
-      // as separate anomalies.
+      // Whether the read observed the initial state or another transaction's final write. Reads of
+      // intermediate or never-written values are reported as separate anomalies.
       const isKnown = version === none || (writer !== none && writer !== transaction);
       if (writtenBy[key] === transaction || excluded[key] === 1 || !isKnown) {
         continue;
@@ -99,7 +106,9 @@ export function extractAccesses(
   return { readStarts, reads: reads.view(), writeStarts, writes, writers, keys: stateKeys, keyCount };
 }
 
-/** Returns the accesses with each transaction's reads restricted to the keys that it also writes. */
+/**
+ * Returns the accesses with each transaction's reads restricted to the keys that it also writes.
+ */
 export function updatesOnly(accesses: Accesses): Accesses {
   const { readStarts, reads, writeStarts, writes, keys, keyCount } = accesses;
   const starts = new Int32Array(readStarts.length);

@@ -5,26 +5,33 @@ import { none } from './registers/versions.ts';
 import type { ResolvedOptions } from './request.ts';
 import { outcomes, type Transactions } from './transactions.ts';
 
-/** Adds an anomaly to the result. `describe` is called only if the anomaly will be listed rather than merely counted. */
+/**
+ * Adds an anomaly to the result. `describe` is called only if the anomaly will be listed rather
+ * than merely counted.
+ */
 export type ReportAnomaly = (kind: string, transaction: number, describe: () => Omit<Anomaly, 'kind'>) => void;
 
-/** The result of searching for an order of the transactions that explains every read and satisfies all requested consistency models. */
+/**
+ * The result of searching for an order of the transactions that explains every read and satisfies
+ * all requested consistency models.
+ */
 export type OrderVerdict =
   /**
-   * A valid order exists. If `isSerial` is true, the transactions run one at a time in that order, so there is no need to search for dependency
-   * cycles. `dependencies` is the number of reads of keys that some transaction wrote.
+   * A valid order exists. If `isSerial` is true, the transactions run one at a time in that order,
+   * so there is no need to search for dependency cycles. `dependencies` is the number of reads of
+   * keys that some transaction wrote.
    */
   | { readonly kind: 'holds'; readonly isSerial: boolean; readonly dependencies: number }
   /**
-   * No valid order exists. `anomaly` describes the cycle that proves it. It is null if the dependency graph itself has a cycle, because the separate
-   * cycle search reports that.
+   * No valid order exists. `anomaly` describes the cycle that proves it. It is null if the
+   * dependency graph itself has a cycle, because the separate cycle search reports that.
    */
   | { readonly kind: 'violated'; readonly anomaly: Anomaly | null }
   | { readonly kind: 'undecided'; readonly reason: string };
 
 /**
- * The facts about transaction order that can be inferred from a history's reads and writes. There is one implementation for lists and one for
- * registers.
+ * The facts about transaction order that can be inferred from a history's reads and writes. There
+ * is one implementation for lists and one for registers.
  */
 export interface Analysis {
   readonly transactions: Transactions;
@@ -33,10 +40,12 @@ export interface Analysis {
   /** Reports violations of session guarantees. */
   reportSessions(report: ReportAnomaly): void;
   /**
-   * Returns a predicate for detecting lost writes to `key`, given its final `reads`. The predicate is true for a version if one of the reads returned
-   * that version or a possibly later one. An acknowledged write for which it is false was lost.
+   * Returns a predicate for detecting lost writes to `key`, given its final `reads`. The predicate
+   * is true for a version if one of the reads returned that version or a possibly later one. An
+   * acknowledged write for which it is false was lost.
    *
-   * Returns null if several transactions may have written the same value to the key, because its reads then prove nothing.
+   * Returns null if several transactions may have written the same value to the key, because its
+   * reads then prove nothing.
    */
   survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
   /** Describes what a read returned, such as `x = [1 2]`. */
@@ -44,30 +53,39 @@ export interface Analysis {
   /** Adds the ww, wr and rw dependencies between transactions to the graph. */
   addDependencies(graph: GraphBuilder): void;
   /**
-   * Searches for a transaction order that satisfies the requested models. If `isQuickSearch` is true, the search is kept short; otherwise it may use the
-   * whole budget. Null for lists, because list reads already reveal the write order.
+   * Searches for a transaction order that satisfies the requested models. If `isQuickSearch` is
+   * true, the search is kept short; otherwise it may use the whole budget. Null for lists, because
+   * list reads already reveal the write order.
    */
   readonly searchOrder: ((request: ResolvedOptions, isQuickSearch: boolean) => OrderVerdict) | null;
   /**
-   * Expands a strongly connected component of the dependency graph so that each read and append is a node of its own. Weak isolation levels need
-   * this, because they depend on which operation saw or missed a write. `order` is the order to assume for appends that no read observed.
+   * Expands a strongly connected component of the dependency graph so that each read and append is
+   * a node of its own. Weak isolation levels need this, because they depend on which operation saw
+   * or missed a write. `order` is the order to assume for appends that no read observed.
    *
-   * Null for register histories, where these levels are decided by searching for a transaction order (`searchOrder`).
+   * Null for register histories, where these levels are decided by searching for a transaction
+   * order (`searchOrder`).
    */
   readonly toOperationGraph: ((subgraph: Subgraph, order: UnreadOrder | null) => Subgraph) | null;
   /**
-   * Finds writes whose order is unknown because no read observed them. Returns one entry for each key that at least two transactions in the strongly
-   * connected component wrote in this way.
+   * Finds writes whose order is unknown because no read observed them. Returns one entry for each
+   * key that at least two transactions in the strongly connected component wrote in this way.
    */
   unreadWriters(subgraph: Subgraph): UnreadWriters[];
-  /** Returns a clause that explains why one transaction precedes another, or null if there is no edge of this kind between them. */
+  /**
+   * Returns a clause that explains why one transaction precedes another, or null if there is no
+   * edge of this kind between them.
+   */
   explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null;
   /** Explains which parts of the history could not be checked, one sentence per problem. */
   uncheckedReasons(): string[];
   readonly stats: Readonly<Record<string, unknown>>;
 }
 
-/** Returns the number that identifies a transaction in reports: its completion index, or its invocation index if it never completed. */
+/**
+ * Returns the number that identifies a transaction in reports: its completion index, or its
+ * invocation index if it never completed.
+ */
 export function transactionId(transactions: Transactions, transaction: number): number {
   const { completions, invocations, indices } = transactions;
   const completed = completions[transaction]!;
@@ -89,12 +107,18 @@ export function operationIndices(
   return [...new Set(operations)].sort((a, b) => a - b);
 }
 
-/** Returns the history index of a transaction's completion, or of its invocation if it never completed. */
+/**
+ * Returns the history index of a transaction's completion, or of its invocation if it never
+ * completed.
+ */
 export function completionIndex(transactions: Transactions, transaction: number): number | undefined {
   return operationIndices(transactions, [transaction]).at(-1);
 }
 
-/** Returns the transaction that wrote a version, or `none` if the version was never written or was written only by a failed transaction. */
+/**
+ * Returns the transaction that wrote a version, or `none` if the version was never written or was
+ * written only by a failed transaction.
+ */
 export function writerOf({ versions, owners }: Transactions, version: number): number {
   const mop = versions.writers.at(version);
   return mop === none ? none : owners[mop]!;
@@ -105,8 +129,9 @@ export function isCommitted(transactions: Transactions, transaction: number): bo
 }
 
 /**
- * Describes a session anomaly as a sequence of reads and writes by one process, such as `Process 1 wrote 2 to x in T3, then read x = 1 in T5`.
- * `describeOp` describes a single read or write.
+ * Describes a session anomaly as a sequence of reads and writes by one process, such as
+ * `Process 1 wrote 2 to x in T3, then read x = 1 in T5`. `describeOp` describes a single read or
+ * write.
  */
 export function describeSession(
   transactions: Transactions,
@@ -125,8 +150,9 @@ export function describeSession(
 }
 
 /**
- * Returns a clause that explains why one transaction precedes another in time. For a `process` edge, the same process ran them in that order. For a
- * `realtime` edge, the first completed before the second began.
+ * Returns a clause that explains why one transaction precedes another in time. For a `process`
+ * edge, the same process ran them in that order. For a `realtime` edge, the first completed before
+ * the second began.
  */
 export function explainTimeEdge(transactions: Transactions, from: number, to: number, kind: EdgeKindName): string {
   const { indices, processes, processNames, completions, invocations } = transactions;

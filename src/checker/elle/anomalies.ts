@@ -2,9 +2,10 @@ import { unknownNameError } from '../../base/errors.ts';
 import { type Scope, scopes, withScope } from './cycles/cycle-classes.ts';
 
 /**
- * Maps each anomaly to the more general anomalies that it is a special case of (Adya 1999, Bailis et al. 2014, Kingsbury and Alvaro 2020). For
- * example, G0 is a G1c cycle without read dependencies. Transactions here have no predicate reads, so G-single and G-nonadjacent also imply G2-item.
- * The `-process` and `-realtime` variants are derived from this table.
+ * Maps each anomaly to the more general anomalies that it is a special case of (Adya 1999, Bailis
+ * et al. 2014, Kingsbury and Alvaro 2020). For example, G0 is a G1c cycle without read
+ * dependencies. Transactions here have no predicate reads, so G-single and G-nonadjacent also imply
+ * G2-item. The `-process` and `-realtime` variants are derived from this table.
  */
 const implications: Readonly<Record<string, readonly string[]>> = {
   G0: ['G1c'],
@@ -43,7 +44,10 @@ const implications: Readonly<Record<string, readonly string[]>> = {
   'missing-read-write-dependency': [],
 };
 
-/** Violations of session guarantees. They are checked only if requested, either directly or through a model. */
+/**
+ * Violations of session guarantees. They are checked only if requested, either directly or through
+ * a model.
+ */
 export const sessionAnomalies: readonly string[] = [
   'non-monotonic-reads',
   'non-monotonic-writes',
@@ -52,14 +56,16 @@ export const sessionAnomalies: readonly string[] = [
 ];
 
 /**
- * Adya's snapshot isolation anomalies. They cannot be detected directly, because they depend on when the database started each transaction, which a
- * history does not record. The checker can only prove their absence, by showing that snapshot isolation holds.
+ * Adya's snapshot isolation anomalies. They cannot be detected directly, because they depend on
+ * when the database started each transaction, which a history does not record. The checker can only
+ * prove their absence, by showing that snapshot isolation holds.
  */
 export const snapshotAnomalies: readonly string[] = ['GSIa', 'GSIb', 'GSI'];
 
 /**
- * Cycle anomalies that come in three variants. For example, a `G0` cycle uses only data dependencies, `G0-process` may also use the order of
- * transactions within a process, and `G0-realtime` may also use real-time order.
+ * Cycle anomalies that come in three variants. For example, a `G0` cycle uses only data
+ * dependencies, `G0-process` may also use the order of transactions within a process, and
+ * `G0-realtime` may also use real-time order.
  */
 const scopedAnomalies: readonly string[] = [
   'G0',
@@ -95,8 +101,8 @@ const graph: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /**
- * Returns the anomalies directly implied by one variant of `name`. Each variant also implies the next (`G0` implies `G0-process`), because allowing
- * more kinds of edges keeps all existing cycles.
+ * Returns the anomalies directly implied by one variant of `name`. Each variant also implies the
+ * next (`G0` implies `G0-process`), because allowing more kinds of edges keeps all existing cycles.
  */
 function scopedImplications(name: string, scope: Scope): string[] {
   const wider = scopes[scopes.indexOf(scope) + 1];
@@ -107,7 +113,10 @@ function scopedImplications(name: string, scope: Scope): string[] {
 /** The names that `--anomalies` accepts. */
 export const anomalyNames: readonly string[] = [...graph.keys()];
 
-/** Resolves an alias or a Clojure keyword (`:G0`) to the anomaly's name. Throws a UsageError for unknown names. */
+/**
+ * Resolves an alias or a Clojure keyword (`:G0`) to the anomaly's name. Throws a UsageError for
+ * unknown names.
+ */
 export function resolveAnomaly(name: string): string {
   const [, base = name, scope = ''] = /^:?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
   const canonical = `${aliases[base] ?? base}${scope}`;
@@ -117,7 +126,10 @@ export function resolveAnomaly(name: string): string {
   throw unknownNameError('bad-option', 'anomaly', name, anomalyNames);
 }
 
-/** Computes the transitive closure of `next`, mapping each name to all names reachable from it, including itself. */
+/**
+ * Computes the transitive closure of `next`, mapping each name to all names reachable from it,
+ * including itself.
+ */
 export function transitiveClosure(
   names: readonly string[],
   next: (name: string) => readonly string[],
@@ -150,7 +162,10 @@ export function withImplying(anomalies: Iterable<string>): Set<string> {
   return union(implying, anomalies);
 }
 
-/** Returns the union of the given names' closures. An unknown name's closure is just the name itself. */
+/**
+ * Returns the union of the given names' closures. An unknown name's closure is just the name
+ * itself.
+ */
 export function union(closure: ReadonlyMap<string, ReadonlySet<string>>, names: Iterable<string>): Set<string> {
   const all = new Set<string>();
   for (const name of names) {

@@ -12,14 +12,18 @@ import { type ResolvedOptions, resolveOptions, type TransactionOptions } from '.
 import { outcomes, type Transactions } from './transactions.ts';
 
 export interface RegisterOptions extends TransactionOptions {
-  /** The initial value of every key, or an object that maps each key to its initial value. Null always counts as an initial value too. */
+  /**
+   * The initial value of every key, or an object that maps each key to its initial value. Null
+   * always counts as an initial value too.
+   */
   readonly initial?: unknown;
 }
 
 /**
- * Checks list append and read transactions, such as `[["append","x",1],["r","x",[1]]]`, for anomalies forbidden by the requested consistency models.
- * Each element may be appended to a key only once. Every reported anomaly is real, but an anomaly that no read observes may be missed (Kingsbury and
- * Alvaro 2020). Runs in linear time, apart from the cycle search.
+ * Checks list append and read transactions, such as `[["append","x",1],["r","x",[1]]]`, for
+ * anomalies forbidden by the requested consistency models. Each element may be appended to a key
+ * only once. Every reported anomaly is real, but an anomaly that no read observes may be missed
+ * (Kingsbury and Alvaro 2020). Runs in linear time, apart from the cycle search.
  */
 export function checkListAppend(history: Iterable<Operation>, options: TransactionOptions = {}): CheckerResult {
   const request = resolveOptions(options);
@@ -27,8 +31,8 @@ export function checkListAppend(history: Iterable<Operation>, options: Transacti
 }
 
 /**
- * Checks register read and write transactions, such as `[["w","x",1],["r","x",1]]`, for anomalies forbidden by the requested consistency models. Each
- * value may be written to a key only once.
+ * Checks register read and write transactions, such as `[["w","x",1],["r","x",1]]`, for anomalies
+ * forbidden by the requested consistency models. Each value may be written to a key only once.
  */
 export function checkRwRegister(history: Iterable<Operation>, options: RegisterOptions = {}): CheckerResult {
   const request = resolveOptions(options);
@@ -40,7 +44,8 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   const unrequested = new AnomalyCollector();
   const findingsOf = (kind: string): AnomalyCollector => (request.forbidden.has(kind) ? violations : unrequested);
   const report: ReportAnomaly = (kind, transaction, describe) => {
-    // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same problem.
+    // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same
+    // problem.
     if (kind !== 'G-cursor' || !request.targets.has('G-single')) {
       findingsOf(kind).add(kind, completionIndex(analysis.transactions, transaction), describe);
     }
@@ -110,9 +115,10 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
 }
 
 /**
- * Drops redundant cycles from the report. A cycle is redundant if each of its process-order and real-time edges could be replaced by an rw edge,
- * because it then repeats a plain dependency cycle. Such a cycle is still kept if it rules out a model that the other anomalies do not, or if it is
- * forbidden and none of the others is.
+ * Drops redundant cycles from the report. A cycle is redundant if each of its process-order and
+ * real-time edges could be replaced by an rw edge, because it then repeats a plain dependency
+ * cycle. Such a cycle is still kept if it rules out a model that the other anomalies do not, or if
+ * it is forbidden and none of the others is.
  */
 function dropRedundant(
   analysis: Analysis,
@@ -132,7 +138,10 @@ function dropRedundant(
   return cycles.filter((cycle) => !redundant.has(cycle) || addsInformation(cycle.kind));
 }
 
-/** Returns the reason the verdict is unknown, or null if it is known. `ruledOutModels` holds the models ruled out by anomalies. */
+/**
+ * Returns the reason the verdict is unknown, or null if it is known. `ruledOutModels` holds the
+ * models ruled out by anomalies.
+ */
 function unknownReason(
   analysis: Analysis,
   request: ResolvedOptions,

@@ -10,13 +10,17 @@ export interface Durability {
   readonly findings: AnomalyCollector;
   /** The number of writes by committed transactions. */
   readonly acknowledged: number;
-  /** A clause that describes the checked writes, for use in the verdict's reason. Empty if no write was acknowledged. */
+  /**
+   * A clause that describes the checked writes, for use in the verdict's reason. Empty if no write
+   * was acknowledged.
+   */
   readonly summary: string;
 }
 
 /**
- * Checks that no acknowledged write is missing at the end, regardless of the isolation model. A write is lost if it is absent from every final read
- * of its key. Keys without a final read are not checked.
+ * Checks that no acknowledged write is missing at the end, regardless of the isolation model. A
+ * write is lost if it is absent from every final read of its key. Keys without a final read are not
+ * checked.
  */
 export function checkDurability(analysis: Analysis): Durability {
   const { transactions } = analysis;
@@ -65,16 +69,19 @@ export function checkDurability(analysis: Analysis): Durability {
 }
 
 /**
- * How long to wait after the last write before all replicas can be assumed to have caught up. The wait is this factor times the longer of two
- * durations: the slowest committed transaction, and the longest gap between operations before that write.
+ * How long to wait after the last write before all replicas can be assumed to have caught up. The
+ * wait is this factor times the longer of two durations: the slowest committed transaction, and the
+ * longest gap between operations before that write.
  */
 const settleTimeFactor = 10;
 
 /**
- * Returns the final reads: committed read-only transactions that began after all writes had finished.
+ * Returns the final reads: committed read-only transactions that began after all writes had
+ * finished.
  *
- * A read right after the last write may hit a lagging replica and make a write look lost. So if the history marks the point of recovery or its first
- * final read, only reads from that point on count. Otherwise only reads after a long pause count.
+ * A read right after the last write may hit a lagging replica and make a write look lost. So if the
+ * history marks the point of recovery or its first final read, only reads from that point on count.
+ * Otherwise only reads after a long pause count.
  */
 function findFinalReads(transactions: Transactions): number[] {
   const { count, invocations, completions, times, finalReadsFrom } = transactions;
@@ -108,7 +115,8 @@ function findFinalReads(transactions: Transactions): number[] {
       maxDelay = duration;
     }
   }
-  // Also consider the longest gap between operations. In a test with a low transaction rate, such a gap is normal and does not count as a pause.
+  // Also consider the longest gap between operations. In a test with a low transaction rate, such a
+  // gap is normal and does not count as a pause.
   for (let position = 1; position <= lastWrite; position++) {
     const gap = timeAt(position) - timeAt(position - 1);
     if (gap > maxDelay) {

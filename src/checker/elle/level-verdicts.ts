@@ -11,8 +11,9 @@ export interface Violation {
 }
 
 /**
- * Decides all requested models and anomalies for a register history. Most correspond to an isolation level that can be decided exactly. The rest lie
- * between two such levels: they pass if the stronger level holds, fail if the weaker level is violated, and are otherwise undecided.
+ * Decides all requested models and anomalies for a register history. Most correspond to an
+ * isolation level that can be decided exactly. The rest lie between two such levels: they pass if
+ * the stronger level holds, fail if the weaker level is violated, and are otherwise undecided.
  */
 export function decideLevels(
   names: readonly string[],
@@ -21,7 +22,8 @@ export function decideLevels(
   toVerdict: (violation: Violation) => OrderVerdict,
 ): OrderVerdict {
   const allBounds = names.map(levelBoundsFor);
-  // Try strict serializability first: most histories satisfy it, it is quick to prove, and it implies all other levels.
+  // Try strict serializability first: most histories satisfy it, it is quick to prove, and it
+  // implies all other levels.
   if (allBounds.some((bounds) => bounds !== null && needsSearch(bounds.holdsIf)) && levels.isStrict(budget)) {
     return { kind: 'holds', isSerial: true, dependencies: levels.dependencies };
   }
@@ -41,8 +43,8 @@ export function decideLevels(
     const isSame = failsIf?.rule === holdsIf.rule;
     const lowerBound = isSame || failsIf === null ? decision : levels.decide(failsIf, budget);
     if (failsIf !== null && lowerBound.kind === 'violated') {
-      // Report the cycle that proves the violation. If none was returned, the dependency graph itself has a cycle, and the separate cycle search
-      // reports it.
+      // Report the cycle that proves the violation. If none was returned, the dependency graph
+      // itself has a cycle, and the separate cycle search reports it.
       if (lowerBound.cycle !== null) {
         return toVerdict(classifyViolation(failsIf, lowerBound.cycle, levels, budget));
       }
@@ -54,8 +56,8 @@ export function decideLevels(
 }
 
 /**
- * Chooses the anomaly name for a violation of `level`. If the history also violates a weaker level, that is the more serious finding, so the weaker
- * level's anomaly is reported instead.
+ * Chooses the anomaly name for a violation of `level`. If the history also violates a weaker level,
+ * that is the more serious finding, so the weaker level's anomaly is reported instead.
  */
 function classifyViolation(
   level: IsolationLevel,
@@ -76,8 +78,9 @@ function classifyViolation(
       return { kind: weakestAnomalyOf(other), cycle: decision.cycle };
     }
   }
-  // A cycle with exactly one rw edge, such as a stale read, should be called G-single whichever model was requested. Use that name if the history
-  // also violates parallel snapshot isolation, the level that forbids G-single.
+  // A cycle with exactly one rw edge, such as a stale read, should be called G-single whichever
+  // model was requested. Use that name if the history also violates parallel snapshot isolation,
+  // the level that forbids G-single.
   const singleRwLevel: IsolationLevel = { rule: 'parallel', scope: level.scope };
   const isSingle = cycle.filter(({ kind }) => kind === 'rw').length === 1;
   const reportedLevel = isSingle && levels.decide(singleRwLevel, budget).kind === 'violated' ? singleRwLevel : level;

@@ -24,10 +24,14 @@ import { outcomes, type Transactions } from './transactions.ts';
 /**
  * An isolation level for which the checker has a decision procedure. The rules are:
  * - `committed`: ordering writers before their readers produces no cycle.
- * - `cursor`: in addition, no other transaction writes a key between a transaction's read and write of that key.
- * - `monotonic`, `atomic` and `causal`: monotonic atomic view, read atomic and causal consistency (see `read-axioms.ts`).
- * - `parallel`: parallel snapshot isolation. Like `causal`, but a transaction must also see all earlier writers of the keys it writes.
- * - `serial`, `snapshot` and `prefix`: serializability, snapshot isolation and prefix consistency (see `events.ts`).
+ * - `cursor`: in addition, no other transaction writes a key between a transaction's read and write
+ *   of that key.
+ * - `monotonic`, `atomic` and `causal`: monotonic atomic view, read atomic and causal consistency
+ *   (see `read-axioms.ts`).
+ * - `parallel`: parallel snapshot isolation. Like `causal`, but a transaction must also see all
+ *   earlier writers of the keys it writes.
+ * - `serial`, `snapshot` and `prefix`: serializability, snapshot isolation and prefix consistency
+ *   (see `events.ts`).
  */
 export interface IsolationLevel {
   readonly rule: 'committed' | 'cursor' | DirectAxiom | 'causal' | 'parallel' | OrderRule;
@@ -36,13 +40,19 @@ export interface IsolationLevel {
 
 type SearchLevel = { readonly rule: OrderRule; readonly scope: Scope };
 
-/** Decides which isolation levels a register history satisfies. `known` lists the pairs of versions whose order is known. */
+/**
+ * Decides which isolation levels a register history satisfies. `known` lists the pairs of versions
+ * whose order is known.
+ */
 export class IsolationChecker {
   readonly #transactions: Transactions;
   readonly #accesses: Accesses;
   readonly #versionEdges: readonly VersionEdge[];
   readonly #graphs = new Map<Scope, Graph>();
-  /** The searches for a valid transaction order, keyed by isolation level and time order. Each search resumes where it last stopped. */
+  /**
+   * The searches for a valid transaction order, keyed by isolation level and time order. Each
+   * search resumes where it last stopped.
+   */
   readonly #searches = new Map<string, OrderSearch>();
   #isStrictCache: boolean | null = null;
 
@@ -65,15 +75,19 @@ export class IsolationChecker {
     }, 0);
   }
 
-  /** Whether the history is strictly serializable and therefore satisfies every level. The result is cached so that the search runs only once. */
+  /**
+   * Whether the history is strictly serializable and therefore satisfies every level. The result is
+   * cached so that the search runs only once.
+   */
   isStrict(budget: SearchBudget): boolean {
     this.#isStrictCache ??= this.#hasRealtimeOrder && this.#search('serial', 'realtime', budget).kind === 'holds';
     return this.#isStrictCache;
   }
 
   /**
-   * Whether the real-time order includes each session's order, so that respecting the first also respects the second. This is not guaranteed if the
-   * history was reordered to allow for clock skew, or if a transaction has no invocation and therefore no known start time.
+   * Whether the real-time order includes each session's order, so that respecting the first also
+   * respects the second. This is not guaranteed if the history was reordered to allow for clock
+   * skew, or if a transaction has no invocation and therefore no known start time.
    */
   get #hasRealtimeOrder(): boolean {
     const { invocations, recorded } = this.#transactions;
@@ -97,7 +111,8 @@ export class IsolationChecker {
         return this.#checkAcyclic(this.#graphOf(scope), directOrders(rule, this.#accesses));
       case 'causal': {
         const graph = this.#graphOf(scope);
-        // The edges that carry causality. Overwriting a value (ww) does not, because the later writer need not have seen it.
+        // The edges that carry causality. Overwriting a value (ww) does not, because the later
+        // writer need not have seen it.
         const known = this.#versionEdges.length === 0 ? graph : filterEdges(graph, (kind) => kind !== edgeKinds.ww);
         return this.#checkCausal(graph, scope, budget, known);
       }
@@ -105,8 +120,8 @@ export class IsolationChecker {
   }
 
   /**
-   * Decides causal consistency. `known` is the part of `graph` that carries causality: a transaction must see the writes of every transaction that
-   * has a path to it in `known`.
+   * Decides causal consistency. `known` is the part of `graph` that carries causality: a
+   * transaction must see the writes of every transaction that has a path to it in `known`.
    */
   #checkCausal(graph: Graph, scope: Scope, budget: SearchBudget, known = graph): OrderDecision {
     const sorted = topologicalSort(graph);
@@ -118,12 +133,13 @@ export class IsolationChecker {
   }
 
   /**
-   * Decides parallel snapshot isolation: each key's writes must be totally ordered, and each writer must causally depend on all earlier writers of
-   * the key. This is a backtracking search:
+   * Decides parallel snapshot isolation: each key's writes must be totally ordered, and each writer
+   * must causally depend on all earlier writers of the key. This is a backtracking search:
    *
    * 1. Add all write orderings that the reads force, until nothing changes.
    * 2. Guess an order for the remaining writes, and check causal consistency.
-   * 3. If that fails, pick two writes whose order was only guessed, and repeat from step 1 with each of their two orders.
+   * 3. If that fails, pick two writes whose order was only guessed, and repeat from step 1 with
+   *    each of their two orders.
    */
   #checkPsi(scope: Scope, budget: SearchBudget): OrderDecision {
     if (this.decide({ rule: 'snapshot', scope }, budget).kind === 'holds') {
@@ -152,8 +168,8 @@ export class IsolationChecker {
       if (decision.kind !== 'violated') {
         return decision;
       }
-      // Whether two writes are still unordered. Always returns true once the budget is exhausted, because the search will stop in its next iteration
-      // anyway.
+      // Whether two writes are still unordered. Always returns true once the budget is exhausted,
+      // because the search will stop in its next iteration anyway.
       const isUnordered = ({ from, to }: { readonly from: number; readonly to: number }): boolean => {
         steps -= forced.edges.length;
         if (steps < 0 || budget.deadlineReached()) {
@@ -178,8 +194,8 @@ export class IsolationChecker {
   }
 
   /**
-   * Returns the graph extended with all write orders that causality requires. Returns an `OrderDecision` instead if these orders contradict each
-   * other or the budget runs out.
+   * Returns the graph extended with all write orders that causality requires. Returns an
+   * `OrderDecision` instead if these orders contradict each other or the budget runs out.
    */
   #saturate(graph: Graph, scope: Scope, budget: SearchBudget): Graph | OrderDecision {
     for (let known = graph; ; ) {
@@ -202,7 +218,10 @@ export class IsolationChecker {
     }
   }
 
-  /** Returns an edge from each write to the next write of the same key, following the node order in `sorted`. */
+  /**
+   * Returns an edge from each write to the next write of the same key, following the node order in
+   * `sorted`.
+   */
   #writesInOrder(sorted: Int32Array): Edge[] {
     const { writeStarts, writes, keys, keyCount } = this.#accesses;
     const last = new Int32Array(keyCount).fill(none);
@@ -223,11 +242,13 @@ export class IsolationChecker {
   }
 
   /**
-   * Searches for a transaction order that satisfies this level. An order that satisfies a stricter level also satisfies this one, and is usually
-   * found faster because there are fewer choices. For example, a strictly serializable order also proves serializability.
+   * Searches for a transaction order that satisfies this level. An order that satisfies a stricter
+   * level also satisfies this one, and is usually found faster because there are fewer choices. For
+   * example, a strictly serializable order also proves serializability.
    *
-   * So one search is run for this level and one for each stricter level. They take turns, strictest first, with a larger step limit in each round,
-   * until one finds an order or this level is proved impossible.
+   * So one search is run for this level and one for each stricter level. They take turns, strictest
+   * first, with a larger step limit in each round, until one finds an order or this level is proved
+   * impossible.
    */
   #search(rule: OrderRule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {
     const searches = accesses === this.#accesses ? this.#searches : new Map<string, OrderSearch>();
@@ -269,8 +290,9 @@ export class IsolationChecker {
   }
 
   /**
-   * Starts a search for an order that satisfies a level. `last` is the search that ran just before, for a stricter level. If the history's real-time
-   * order is complete, the new search starts from the order that `last` has reached. Otherwise it starts from the order in which the transactions
+   * Starts a search for an order that satisfies a level. `last` is the search that ran just before,
+   * for a stricter level. If the history's real-time order is complete, the new search starts from
+   * the order that `last` has reached. Otherwise it starts from the order in which the transactions
    * completed.
    */
   #startSearch({ rule, scope }: SearchLevel, accesses: Accesses, last: OrderSearch | null): OrderSearch {
@@ -282,7 +304,8 @@ export class IsolationChecker {
   }
 
   /**
-   * Returns the position in the history at which each transaction ended. Transactions with an unknown outcome are treated as ending after all others.
+   * Returns the position in the history at which each transaction ended. Transactions with an
+   * unknown outcome are treated as ending after all others.
    */
   #endPositions(): Int32Array {
     const { outcomes: allOutcomes, invocations, completions, txnAt } = this.#transactions;
@@ -292,8 +315,9 @@ export class IsolationChecker {
   }
 
   /**
-   * Returns the graph of orderings that every isolation level must respect: writers precede their readers, and writes follow the known version order.
-   * Depending on `scope`, it also includes process order or real-time order.
+   * Returns the graph of orderings that every isolation level must respect: writers precede their
+   * readers, and writes follow the known version order. Depending on `scope`, it also includes
+   * process order or real-time order.
    */
   #graphOf(scope: Scope): Graph {
     const known = this.#graphs.get(scope);
@@ -329,7 +353,10 @@ export class IsolationChecker {
     return graph;
   }
 
-  /** Maps each transaction to the last transaction that its process completed before starting it, or `none`. */
+  /**
+   * Maps each transaction to the last transaction that its process completed before starting it, or
+   * `none`.
+   */
   #sessionsOf(scope: Scope): Int32Array {
     const { count, txnAt, processes, processNames, invocations, outcomes: allOutcomes } = this.#transactions;
     const sessions = new Int32Array(count).fill(none);
@@ -355,8 +382,9 @@ export class IsolationChecker {
   }
 
   /**
-   * Decides whether the graph stays acyclic when the inferred write orderings in `orders` are added as edges. If not, returns a short cycle. `known`
-   * is the subgraph from which the orderings were inferred, and is used to explain the cycle's edges.
+   * Decides whether the graph stays acyclic when the inferred write orderings in `orders` are added
+   * as edges. If not, returns a short cycle. `known` is the subgraph from which the orderings were
+   * inferred, and is used to explain the cycle's edges.
    */
   #checkAcyclic(graph: Graph, orders: WriteOrders, known = graph): OrderDecision {
     const edges = this.#edgesOf(orders);
@@ -390,8 +418,9 @@ export class IsolationChecker {
       const reader = readers.at(i);
       const from = writers[first]!;
       const to = writers[second]!;
-      // The ordering says that a write precedes the value that was read. If that value is the key's initial value, it has no writer to draw a ww edge
-      // to. Instead, add an rw edge from the reader to the write that it missed.
+      // The ordering says that a write precedes the value that was read. If that value is the key's
+      // initial value, it has no writer to draw a ww edge to. Instead, add an rw edge from the
+      // reader to the write that it missed.
       edges.push(
         to === none
           ? { from: reader, to: from, kind: edgeKinds.rw, before: second, after: first, reader }
@@ -407,10 +436,14 @@ function budgetExhausted(budget: SearchBudget): OrderDecision {
 }
 
 /**
- * Order searches take turns. On its first turn, a search may take this many steps per edge in the graph. The limit grows fourfold with each round.
+ * Order searches take turns. On its first turn, a search may take this many steps per edge in the
+ * graph. The limit grows fourfold with each round.
  */
 const stepsPerEdge = 20;
 const stepLimitGrowth = 4;
 
-/** The maximum number of edges to try when looking for a short cycle. Each attempt finds the shortest cycle through one edge. */
+/**
+ * The maximum number of edges to try when looking for a short cycle. Each attempt finds the
+ * shortest cycle through one edge.
+ */
 const maxCycleAttempts = 20;

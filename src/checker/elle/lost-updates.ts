@@ -3,28 +3,35 @@ import { operationIndices, txnName } from './analysis.ts';
 import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
 
-/** A read of a key followed by a write to that key in the same transaction. The fields identify the two micro-operations. */
+/**
+ * A read of a key followed by a write to that key in the same transaction. The fields identify the
+ * two micro-operations.
+ */
 export interface Update {
   readonly read: number;
   readonly write: number;
 }
 
 /**
- * Finds lost updates, in which several transactions read the same version of a key and then write the key. The check does not depend on write order
- * or on later reads, so it catches cases that the cycle search misses.
+ * Finds lost updates, in which several transactions read the same version of a key and then write
+ * the key. The check does not depend on write order or on later reads, so it catches cases that the
+ * cycle search misses.
  */
 export class LostUpdateDetector {
   readonly #transactions: Transactions;
   readonly #slotOf: (read: number) => number;
   /**
-   * For each version, the first read-then-write found that started from it: `#reads` holds its read and `#writes` its write, or `none`. A second one
-   * for the same version is a lost update.
+   * For each version, the first read-then-write found that started from it: `#reads` holds its read
+   * and `#writes` its write, or `none`. A second one for the same version is a lost update.
    */
   readonly #reads: Int32Array;
   readonly #writes: Int32Array;
   readonly #conflicts = new Map<number, Update[]>();
 
-  /** `slotOf` returns the number of the version that a read observed, or `none` if it is unknown. Version numbers are less than `slots`. */
+  /**
+   * `slotOf` returns the number of the version that a read observed, or `none` if it is unknown.
+   * Version numbers are less than `slots`.
+   */
   constructor(transactions: Transactions, slots: number, slotOf: (read: number) => number) {
     this.#transactions = transactions;
     this.#slotOf = slotOf;
@@ -33,8 +40,9 @@ export class LostUpdateDetector {
   }
 
   /**
-   * Records a write by a committed transaction. If it is the transaction's first write to the key and follows a read of a known version of that key,
-   * returns the last such read. Otherwise returns `none`.
+   * Records a write by a committed transaction. If it is the transaction's first write to the key
+   * and follows a read of a known version of that key, returns the last such read. Otherwise
+   * returns `none`.
    *
    * `previous` links each micro-operation to the same transaction's previous one on the same key.
    */
@@ -42,7 +50,8 @@ export class LostUpdateDetector {
     const { writes } = this.#transactions;
     let read = none;
     for (let before = previous[write]!; before !== none; before = previous[before]!) {
-      // A transaction has at most one update per key: its first write to the key, paired with the last read before that write.
+      // A transaction has at most one update per key: its first write to the key, paired with the
+      // last read before that write.
       if (writes[before] === 1) {
         return none;
       }
@@ -77,7 +86,10 @@ export class LostUpdateDetector {
 /** The maximum number of transactions named in a sentence. */
 const maxListed = 3;
 
-/** Describes a lost update in a sentence. `readText` is the display text for the version that all the transactions read. */
+/**
+ * Describes a lost update in a sentence. `readText` is the display text for the version that all
+ * the transactions read.
+ */
 export function describeLostUpdate(
   transactions: Transactions,
   updates: readonly Update[],

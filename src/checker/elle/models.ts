@@ -7,28 +7,32 @@ interface Model {
   /** Anomalies that this model forbids, beyond those forbidden by the weaker models. */
   readonly forbids: readonly string[];
   /**
-   * Set for a model that the checker cannot confirm directly from a history. Names a stronger model that is checked instead: if that one holds, so
-   * does this one. If it does not hold, this model's verdict is false if a forbidden anomaly was found, and unknown otherwise.
+   * Set for a model that the checker cannot confirm directly from a history. Names a stronger model
+   * that is checked instead: if that one holds, so does this one. If it does not hold, this model's
+   * verdict is false if a forbidden anomaly was found, and unknown otherwise.
    */
   readonly impliedBy?: string;
 }
 
 /**
- * The consistency models, from Adya (1999), Adya, Liskov and O'Neil (2000), Bailis et al. (2014), Cerone, Bernardi and Gotsman (2015), Cerone and
- * Gotsman (2016), Daudjee and Salem (2004, 2006), Liu et al. (2018), Biswas and Enea (2019), and Kingsbury and Alvaro (2020). Each is explained in
- * `docs/concepts/isolation.md`. A model's strong variant adds real-time order, and its strong session variant adds process order.
+ * The consistency models, from Adya (1999), Adya, Liskov and O'Neil (2000), Bailis et al. (2014),
+ * Cerone, Bernardi and Gotsman (2015), Cerone and Gotsman (2016), Daudjee and Salem (2004, 2006),
+ * Liu et al. (2018), Biswas and Enea (2019), and Kingsbury and Alvaro (2020). Each is explained in
+ * `docs/concepts/isolation.md`. A model's strong variant adds real-time order, and its strong
+ * session variant adds process order.
  */
 const models: Readonly<Record<string, Model>> = {
-  // Adya's read uncommitted forbids only G0. The other anomalies are forbidden here because his formalism assumes that they never occur, at any
-  // level.
+  // Adya's read uncommitted forbids only G0. The other anomalies are forbidden here because his
+  // formalism assumes that they never occur, at any level.
   'read-uncommitted': {
     implies: [],
     forbids: ['G0', 'duplicate-elements', 'cyclic-versions', 'version-mismatch', 'garbage-read', 'missed-own-write'],
   },
   'read-committed': { implies: ['read-uncommitted'], forbids: ['G1'] },
   'monotonic-view': { implies: ['read-committed'], forbids: ['G-monotonic'] },
-  // This model cannot be checked directly, because it depends on when the database started each read, which a history does not record. It is
-  // confirmed by showing that snapshot isolation holds.
+  // This model cannot be checked directly, because it depends on when the database started each
+  // read, which a history does not record. It is confirmed by showing that snapshot isolation
+  // holds.
   'monotonic-snapshot-read': { implies: ['read-committed'], forbids: [], impliedBy: 'snapshot-isolation' },
   'monotonic-atomic-view': { implies: ['read-committed'], forbids: ['observed-transaction-vanishes'] },
   'cursor-stability': { implies: ['read-committed'], forbids: ['lost-update', 'G-cursor'] },
@@ -36,8 +40,8 @@ const models: Readonly<Record<string, Model>> = {
     implies: ['cursor-stability', 'monotonic-atomic-view', 'monotonic-view'],
     forbids: ['G-single'],
   },
-  // This model forbids nothing extra. It differs from consistent view only in constraining when transactions begin, and a history leaves the database
-  // free to choose those times.
+  // This model forbids nothing extra. It differs from consistent view only in constraining when
+  // transactions begin, and a history leaves the database free to choose those times.
   'forward-consistent-view': { implies: ['consistent-view'], forbids: [] },
   'update-serializable': { implies: ['forward-consistent-view'], forbids: ['G-update'] },
   'repeatable-read': {
@@ -84,8 +88,8 @@ const models: Readonly<Record<string, Model>> = {
     implies: ['strong-session-serializable', 'strong-snapshot-isolation', 'linearizable'],
     forbids: ['G2-realtime'],
   },
-  // `linearizable` and `sequential` are defined for single operations on single objects, not for multi-object transactions. They are confirmed by
-  // checking their transactional counterparts.
+  // `linearizable` and `sequential` are defined for single operations on single objects, not for
+  // multi-object transactions. They are confirmed by checking their transactional counterparts.
   linearizable: { implies: ['sequential'], forbids: [], impliedBy: 'strong-serializable' },
   sequential: { implies: ['PRAM', 'writes-follow-reads'], forbids: [], impliedBy: 'strong-session-serializable' },
   PRAM: { implies: ['monotonic-reads', 'monotonic-writes', 'read-your-writes'], forbids: [], impliedBy: 'causal' },
@@ -96,8 +100,8 @@ const models: Readonly<Record<string, Model>> = {
 };
 
 /**
- * Maps alternative model names to the canonical ones. Conflict, view and one-copy serializability all map to `serializable`, because clients see only
- * read results and cannot tell them apart.
+ * Maps alternative model names to the canonical ones. Conflict, view and one-copy serializability
+ * all map to `serializable`, because clients see only read results and cannot tell them apart.
  */
 const aliases: Readonly<Record<string, string>> = {
   'strict-serializable': 'strong-serializable',
@@ -124,7 +128,10 @@ const aliases: Readonly<Record<string, string>> = {
   'strong-session-PL-2': 'strong-session-read-committed',
 };
 
-/** For a model that the checker cannot confirm directly, returns the stronger model that is checked instead. Returns null for all other models. */
+/**
+ * For a model that the checker cannot confirm directly, returns the stronger model that is checked
+ * instead. Returns null for all other models.
+ */
 export function confirmingModel(name: string): string | null {
   return models[name]?.impliedBy ?? null;
 }
@@ -132,7 +139,10 @@ export function confirmingModel(name: string): string | null {
 /** The names that `--consistency-models` accepts. */
 export const consistencyModelNames: readonly string[] = [...Object.keys(models), ...Object.keys(aliases)];
 
-/** Resolves an alias or a Clojure keyword to the model's name. Throws a UsageError for unknown names. */
+/**
+ * Resolves an alias or a Clojure keyword to the model's name. Throws a UsageError for unknown
+ * names.
+ */
 export function resolveConsistencyModel(name: string): string {
   const bareName = name.replace(/^:/, '');
   const canonical = aliases[bareName] ?? bareName;
@@ -166,7 +176,10 @@ export function modelsRuledOutBy(anomalies: Iterable<string>): string[] {
     .map(([name]) => name);
 }
 
-/** The models that a history does not satisfy. `not` contains the weakest of them, and `alsoNot` the stronger ones. */
+/**
+ * The models that a history does not satisfy. `not` contains the weakest of them, and `alsoNot` the
+ * stronger ones.
+ */
 export interface Boundary {
   readonly not: readonly string[];
   readonly alsoNot: readonly string[];

@@ -9,11 +9,17 @@ export interface TransactionOptions {
   readonly consistencyModels?: readonly string[];
   /** Names from `anomalyNames`. */
   readonly anomalies?: readonly string[];
-  /** Resource limits for the searches. If a search is cut short before it has an answer, the verdict is unknown. */
+  /**
+   * Resource limits for the searches. If a search is cut short before it has an answer, the verdict
+   * is unknown.
+   */
   readonly budget?: Budget;
 }
 
-/** A requested model or anomaly (`name`) that the checker cannot confirm directly. It passes if the stronger model `impliedBy` holds. */
+/**
+ * A requested model or anomaly (`name`) that the checker cannot confirm directly. It passes if the
+ * stronger model `impliedBy` holds.
+ */
 export interface IndirectCheck {
   readonly name: string;
   readonly impliedBy: string;
@@ -28,18 +34,21 @@ export interface ResolvedOptions {
   /** Anomalies that make the history invalid. */
   readonly forbidden: ReadonlySet<string>;
   /**
-   * The anomalies to search for. These are the forbidden ones, plus those needed to confirm a model indirectly. For example, PRAM is confirmed by
-   * showing that `causal` holds, so requesting it adds all anomalies that `causal` forbids.
+   * The anomalies to search for. These are the forbidden ones, plus those needed to confirm a model
+   * indirectly. For example, PRAM is confirmed by showing that `causal` holds, so requesting it
+   * adds all anomalies that `causal` forbids.
    */
   readonly targets: ReadonlySet<string>;
   /**
-   * The kinds of cycle search to run, in this order: data dependencies only (`data`), plus process order (`process`), plus real-time order
-   * (`realtime`). The `realtime` search also follows process order, so a separate `process` search runs only if a session model or a `-process`
+   * The kinds of cycle search to run, in this order: data dependencies only (`data`), plus process
+   * order (`process`), plus real-time order (`realtime`). The `realtime` search also follows
+   * process order, so a separate `process` search runs only if a session model or a `-process`
    * anomaly is requested.
    */
   readonly scopes: readonly Scope[];
   /**
-   * Whether the user requested a consistency model rather than only individual anomalies. A model also requires that no acknowledged write is lost.
+   * Whether the user requested a consistency model rather than only individual anomalies. A model
+   * also requires that no acknowledged write is lost.
    */
   readonly hasModel: boolean;
   /** Whether to check for session anomalies. */
@@ -48,7 +57,9 @@ export interface ResolvedOptions {
   readonly budget: Budget;
 }
 
-/** Applies defaults to a request and resolves its aliases. Throws a UsageError for an unknown name. */
+/**
+ * Applies defaults to a request and resolves its aliases. Throws a UsageError for an unknown name.
+ */
 export function resolveOptions({
   consistencyModels,
   anomalies,
@@ -82,8 +93,9 @@ function indirectCheck(name: string, stronger: string | null): IndirectCheck[] {
 }
 
 /**
- * Whether a model needs the explicit checks of session guarantees, such as read-your-writes. It does not if it includes no such guarantee, or if it
- * is strong enough that every violation already shows up as a forbidden cycle.
+ * Whether a model needs the explicit checks of session guarantees, such as read-your-writes. It
+ * does not if it includes no such guarantee, or if it is strong enough that every violation already
+ * shows up as a forbidden cycle.
  */
 function needsSessionChecks(name: string): boolean {
   const forbidden = anomaliesRuledOutBy([name]);

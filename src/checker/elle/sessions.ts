@@ -3,19 +3,26 @@ import { describeSession, isCommitted, type ReportAnomaly } from './analysis.ts'
 import { formatRead, isAmbiguous, isCompatible, type ListOrder } from './lists/list-order.ts';
 import { none } from './registers/versions.ts';
 
-/** One process's view of one key: the longest list it has read so far, and the last element it has appended. */
+/**
+ * One process's view of one key: the longest list it has read so far, and the last element it has
+ * appended.
+ */
 interface Session {
   read: number;
   /** The length of the longest list that the process has read. */
   length: number;
   append: number;
-  /** The position of the last element that the process appended, or Infinity if no read observed that element. */
+  /**
+   * The position of the last element that the process appended, or Infinity if no read observed
+   * that element.
+   */
   position: number;
 }
 
 /**
- * Checks per-key session guarantees (Terry et al. 1994, Bailis et al. 2014). Each process must see versions in order (non-monotonic-reads) and must
- * see its own appends (missing-your-writes). Each of its appends must follow its earlier appends (non-monotonic-writes) and everything it has read
+ * Checks per-key session guarantees (Terry et al. 1994, Bailis et al. 2014). Each process must see
+ * versions in order (non-monotonic-reads) and must see its own appends (missing-your-writes). Each
+ * of its appends must follow its earlier appends (non-monotonic-writes) and everything it has read
  * (missing-read-write-dependency).
  */
 export function reportSessionAnomalies(order: ListOrder, report: ReportAnomaly): void {
@@ -40,7 +47,8 @@ export function reportSessionAnomalies(order: ListOrder, report: ReportAnomaly):
       const session = getOrCreate(sessions, id, () => ({ read: none, length: 0, append: none, position: none }));
       if (writes[mop] === 1) {
         const position = positions[operand]!;
-        // Skip an element that appears only in reads that contradict the key's longest list. Its position in the append order is unknown.
+        // Skip an element that appears only in reads that contradict the key's longest list. Its
+        // position in the append order is unknown.
         if (position === none && lists.isSeen(operand)) {
           continue;
         }
@@ -72,15 +80,18 @@ export function reportSessionAnomalies(order: ListOrder, report: ReportAnomaly):
         });
       }
     }
-    // Apply the transaction's reads and writes to the session only at the end, because session guarantees do not constrain the order within a
-    // transaction.
+    // Apply the transaction's reads and writes to the session only at the end, because session
+    // guarantees do not constrain the order within a transaction.
     for (const update of updates) {
       update();
     }
   }
 }
 
-/** Reports that two micro-operations by the same process violate a session guarantee, because the second is not ordered after the first. */
+/**
+ * Reports that two micro-operations by the same process violate a session guarantee, because the
+ * second is not ordered after the first.
+ */
 function reportViolation(order: ListOrder, report: ReportAnomaly, kind: string, first: number, second: number): void {
   const { transactions } = order;
   const { keys, operands, writes, versions } = transactions;

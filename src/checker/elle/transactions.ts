@@ -5,17 +5,23 @@ import { stringify } from '../linearizability/values.ts';
 import { parseRevision, type Revision } from './registers/revision.ts';
 import { none, toValue, Versions } from './registers/versions.ts';
 
-/** Transaction outcomes. An `info` transaction may have taken effect, and definitely did if another transaction read its writes. */
+/**
+ * Transaction outcomes. An `info` transaction may have taken effect, and definitely did if another
+ * transaction read its writes.
+ */
 export const outcomes = { ok: 0, info: 1, fail: 2 } as const;
 
 /**
- * A transaction history stored as integer columns. For transactions that did not complete with `ok`, only the writes are stored, because their read
- * results are unknown.
+ * A transaction history stored as integer columns. For transactions that did not complete with
+ * `ok`, only the writes are stored, because their read results are unknown.
  */
 export interface Transactions {
   readonly count: number;
   readonly outcomes: Int32Array;
-  /** For each transaction, the positions of its invocation and completion in the history, or `none` if missing. */
+  /**
+   * For each transaction, the positions of its invocation and completion in the history, or `none`
+   * if missing.
+   */
   readonly invocations: Int32Array;
   readonly completions: Int32Array;
   /** For each transaction, its process as an index into `processNames`. */
@@ -28,24 +34,30 @@ export interface Transactions {
   /** For each position in the history, the time in nanoseconds, or NaN. */
   readonly times: readonly number[];
   /**
-   * If the history was reordered to allow for clock skew, each operation's original position, process and node, indexed by its new position.
-   * Otherwise empty.
+   * If the history was reordered to allow for clock skew, each operation's original position,
+   * process and node, indexed by its new position. Otherwise empty.
    */
   readonly recorded: readonly RecordedPosition[];
   /**
-   * The position in the history from which reads count as final, so that they must see all acknowledged writes. This is where the system recovered
-   * from all faults or, if that is not recorded, the first operation marked `final`. It is `none` if there is neither.
+   * The position in the history from which reads count as final, so that they must see all
+   * acknowledged writes. This is where the system recovered from all faults or, if that is not
+   * recorded, the first operation marked `final`. It is `none` if there is neither.
    */
   readonly finalReadsFrom: number;
-  /** The micro-operations of transaction `t` are numbered `starts[t]` through `starts[t + 1] - 1`. */
+  /**
+   * The micro-operations of transaction `t` are numbered `starts[t]` through `starts[t + 1] - 1`.
+   */
   readonly starts: Int32Array;
-  /** For each micro-operation (*mop*, as in Elle), `owners` holds its transaction, `writes` holds 1 if it is a write, and `keys` holds its key. */
+  /**
+   * For each micro-operation (*mop*, as in Elle), `owners` holds its transaction, `writes` holds 1
+   * if it is a write, and `keys` holds its key.
+   */
   readonly owners: Int32Array;
   readonly writes: Int32Array;
   readonly keys: Int32Array;
   /**
-   * For a write, the ID of the version it wrote. For a read, an ID for its result: the version read from a register, or the number under which a list
-   * was stored.
+   * For a write, the ID of the version it wrote. For a read, an ID for its result: the version read
+   * from a register, or the number under which a list was stored.
    */
   readonly operands: Int32Array;
   readonly versions: Versions;
@@ -58,7 +70,10 @@ export interface Revisions {
   readonly byTransaction: ReadonlyMap<number, Revision>;
 }
 
-/** The format of a workload's micro-operations: the name used for writes, and a function that encodes read results. */
+/**
+ * The format of a workload's micro-operations: the name used for writes, and a function that
+ * encodes read results.
+ */
 export interface OperandParser {
   readonly write: 'append' | 'w';
   /** Encodes a read result. Throws an InvalidValueError if no read could return this result. */
@@ -69,8 +84,8 @@ export interface OperandParser {
 export class InvalidValueError extends Error {}
 
 /**
- * Reads a history one operation at a time, without retaining it. Throws a UsageError with code `bad-history` for any operation that is not a
- * transaction in the given grammar.
+ * Reads a history one operation at a time, without retaining it. Throws a UsageError with code
+ * `bad-history` for any operation that is not a transaction in the given grammar.
  */
 export function readTransactions(
   history: Iterable<Operation>,
@@ -86,7 +101,10 @@ export function readTransactions(
 class TransactionReader {
   readonly #versions = new Versions();
   readonly #parser: OperandParser;
-  /** Each process's pending invocations. This project's clients have at most one at a time, but other histories may have several. */
+  /**
+   * Each process's pending invocations. This project's clients have at most one at a time, but
+   * other histories may have several.
+   */
   readonly #pending = new Map<Operation['process'], PendingInvocation[]>();
   readonly #processIds = new Map<Operation['process'], number>();
   readonly #indices: IntList;
@@ -105,7 +123,10 @@ class TransactionReader {
   readonly #operands: IntList;
   readonly #revisions = { byMop: new Map<number, Revision>(), byTransaction: new Map<number, Revision>() };
 
-  /** `length` is the number of operations in the history, or 0 if unknown. It is used to preallocate the columns. */
+  /**
+   * `length` is the number of operations in the history, or 0 if unknown. It is used to preallocate
+   * the columns.
+   */
   constructor(createOperandParser: (versions: Versions) => OperandParser, length: number) {
     this.#parser = createOperandParser(this.#versions);
     [this.#indices, this.#txnAt] = [new IntList(length), new IntList(length)];
@@ -141,11 +162,13 @@ class TransactionReader {
     const open = this.#pending.get(process) ?? [];
     const match = open.length < 2 ? 0 : open.findIndex((entry) => isSameTransaction(entry.operation, operation));
     const [invocation] = open.splice(Math.max(0, match), 1);
-    // An `info` with no invocation and no micro-operations is a Jepsen-style note, not a transaction.
+    // An `info` with no invocation and no micro-operations is a Jepsen-style note, not a
+    // transaction.
     if (type === 'info' && invocation === undefined && !Array.isArray(operation.value)) {
       return;
     }
-    // Whether the completion contains the micro-operations. A `fail` or `info` may omit them, in which case they are taken from the invocation.
+    // Whether the completion contains the micro-operations. A `fail` or `info` may omit them, in
+    // which case they are taken from the invocation.
     const hasMops = type === 'ok' || Array.isArray(operation.value) || invocation === undefined;
     this.#addTransaction(
       outcomes[type],
@@ -183,7 +206,10 @@ class TransactionReader {
     };
   }
 
-  /** Adds a transaction. `operation` is its invocation or completion, whichever contains the micro-operations. */
+  /**
+   * Adds a transaction. `operation` is its invocation or completion, whichever contains the
+   * micro-operations.
+   */
   #addTransaction(outcome: number, invoked: number, completed: number, operation: Operation): void {
     const transaction = this.#outcomes.length;
     this.#outcomes.push(outcome);
@@ -271,7 +297,10 @@ class TransactionReader {
   }
 }
 
-/** Returns a flag for each micro-operation: 1 if it is a write that the same transaction follows with another write to the same key. */
+/**
+ * Returns a flag for each micro-operation: 1 if it is a write that the same transaction follows
+ * with another write to the same key.
+ */
 export function intermediateWrites({ owners, writes, keys, versions }: Transactions): Uint8Array {
   const intermediate = new Uint8Array(owners.length);
   const writtenBy = new Int32Array(versions.keyCount).fill(none);

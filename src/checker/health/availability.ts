@@ -7,18 +7,25 @@ import { isUnsent } from './unsent.ts';
 export interface AvailabilityOptions {
   /** The window length for reporting success rates, in milliseconds. Defaults to 1 s. */
   readonly windowMs?: number;
-  /** The longest allowed period without a successful operation, in milliseconds. A longer one is reported as `outage`. No limit by default. */
+  /**
+   * The longest allowed period without a successful operation, in milliseconds. A longer one is
+   * reported as `outage`. No limit by default.
+   */
   readonly maxOutageMs?: number;
-  /** The minimum fraction of operations that must succeed over the whole history. A lower one is reported as `unavailable`. No limit by default. */
+  /**
+   * The minimum fraction of operations that must succeed over the whole history. A lower one is
+   * reported as `unavailable`. No limit by default.
+   */
   readonly minOkRate?: number;
 }
 
 /**
- * Measures availability: the success rate per time window, the longest outage, and two recovery times for each fault. One runs from the fault's
- * injection and the other from its end. Each lasts until a newly invoked operation succeeds.
+ * Measures availability: the success rate per time window, the longest outage, and two recovery
+ * times for each fault. One runs from the fault's injection and the other from its end. Each lasts
+ * until a newly invoked operation succeeds.
  *
- * These are only statistics unless `maxOutageMs` or `minOkRate` is set, in which case a violated limit is an anomaly. Operations that were never
- * sent are ignored.
+ * These are only statistics unless `maxOutageMs` or `minOkRate` is set, in which case a violated
+ * limit is an anomaly. Operations that were never sent are ignored.
  */
 export function checkAvailability(history: readonly Operation[], options: AvailabilityOptions = {}): CheckerResult {
   const { windowMs = 1000, maxOutageMs = Number.POSITIVE_INFINITY, minOkRate = 0 } = options;
@@ -70,7 +77,10 @@ function wasSent({ completion }: Pair): boolean {
   return completion === null || !isUnsent(completion);
 }
 
-/** A period with no successful operations. `operations` holds the indices of the successes immediately before and after it. */
+/**
+ * A period with no successful operations. `operations` holds the indices of the successes
+ * immediately before and after it.
+ */
 interface Outage {
   readonly fromNs: number;
   readonly toNs: number;
@@ -81,7 +91,10 @@ function lengthNs({ fromNs, toNs }: Outage): number {
   return toNs - fromNs;
 }
 
-/** Returns all gaps between successes, from the first invocation to the end of the history. Returns null if the operations have no timestamps. */
+/**
+ * Returns all gaps between successes, from the first invocation to the end of the history. Returns
+ * null if the operations have no timestamps.
+ */
 function findOutages(history: readonly Operation[], successes: readonly Success[]): Outage[] | null {
   const first = history.find(({ process, time }) => process !== 'nemesis' && time !== undefined);
   const last = history.findLast(({ process, time }) => process !== 'nemesis' && time !== undefined);
@@ -121,7 +134,10 @@ function unavailableAnomaly(ok: number, operations: number, minOkRate: number) {
   };
 }
 
-/** Returns the success rate of the operations invoked in each time window, or null for a window with no operations. */
+/**
+ * Returns the success rate of the operations invoked in each time window, or null for a window with
+ * no operations.
+ */
 function okRatesByWindow(pairs: readonly Pair[], windowNs: number): (number | null)[] {
   const counts: { operations: number; ok: number }[] = [];
   for (const pair of pairs) {
@@ -139,7 +155,10 @@ function okRatesByWindow(pairs: readonly Pair[], windowNs: number): (number | nu
   return Array.from(counts, (count) => (count === undefined ? null : count.ok / count.operations));
 }
 
-/** Measures the time to the next success from both the start and the end of a fault. Each value is null if no success followed. */
+/**
+ * Measures the time to the next success from both the start and the end of a fault. Each value is
+ * null if no success followed.
+ */
 function recoveryTimes(fault: FaultRecord, successes: readonly Success[]) {
   const { nemesis, description, injectedTime, endTime } = fault;
   return {

@@ -8,12 +8,16 @@ import { extractFaults } from './faults.ts';
  * - `memory-limit`: the kernel killed it for exceeding its container's memory limit.
  * - `machine-memory`: the kernel killed it because the machine ran out of memory.
  * - `operator`: someone ran a command that stopped, killed or removed the container.
- * - `liveness-probe`: its Kubernetes container has a liveness or startup probe, and exited as if the kubelet had stopped it.
+ * - `liveness-probe`: its Kubernetes container has a liveness or startup probe, and exited as if
+ *   the kubelet had stopped it.
  * - `unknown-signal`: it received SIGKILL from an unknown source.
  */
 export type ExitCause = 'itself' | 'memory-limit' | 'machine-memory' | 'operator' | 'liveness-probe' | 'unknown-signal';
 
-/** The value of a `node-crash` nemesis operation, which records a node exit that was not caused by a fault. */
+/**
+ * The value of a `node-crash` nemesis operation, which records a node exit that was not caused by a
+ * fault.
+ */
 export interface NodeCrashValue {
   readonly node: string;
   /** Why the process exited. Defaults to `itself`. */
@@ -21,15 +25,24 @@ export interface NodeCrashValue {
   readonly exitCode: number | null;
   /** The last lines that the process printed. */
   readonly output: string;
-  /** The number of consecutive restarts, including the one after this crash. Absent if the node was not restarted. */
+  /**
+   * The number of consecutive restarts, including the one after this crash. Absent if the node was
+   * not restarted.
+   */
   readonly restart?: number;
 }
 
-/** The place where a simulated program crashed. It is not part of the history, which must be the same whether or not a run is traced. */
+/**
+ * The place where a simulated program crashed. It is not part of the history, which must be the
+ * same whether or not a run is traced.
+ */
 export interface CrashOrigin {
   /** The innermost line of the user's code in the error's stack, such as `src/db.ts:12`. */
   readonly source?: string | undefined;
-  /** If there is no such line, the connection whose event was being handled, such as `pg's connection to db:5432, opened at src/db.ts:12`. */
+  /**
+   * If there is no such line, the connection whose event was being handled, such as
+   * `pg's connection to db:5432, opened at src/db.ts:12`.
+   */
   readonly connection?: string | undefined;
 }
 
@@ -37,9 +50,11 @@ export interface CrashOrigin {
 export type CrashOrigins = ReadonlyMap<string, readonly CrashOrigin[]>;
 
 /**
- * Checks that no node exited except as a result of a fault. A node that crashes or exceeds its memory limit makes the run invalid, even if the
- * cluster keeps working. An exit is tolerated if the node was then restarted, which is done only for systems that are meant to run under a
- * supervisor. If the node was killed from outside, by a person or because the machine ran out of memory, the verdict is `unknown`.
+ * Checks that no node exited except as a result of a fault. A node that crashes or exceeds its
+ * memory limit makes the run invalid, even if the cluster keeps working. An exit is tolerated if
+ * the node was then restarted, which is done only for systems that are meant to run under a
+ * supervisor. If the node was killed from outside, by a person or because the machine ran out of
+ * memory, the verdict is `unknown`.
  */
 export function checkCrashes(history: readonly Operation[], origins?: CrashOrigins): CheckerResult {
   const anomalies: Anomaly[] = [];
@@ -99,7 +114,10 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
   };
 }
 
-/** Makes a failed check of liveness unknown if a node was killed externally. Nothing says when that outage began or ended: an eviction has a grace period. */
+/**
+ * Makes a failed check of liveness unknown if a node was killed externally. Nothing says when that
+ * outage began or ended: an eviction has a grace period.
+ */
 export function unlessKilledExternally(result: CheckerResult, history: readonly Operation[]): CheckerResult {
   if (result.valid !== false) {
     return result;
@@ -114,7 +132,10 @@ export function unlessKilledExternally(result: CheckerResult, history: readonly 
   return { valid: 'unknown', reason, anomalies: [], stats: result.stats ?? {} };
 }
 
-/** By default, Kubernetes takes 30 s to decide that a probe has failed, and gives the process 30 s to exit. */
+/**
+ * By default, Kubernetes takes 30 s to decide that a probe has failed, and gives the process 30 s
+ * to exit.
+ */
 const probeDelayNs = 60e9;
 
 function followsFault(history: readonly Operation[], timeNs: number): boolean {
@@ -123,7 +144,10 @@ function followsFault(history: readonly Operation[], timeNs: number): boolean {
   );
 }
 
-/** Returns a warning if a supervisor restarted crashed nodes, or else an empty list. Such crashes do not invalidate a run, but may be bugs. */
+/**
+ * Returns a warning if a supervisor restarted crashed nodes, or else an empty list. Such crashes do
+ * not invalidate a run, but may be bugs.
+ */
 export function restartWarnings(history: readonly Operation[]): readonly string[] {
   const crashes = nemesisEvents(history, 'node-crash')
     .map(({ value }) => value as NodeCrashValue)
@@ -138,7 +162,10 @@ export function restartWarnings(history: readonly Operation[]): readonly string[
   ];
 }
 
-/** Describes a crash. Quotes the last line of `output`, which holds the cause, unless the kernel killed the process. */
+/**
+ * Describes a crash. Quotes the last line of `output`, which holds the cause, unless the kernel
+ * killed the process.
+ */
 function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): string {
   if (cause === 'memory-limit') {
     return `The process of ${node} was OOM-killed for exceeding its container's memory limit.`;
@@ -158,7 +185,10 @@ function describeOrigin({ source, connection }: CrashOrigin): string {
   return connection === undefined ? '' : ` That happened on ${connection}.`;
 }
 
-/** Describes each external cause of a process exit. The entry is null if the node itself is to blame. */
+/**
+ * Describes each external cause of a process exit. The entry is null if the node itself is to
+ * blame.
+ */
 export const externalCauses: Readonly<Record<ExitCause, string | null>> = {
   itself: null,
   'memory-limit': null,
@@ -168,7 +198,9 @@ export const externalCauses: Readonly<Record<ExitCause, string | null>> = {
   'unknown-signal': 'it received a SIGKILL that came from neither the harness nor Docker',
 };
 
-/** The warning shown in a summary of several runs if crashed nodes were restarted in any of them. */
+/**
+ * The warning shown in a summary of several runs if crashed nodes were restarted in any of them.
+ */
 export const restartsWarning = 'nodes crashed, and a supervisor restarted them';
 
 export function hasRestarts({ checkers }: Pick<Results, 'checkers'>): boolean {

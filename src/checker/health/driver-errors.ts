@@ -1,7 +1,10 @@
 import { nemesisEvents, type Operation } from '../../history/operation.ts';
 import { type CheckerResult, pluralize } from '../verdict.ts';
 
-/** The value of a `driver-error` nemesis operation, which records an error that a database driver raised outside any operation. */
+/**
+ * The value of a `driver-error` nemesis operation, which records an error that a database driver
+ * raised outside any operation.
+ */
 export interface DriverErrorValue {
   /** The node that the driver was connected to; empty if it served all nodes. */
   readonly node: string;
@@ -10,8 +13,8 @@ export interface DriverErrorValue {
 }
 
 /**
- * Reports database driver errors, or returns null if there were none. Drivers lose connections during faults, so these errors are not anomalies, but
- * they are still worth reporting.
+ * Reports database driver errors, or returns null if there were none. Drivers lose connections
+ * during faults, so these errors are not anomalies, but they are still worth reporting.
  */
 export function checkDriverErrors(history: readonly Operation[]): CheckerResult | null {
   const counts = new Map<string, number>();

@@ -17,7 +17,10 @@ const faultVerbs: Readonly<Record<string, string>> = {
 export const rolePollMs = 500;
 export const roleTimeoutMs = 1000;
 
-/** The completion value of the `node-role` nemesis operation, which is recorded whenever a node's reported role changes or its commit index stalls. */
+/**
+ * The completion value of the `node-role` nemesis operation, which is recorded whenever a node's
+ * reported role changes or its commit index stalls.
+ */
 export interface NodeRole {
   readonly node: string;
   /** `silent` means that the node is not responding. */
@@ -33,7 +36,10 @@ export function describeRole({ role, term, commitIndex }: NodeRole): string {
   return `${role}${term === null ? '' : ` in term ${term}`}${commitIndex == null ? '' : `, with commit index ${commitIndex}`}`;
 }
 
-/** The name of the nemesis operation that lists the connections opened by the nodes (see `NodeConnection`). */
+/**
+ * The name of the nemesis operation that lists the connections opened by the nodes (see
+ * `NodeConnection`).
+ */
 export const connectionsOpName = 'connections';
 
 /** A connection from the node `from` to a port on another machine. */
@@ -56,7 +62,10 @@ function isConnection(value: unknown): value is NodeConnection {
   return isText(from) && isText(to) && isNumber(port) && isBoolean(isOutside);
 }
 
-/** The name of the nemesis operation that lists what the run skipped because the cluster does not support it. */
+/**
+ * The name of the nemesis operation that lists what the run skipped because the cluster does not
+ * support it.
+ */
 export const notTriedOpName = 'not-tried';
 
 export function skippedFeatures(history: readonly Operation[]): readonly string[] {
@@ -65,8 +74,9 @@ export function skippedFeatures(history: readonly Operation[]): readonly string[
 }
 
 /**
- * Describes the gaps in a run's fault coverage: fault kinds that never took effect, leaders and nodes that were never hit by an effective fault of a
- * given kind, and links that no fault could cut. `nemeses` lists the requested fault kinds.
+ * Describes the gaps in a run's fault coverage: fault kinds that never took effect, leaders and
+ * nodes that were never hit by an effective fault of a given kind, and links that no fault could
+ * cut. `nemeses` lists the requested fault kinds.
  */
 export function coverageWarnings(
   nemeses: readonly string[],
@@ -77,8 +87,9 @@ export function coverageWarnings(
   const leaderships = findLeaderships(history);
   const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
   const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
-  // Whether a fault hit a node while that node was leader, according to the roles that the nodes reported. If no node ever reported being leader,
-  // falls back to the leader that the nemesis noted for the fault, which may be missing or stale.
+  // Whether a fault hit a node while that node was leader, according to the roles that the nodes
+  // reported. If no node ever reported being leader, falls back to the leader that the nemesis
+  // noted for the fault, which may be missing or stale.
   const hitLeader = ({ leader, hit = [], startTime, endTime = Number.POSITIVE_INFINITY }: FaultRecord): boolean =>
     leaderships.length === 0
       ? leader != null && hit.includes(leader)
@@ -89,7 +100,8 @@ export function coverageWarnings(
       return [`no ${nemesis} fault took effect`];
     }
     const hit = new Set(effective.flatMap((fault) => fault.hit ?? []));
-    // Some faults, such as a leadership transfer, do not target particular nodes, so there are no missed nodes to report.
+    // Some faults, such as a leadership transfer, do not target particular nodes, so there are no
+    // missed nodes to report.
     if (hit.size === 0) {
       return [];
     }
@@ -108,10 +120,16 @@ export function coverageWarnings(
   return [...sentences, ...leaderWarning, ...(nemeses.length === 0 ? [] : uncuttableLinks(history))];
 }
 
-/** The nemesis operation that records the first time that `status` shows one of these: `snapshotIndex`, `snapshot` or `catch-up`. */
+/**
+ * The nemesis operation that records the first time that `status` shows one of these:
+ * `snapshotIndex`, `snapshot` or `catch-up`.
+ */
 export const reachedOpName = 'reached';
 
-/** Lists what a run did not reach, each with the way to reach it. Most of it applies only to a cluster whose roles were polled. */
+/**
+ * Lists what a run did not reach, each with the way to reach it. Most of it applies only to a
+ * cluster whose roles were polled.
+ */
 export function notTried(faults: readonly FaultRecord[], history: readonly Operation[], finalRestart = 'none') {
   const restart = finalRestartIndex(history);
   const reached = new Set(nemesisEvents(history, reachedOpName).map(({ value }) => value));
@@ -145,8 +163,8 @@ interface Leadership {
 }
 
 /**
- * Derives a run's periods of leadership from the roles that nodes reported. If several nodes claim to be leader, the highest term wins, and ties go
- * to the most recent claim.
+ * Derives a run's periods of leadership from the roles that nodes reported. If several nodes claim
+ * to be leader, the highest term wins, and ties go to the most recent claim.
  */
 function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
   const changes: { readonly node: string | undefined; readonly fromNs: number }[] = [];

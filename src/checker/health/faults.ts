@@ -8,14 +8,17 @@ export const lateWritesName = 'late-writes';
 export const httpErrorsName = 'http-errors';
 
 /**
- * Extracts the faults from a history. A nemesis named `X` records two calls for each fault, linked by the `fault` field in their values:
- * - `start-X` injects the fault. It is invoked with `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}` (see
- *   `FaultRecord`). It completes with `{"fault","evidence","effective"}` once the fault is active.
- * - `stop-X` heals the fault. It is invoked with `{"fault"}`. It also completes with `{"fault","evidence","effective"}`, or with
- *   `"stillActive":true` if healing failed.
+ * Extracts the faults from a history. A nemesis named `X` records two calls for each fault, linked
+ * by the `fault` field in their values:
+ * - `start-X` injects the fault. It is invoked with
+ *   `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}` (see `FaultRecord`). It completes with `{"fault","evidence","effective"}`
+ *   once the fault is active.
+ * - `stop-X` heals the fault. It is invoked with `{"fault"}`. It also completes with
+ *   `{"fault","evidence","effective"}`, or with `"stillActive":true` if healing failed.
  *
- * Faults may overlap. A fault took effect if either completion has `"effective":true`, because some evidence is only available during the fault and
- * some only afterwards. A fault whose `start-X` never completed counts as ineffective. A fault that was never healed has no end time.
+ * Faults may overlap. A fault took effect if either completion has `"effective":true`, because some
+ * evidence is only available during the fault and some only afterwards. A fault whose `start-X`
+ * never completed counts as ineffective. A fault that was never healed has no end time.
  */
 export function extractFaults(history: readonly Operation[]): FaultRecord[] {
   const starts = new Map<string, Pair>();
@@ -26,7 +29,8 @@ export function extractFaults(history: readonly Operation[]): FaultRecord[] {
       continue;
     }
     const name = faultName(pair.invocation);
-    // A nemesis may make several attempts to heal a fault. Use the last successful `stop-` operation, or the last attempt if none succeeded.
+    // A nemesis may make several attempts to heal a fault. Use the last successful `stop-`
+    // operation, or the last attempt if none succeeded.
     if (f.startsWith('start-') && !starts.has(name)) {
       starts.set(name, pair);
     }
@@ -38,8 +42,8 @@ export function extractFaults(history: readonly Operation[]): FaultRecord[] {
 }
 
 /**
- * Describes whether a fault took effect, or reports that the run ended too early to tell. Some effects are counted only when the fault is healed, and
- * a shrunk run often ends before that.
+ * Describes whether a fault took effect, or reports that the run ended too early to tell. Some
+ * effects are counted only when the fault is healed, and a shrunk run often ends before that.
  */
 export function describeEffect({ effective, endTime }: FaultRecord): string {
   if (effective) {
@@ -48,7 +52,10 @@ export function describeEffect({ effective, endTime }: FaultRecord): string {
   return endTime === undefined ? 'the run ended before its effect could be measured' : 'no effect seen';
 }
 
-/** Whether a fault can explain an anomaly: it took effect, or the run ended before its effect could be measured. */
+/**
+ * Whether a fault can explain an anomaly: it took effect, or the run ended before its effect could
+ * be measured.
+ */
 export function mayHaveEffect({ effective, endTime }: FaultRecord): boolean {
   return effective || endTime === undefined;
 }
@@ -94,7 +101,10 @@ function readEvidence(completion: Operation | null): Pick<FaultRecord, 'evidence
   };
 }
 
-/** Returns the name that links a fault's operations. Falls back to the nemesis name, which may be all that histories from other tools provide. */
+/**
+ * Returns the name that links a fault's operations. Falls back to the nemesis name, which may be
+ * all that histories from other tools provide.
+ */
 function faultName({ f, value }: Operation): string {
   const { fault } = recordOf(value);
   return typeof fault === 'string' ? fault : f.slice(f.indexOf('-') + 1);

@@ -2,7 +2,10 @@ import { nemesisEvents, type Operation } from '../../history/operation.ts';
 import { type CheckerResult, formatList, pluralize } from '../verdict.ts';
 import { finalRestartIndex } from './final-restart.ts';
 
-/** The nemesis operation that runs a system's `finalChecks`. Its completion's value is a list of `FinalCheckOutcome`. */
+/**
+ * The nemesis operation that runs a system's `finalChecks`. Its completion's value is a list of
+ * `FinalCheckOutcome`.
+ */
 export const finalChecksOpName = 'final-checks';
 
 /** The last attempt of one final check. */
@@ -14,7 +17,10 @@ export interface FinalCheckOutcome {
   readonly detail: string;
 }
 
-/** Reports each final check that found violations as a `final-check` anomaly. The verdict is unknown if a check did not run. */
+/**
+ * Reports each final check that found violations as a `final-check` anomaly. The verdict is unknown
+ * if a check did not run.
+ */
 export function checkFinalChecks(history: readonly Operation[]): CheckerResult {
   const operation = nemesisEvents(history.slice(finalRestartIndex(history) + 1), finalChecksOpName).at(-1);
   if (operation === undefined) {

@@ -1,7 +1,10 @@
 import type { Operation } from '../../history/operation.ts';
 import type { Checker } from '../compose.ts';
 
-/** The nemesis operation that kills and restarts the nodes in its value after a run's final reads. A second recovery and more reads follow it. */
+/**
+ * The nemesis operation that kills and restarts the nodes in its value after a run's final reads. A
+ * second recovery and more reads follow it.
+ */
 export const finalRestartOpName = 'final-restart';
 
 /** The nemesis operation that records that some reads after the final restart never succeeded. */
@@ -15,8 +18,9 @@ export function finalRestartIndex(history: readonly Operation[]): number {
 }
 
 /**
- * Makes a checker judge the history up to the final restart too, because a restart may repair what the first final reads found. Anomalies that only the
- * whole history has say so. If `isPrefixClosed`, a valid history has only valid prefixes, which saves the second check.
+ * Makes a checker judge the history up to the final restart too, because a restart may repair what
+ * the first final reads found. Anomalies that only the whole history has say so. If
+ * `isPrefixClosed`, a valid history has only valid prefixes, which saves the second check.
  */
 export function aroundFinalRestart(checker: Checker, isPrefixClosed: boolean): Checker {
   return (history) => {

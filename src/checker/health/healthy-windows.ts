@@ -3,7 +3,10 @@ import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
 
-/** An interval during which the set of active faults did not change and a majority of nodes were healthy. */
+/**
+ * An interval during which the set of active faults did not change and a majority of nodes were
+ * healthy.
+ */
 export interface HealthyWindow {
   readonly beginNs: number;
   readonly endNs: number;
@@ -13,9 +16,10 @@ export interface HealthyWindow {
 }
 
 /**
- * Returns all healthy windows that last at least `minDurationNs`, from the first client operation until all faults are healed. Periods in which a fault
- * is being injected or healed are excluded, because the fault's effect is uncertain during them. After a majority was killed, healing includes the time
- * that the nodes take to start, up to `startNs`.
+ * Returns all healthy windows that last at least `minDurationNs`, from the first client operation
+ * until all faults are healed. Periods in which a fault is being injected or healed are excluded,
+ * because the fault's effect is uncertain during them. After a majority was killed, healing
+ * includes the time that the nodes take to start, up to `startNs`.
  */
 export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
   const faults = extractFaults(history).map((fault) => withStartup(fault, history, startNs));
@@ -43,8 +47,9 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
 }
 
 /**
- * Moves the end of a fault that killed a majority of nodes, or a service they depend on, to the next successful client operation, but by at most
- * `startNs`. Any node's success counts, because the killed nodes may be ones that clients never contact.
+ * Moves the end of a fault that killed a majority of nodes, or a service they depend on, to the
+ * next successful client operation, but by at most `startNs`. Any node's success counts, because
+ * the killed nodes may be ones that clients never contact.
  */
 function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
   const { nemesis, leavesQuorum, endTime } = fault;
@@ -58,8 +63,9 @@ function withStartup(fault: FaultRecord, history: readonly Operation[], startNs:
 }
 
 /**
- * The name of the nemesis operation that marks the end of startup. It completes once every node has served a client. The time before that is not
- * checked for progress, because a system may take arbitrarily long to start.
+ * The name of the nemesis operation that marks the end of startup. It completes once every node has
+ * served a client. The time before that is not checked for progress, because a system may take
+ * arbitrarily long to start.
  */
 export const firstOperations = 'first-operations';
 
@@ -72,8 +78,9 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
     if (process !== 'nemesis') {
       return false;
     }
-    // Look for healthy windows only up to the first unexpected node crash, because the history does not show which nodes are healthy afterwards. A
-    // crash during startup does not count if the node was restarted.
+    // Look for healthy windows only up to the first unexpected node crash, because the history does
+    // not show which nodes are healthy afterwards. A crash during startup does not count if the
+    // node was restarted.
     const isUpAgain = recordOf(value)['restart'] !== undefined && index < (first?.index ?? 0);
     return f === 'recovery' || (f === 'node-crash' && type === 'info' && !isUpAgain);
   };
@@ -82,9 +89,10 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
 }
 
 /**
- * Whether a majority of nodes can make progress while all of these faults are active. Faults that each leave a quorum may not leave one in
- * combination. Together they may affect too many nodes. Or a partition may leave a single node (the hub) connecting the others, and another fault may
- * hit that node.
+ * Whether a majority of nodes can make progress while all of these faults are active. Faults that
+ * each leave a quorum may not leave one in combination. Together they may affect too many nodes. Or
+ * a partition may leave a single node (the hub) connecting the others, and another fault may hit
+ * that node.
  */
 export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   const hit = affectedNodes(faults);
@@ -96,9 +104,10 @@ export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) {
     return false;
   }
-  // In a partial partition, one node (the hub) may be the only link between two sides. Combined with another fault, this can block elections even
-  // though a majority is connected. For example, a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach a
-  // majority, but the nodes that have those entries will not vote for it.
+  // In a partial partition, one node (the hub) may be the only link between two sides. Combined
+  // with another fault, this can block elections even though a majority is connected. For example,
+  // a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach
+  // a majority, but the nodes that have those entries will not vote for it.
   if (hubs.size > 0 && faults.filter((fault) => (fault.hit ?? []).length > 0).length > 1) {
     return false;
   }

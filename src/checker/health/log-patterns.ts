@@ -12,13 +12,19 @@ export interface NodeLog {
 export interface LogPattern {
   /** The kind of anomaly to report, such as `crash` or `assertion`. */
   readonly kind: string;
-  /** A regular expression that may match anywhere in the line. A string is compiled with the `u` flag. */
+  /**
+   * A regular expression that may match anywhere in the line. A string is compiled with the `u`
+   * flag.
+   */
   readonly pattern: string | RegExp;
   /** A regular expression for lines that match `pattern` but are harmless. */
   readonly except?: string | RegExp;
 }
 
-/** Patterns for messages that programs print when they crash. A program that is merely killed prints none of them. */
+/**
+ * Patterns for messages that programs print when they crash. A program that is merely killed prints
+ * none of them.
+ */
 export const crashPatterns: readonly LogPattern[] = [
   { kind: 'crash', pattern: String.raw`\bpanic(ked)?\b(:| at )|^thread '.*' panicked|\bPANIC: |"level":"d?panic"` },
   { kind: 'crash', pattern: String.raw`\b(SIGSEGV|SIGABRT|SIGBUS|[Ss]egmentation fault|core dumped)\b` },
@@ -44,8 +50,8 @@ export const crashPatterns: readonly LogPattern[] = [
 ];
 
 /**
- * The value of the `node-logs` nemesis operation, which records the matching log lines at the end of a run. This allows a run to be checked from its
- * history alone.
+ * The value of the `node-logs` nemesis operation, which records the matching log lines at the end
+ * of a run. This allows a run to be checked from its history alone.
  */
 export interface NodeLogsValue {
   readonly logs: number;
@@ -67,7 +73,9 @@ export interface LogMatch {
 const maxLineLength = 300;
 const maxListedPerKind = 10;
 
-/** Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid. */
+/**
+ * Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid.
+ */
 export function searchLogs(
   logs: Iterable<NodeLog>,
   patterns: readonly LogPattern[],
@@ -91,8 +99,8 @@ export function searchLogs(
       if (previous?.node === node && previous.line === lineNumber - 1 && /panicked at \S+:$/.test(previous.text)) {
         failing[failing.length - 1] = { ...previous, text: truncateLine(`${previous.text} ${line.trim()}`) };
       }
-      // The first matching pattern determines the kind of anomaly. Use `search` rather than `test`, because `search` ignores a regular expression's
-      // `lastIndex`.
+      // The first matching pattern determines the kind of anomaly. Use `search` rather than `test`,
+      // because `search` ignores a regular expression's `lastIndex`.
       const match = compiled.find(
         ({ pattern, except }) => line.search(pattern) >= 0 && (except === null || line.search(except) < 0),
       );
@@ -123,7 +131,10 @@ export function checkLogs(logs: Iterable<NodeLog>, patterns: readonly LogPattern
   return found.lines > 0 ? result : { ...result, valid: 'unknown' };
 }
 
-/** Checks the node logs from a run. Empty logs are valid here, because the run is also covered by other checkers. */
+/**
+ * Checks the node logs from a run. Empty logs are valid here, because the run is also covered by
+ * other checkers.
+ */
 export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValue): CheckerResult {
   const findings = new AnomalyCollector();
   findings.addAll({ anomalies: failing.map(toAnomaly), unlisted });

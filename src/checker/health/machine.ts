@@ -3,27 +3,38 @@ import { type Operation, pairOperations } from '../../history/operation.ts';
 import { formatList } from '../verdict.ts';
 
 /**
- * The completion value of the `machine-load` nemesis operation: the worst delays since the operation was invoked. Real-time runs record these
- * operations continuously. Runs in virtual time have no delays.
+ * The completion value of the `machine-load` nemesis operation: the worst delays since the
+ * operation was invoked. Real-time runs record these operations continuously. Runs in virtual time
+ * have no delays.
  */
 export interface MachineLoadValue {
   /** The worst timer delay in milliseconds, for the `controller` and for each node's machine. */
   readonly timersLateMs: Readonly<Record<string, number>>;
-  /** The time that each node spent waiting for a CPU, in milliseconds. A node is omitted if the kernel does not report this. */
+  /**
+   * The time that each node spent waiting for a CPU, in milliseconds. A node is omitted if the
+   * kernel does not report this.
+   */
   readonly processorWaitMs: Readonly<Record<string, number>>;
   /** The latency of a small synced disk write on each node's machine, in milliseconds. */
   readonly diskWriteMs: Readonly<Record<string, number>>;
-  /** The percentage of time that processes were stalled on each resource (Linux PSI), or null if the kernel does not report it. */
+  /**
+   * The percentage of time that processes were stalled on each resource (Linux PSI), or null if the
+   * kernel does not report it.
+   */
   readonly pressurePercent: Readonly<Record<'cpu' | 'io' | 'memory', number>> | null;
 }
 
-/** The longest delays from an overloaded machine that the nodes and the controller can tolerate, in milliseconds. */
+/**
+ * The longest delays from an overloaded machine that the nodes and the controller can tolerate, in
+ * milliseconds.
+ */
 export interface DelayTolerance {
   readonly nodesMs: number;
   readonly controllerMs: number;
   /**
-   * The delay in milliseconds above which an overloaded machine is assumed to slow the run proportionally. For example, at twice this delay, half of
-   * the time counts as lost. Omitted if the nodes' timeouts are known, because the nodes then tolerate any delay up to `nodesMs`.
+   * The delay in milliseconds above which an overloaded machine is assumed to slow the run
+   * proportionally. For example, at twice this delay, half of the time counts as lost. Omitted if
+   * the nodes' timeouts are known, because the nodes then tolerate any delay up to `nodesMs`.
    */
   readonly slowThresholdMs?: number;
   /** Advice shown to users whose machine exceeded these limits, written as full sentences. */
@@ -37,14 +48,16 @@ interface OverloadInterval {
   readonly endNs: number;
   readonly load: Delays;
   /**
-   * The fraction of this interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeded the tolerance.
+   * The fraction of this interval, from 0 to 1, that counts as lost because the machine was
+   * overloaded. It is 1 if any delay exceeded the tolerance.
    */
   readonly lost: number;
 }
 
 /**
- * Tracks the time that a run lost because the machine was overloaded. Lost time excuses a lack of progress, but never a safety violation: a correct
- * system upholds its guarantees no matter how slow the machine is.
+ * Tracks the time that a run lost because the machine was overloaded. Lost time excuses a lack of
+ * progress, but never a safety violation: a correct system upholds its guarantees no matter how
+ * slow the machine is.
  */
 export class MachineLoad {
   readonly #tolerance: DelayTolerance;
@@ -65,7 +78,10 @@ export class MachineLoad {
     });
   }
 
-  /** Returns the time that the run lost in this interval, in nanoseconds, or 0 if nothing was measured. */
+  /**
+   * Returns the time that the run lost in this interval, in nanoseconds, or 0 if nothing was
+   * measured.
+   */
   stalledNs(fromNs = 0, untilNs = Number.POSITIVE_INFINITY): number {
     return this.#busy
       .filter(({ beginNs, endNs }) => beginNs < untilNs && fromNs < endNs)
@@ -75,7 +91,10 @@ export class MachineLoad {
       );
   }
 
-  /** Describes which resources were too slow, with measurements and advice. Returns null if none were, or if nothing was measured. */
+  /**
+   * Describes which resources were too slow, with measurements and advice. Returns null if none
+   * were, or if nothing was measured.
+   */
   describe(): string | null {
     if (this.#busy.length === 0) {
       return null;
@@ -98,7 +117,10 @@ export class MachineLoad {
 type DelaysByHost = Readonly<Record<string, number>>;
 
 const isDelaysByHost = isRecordOf(isNumber);
-/** Validates the timer, CPU and disk delays recorded in a history, which may come from an untrusted file. */
+/**
+ * Validates the timer, CPU and disk delays recorded in a history, which may come from an untrusted
+ * file.
+ */
 const isDelays = isRecordWith({
   timersLateMs: isDelaysByHost,
   processorWaitMs: isDelaysByHost,
@@ -106,8 +128,9 @@ const isDelays = isRecordWith({
 });
 
 /**
- * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeds
- * its tolerance. Otherwise, it is the share of the longest delay that lies above `slowThresholdMs`, or 0 if there is no such threshold.
+ * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the
+ * machine was overloaded. It is 1 if any delay exceeds its tolerance. Otherwise, it is the share of
+ * the longest delay that lies above `slowThresholdMs`, or 0 if there is no such threshold.
  */
 export function stalledFraction(load: Delays, tolerance: DelayTolerance): number {
   const { nodesMs, controllerMs, slowThresholdMs = Number.POSITIVE_INFINITY } = tolerance;
@@ -120,7 +143,10 @@ export function stalledFraction(load: Delays, tolerance: DelayTolerance): number
   return Math.max(0, 1 - slowThresholdMs / worstMs);
 }
 
-/** Describes the longest delay that exceeded its limit, and names the affected node. Returns an empty list if there is none. */
+/**
+ * Describes the longest delay that exceeded its limit, and names the affected node. Returns an
+ * empty list if there is none.
+ */
 function describeWorstDelay(
   template: string,
   loads: readonly DelaysByHost[],

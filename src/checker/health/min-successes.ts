@@ -1,7 +1,10 @@
 import type { Overview } from '../overview.ts';
 import type { CheckerResult } from '../verdict.ts';
 
-/** If this many operations of one kind fail and none succeed, the likely cause is a client bug rather than a fault. */
+/**
+ * If this many operations of one kind fail and none succeed, the likely cause is a client bug
+ * rather than a fault.
+ */
 export const minFailedAttempts = 20;
 
 /** The load requested for a run, and whether the machine was too busy to sustain it. */
@@ -13,17 +16,22 @@ export interface RequestedLoad {
 }
 
 /**
- * The number of successful operations a run needs for a valid verdict. With fewer, bugs go unnoticed. In an experiment with ten runs and a
- * planted stale-read bug, no run had caught it after 25 successes, four had after 50, and nine after 100.
+ * The number of successful operations a run needs for a valid verdict. With fewer, bugs go
+ * unnoticed. In an experiment with ten runs and a planted stale-read bug, no run had caught it
+ * after 25 successes, four had after 50, and nine after 100.
  */
 const minSuccesses = 50;
-/** A short run cannot reach the usual minimum of 50 successful operations. It needs only this many per second of run time. */
+/**
+ * A short run cannot reach the usual minimum of 50 successful operations. It needs only this many
+ * per second of run time.
+ */
 const minSuccessesPerSecond = 2;
 const minSuccessRatio = 0.05;
 
 /**
- * Downgrades a valid result of `checkProgress` to `unknown` if too few operations succeeded to trust it. A run normally needs 50 successes, and
- * always at least 5% of its attempts. A short or low-rate run needs fewer than 50. It is also enough if half of the attempts succeeded, unless the
+ * Downgrades a valid result of `checkProgress` to `unknown` if too few operations succeeded to
+ * trust it. A run normally needs 50 successes, and always at least 5% of its attempts. A short or
+ * low-rate run needs fewer than 50. It is also enough if half of the attempts succeeded, unless the
  * machine was too busy to generate the requested load.
  */
 export function requireMinSuccesses(
@@ -41,7 +49,10 @@ export function requireMinSuccesses(
   return { ...progress, valid: 'unknown', reason };
 }
 
-/** Downgrades a valid verdict to `unknown` if too few operations succeeded, or if a frequently attempted kind of operation never succeeded. */
+/**
+ * Downgrades a valid verdict to `unknown` if too few operations succeeded, or if a frequently
+ * attempted kind of operation never succeeded.
+ */
 export function requireMinSuccessesInHistory(sanityResult: CheckerResult, overview: Overview): CheckerResult {
   const { attempted, succeeded, declined, byFunction, startTime = 0, endTime } = overview;
   const answered = [...declined.values()].reduce((sum, count) => sum + count, succeeded);

@@ -9,7 +9,10 @@ import { affectedNodes, preserveQuorum } from './healthy-windows.ts';
 export interface RequestTimes {
   readonly began: number[];
   readonly ended: number[];
-  /** When those ended that a working system served: with success, or with a normal result such as a failed compare-and-set. */
+  /**
+   * When those ended that a working system served: with success, or with a normal result such as a
+   * failed compare-and-set.
+   */
   readonly served: number[];
   /** When those began that were not served, or only after a long wait. */
   readonly unserved: number[];
@@ -22,10 +25,16 @@ export const longWaitNs = minOutageNs / 2;
 const maxServedShare = 0.1;
 /** Service for longer than this separates two outages. */
 const maxReliefNs = 0.5e9;
-/** How long after its end a fault is still associated with what happens, such as an election that its healing causes. */
+/**
+ * How long after its end a fault is still associated with what happens, such as an election that
+ * its healing causes.
+ */
 const aftermathNs = 2e9;
 
-/** Returns the indices of the effective faults that were active at one of the times, or that had just ended while none was active. */
+/**
+ * Returns the indices of the effective faults that were active at one of the times, or that had
+ * just ended while none was active.
+ */
 export function faultsAt(faults: readonly FaultRecord[], timesNs: readonly number[]): number[] {
   const covers = (fault: FaultRecord, timeNs: number, afterNs: number): boolean =>
     mayHaveEffect(fault) && fault.startTime <= timeNs && timeNs <= endOf(fault) + afterNs;
@@ -46,7 +55,10 @@ export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly num
   return last && { when: 'before', faults: [faults.indexOf(last)] };
 }
 
-/** Says that no fault was active at a finding's marks, and names those that may have caused it nevertheless. */
+/**
+ * Says that no fault was active at a finding's marks, and names those that may have caused it
+ * nevertheless.
+ */
 export function describeNoFault(faults: readonly FaultRecord[], { nearby }: Finding): string {
   if (nearby === undefined) {
     return 'none at that time';
@@ -55,7 +67,10 @@ export function describeNoFault(faults: readonly FaultRecord[], { nearby }: Find
   return `none at that time; ${label}: ${nameFaults(faults, nearby.faults)}`;
 }
 
-/** Finds the periods of a second or more in which clients sent requests in vain and throughput was below a tenth of the usual. They decide no verdict. */
+/**
+ * Finds the periods of a second or more in which clients sent requests in vain and throughput was
+ * below a tenth of the usual. They decide no verdict.
+ */
 export function findOutages(requests: RequestTimes, faults: readonly FaultRecord[]): Outage[] {
   const served = Float64Array.from(requests.served).sort();
   const longGapNs = 1e9 / (maxServedShare * usualThroughput(served));
@@ -94,13 +109,17 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
     );
     const related = overlapping.length > 0 ? overlapping : faultsAt(faults, [fromNs]);
     const isStartup = fromNs < (served[0] ?? 0) && related.length === 0;
-    // Without a request sent in vain, the clients were only polling slowly or waiting for an old request.
+    // Without a request sent in vain, the clients were only polling slowly or waiting for an old
+    // request.
     const isIdle = !requests.unserved.some((beganNs) => fromNs <= beganNs && beganNs < toNs);
     return isIdle || isStartup ? [] : [{ ...period, faults: related }];
   });
 }
 
-/** Adds to each fault the longest pause that clients saw during it. If the pause is too short for an outage, it is the time of a failover. */
+/**
+ * Adds to each fault the longest pause that clients saw during it. If the pause is too short for an
+ * outage, it is the time of a failover.
+ */
 export function withPauses(faults: readonly FaultRecord[], requests: RequestTimes): FaultRecord[] {
   const served = Float64Array.from(requests.served).sort();
   return faults.map((fault) => {
@@ -116,7 +135,10 @@ export function withPauses(faults: readonly FaultRecord[], requests: RequestTime
   });
 }
 
-/** The operations served per second while the system works: the upper quartile of the seconds in which any were. */
+/**
+ * The operations served per second while the system works: the upper quartile of the seconds in
+ * which any were.
+ */
 function usualThroughput(served: Float64Array): number {
   const counts = new Map<number, number>();
   for (const time of served) {
@@ -126,7 +148,10 @@ function usualThroughput(served: Float64Array): number {
   return quantile(Float64Array.from(counts.values()).sort(), 0.75) ?? 1 / maxServedShare;
 }
 
-/** Splits the run wherever no request was pending for longer than `idleNs`, because a pause of the clients is no outage. */
+/**
+ * Splits the run wherever no request was pending for longer than `idleNs`, because a pause of the
+ * clients is no outage.
+ */
 function busyPeriods({ began, ended }: RequestTimes, idleNs: number): [beginNs: number, endNs: number][] {
   const ends = Float64Array.from(ended).sort();
   const periods: [number, number][] = [];
@@ -151,7 +176,10 @@ export function describeOutage({ fromNs, toNs, served }: Outage): string {
   return `${subject} ${formatDuration(toNs - fromNs)}, from ${formatElapsed(fromNs)} to ${formatElapsed(toNs)}`;
 }
 
-/** Says what clients saw of the fault at `index`: its outages, the other faults that had a part in them, and the time to recover. */
+/**
+ * Says what clients saw of the fault at `index`: its outages, the other faults that had a part in
+ * them, and the time to recover.
+ */
 export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'outages'>, index: number): string {
   const fault = faults[index]!;
   const own = outages.filter((outage) => outage.faults.includes(index));
@@ -181,8 +209,8 @@ function describeRecovery({ startTime, stopTime }: FaultRecord, { toNs, hasEnded
 }
 
 /**
- * Says whether a majority of the nodes stayed healthy throughout the fault at `index`, given the faults that overlapped it: `yes`, `no`, or for
- * example `no, together with F2 (kill)`.
+ * Says whether a majority of the nodes stayed healthy throughout the fault at `index`, given the
+ * faults that overlapped it: `yes`, `no`, or for example `no, together with F2 (kill)`.
  */
 export function describeQuorum(faults: readonly FaultRecord[], index: number): string {
   const fault = faults[index]!;

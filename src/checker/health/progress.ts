@@ -9,24 +9,33 @@ import { minFailedAttempts } from './min-successes.ts';
 import { isUnsent } from './unsent.ts';
 
 /**
- * The default time, in milliseconds, that a cluster with a healthy majority may go without a successful operation. This is five times the Raft
- * library's maximum election timeout (600 ms), which allows for several failed elections in a row.
+ * The default time, in milliseconds, that a cluster with a healthy majority may go without a
+ * successful operation. This is five times the Raft library's maximum election timeout (600 ms),
+ * which allows for several failed elections in a row.
  */
 export const defaultMaxOutageMs = 3000;
 
-/** The minimum number of unsuccessful operations for an outage to count as an anomaly. A smaller number could have failed for unrelated reasons. */
+/**
+ * The minimum number of unsuccessful operations for an outage to count as an anomaly. A smaller
+ * number could have failed for unrelated reasons.
+ */
 const minFailuresPerOutage = 3;
 
-/** Error codes that a healthy system uses to refuse an operation, because it found a different value or another client holds the lock. */
+/**
+ * Error codes that a healthy system uses to refuse an operation, because it found a different value
+ * or another client holds the lock.
+ */
 const declinedCodes: readonly string[] = ['cas-mismatch', 'held', 'declined'];
 
 /**
- * Checks that the cluster makes progress whenever a majority of nodes are healthy. Reports `no-progress` if one kind of operation goes unanswered for
- * longer than `maxOutageMs`. Throughout that time, the set of active faults must have been unchanged, a majority must have been
- * healthy, and clients must have been sending requests to that majority.
+ * Checks that the cluster makes progress whenever a majority of nodes are healthy. Reports
+ * `no-progress` if one kind of operation goes unanswered for longer than `maxOutageMs`. Throughout
+ * that time, the set of active faults must have been unchanged, a majority must have been healthy,
+ * and clients must have been sending requests to that majority.
  *
- * Time lost to an overloaded machine is not counted, and neither are operations that were never sent. If an outage exceeds the limit only when
- * they are counted, the verdict is `unknown`. After a majority was killed, its nodes may take `startMs` to start before the limit applies.
+ * Time lost to an overloaded machine is not counted, and neither are operations that were never
+ * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. After
+ * a majority was killed, its nodes may take `startMs` to start before the limit applies.
  */
 export function checkProgress(
   history: readonly Operation[],
@@ -64,8 +73,9 @@ export function checkProgress(
       `no progress in ${findings.total} of ${pluralize(windows.length, 'window')} with a healthy majority`,
     );
   }
-  // Look for outages again, first counting the time lost to machine overload, and then also the operations that were never sent. An outage that
-  // appears only now may be the fault of the harness or its machine, so the verdict is unknown rather than false.
+  // Look for outages again, first counting the time lost to machine overload, and then also the
+  // operations that were never sent. An outage that appears only now may be the fault of the
+  // harness or its machine, so the verdict is unknown rather than false.
   for (const [requests, caveat] of [
     [attempts, 'an overloaded host may be the cause'],
     [all, 'some operations were never sent, since no client was connected'],
@@ -83,7 +93,8 @@ export function checkProgress(
   if (neverSucceeded !== null) {
     return result('unknown', neverSucceeded);
   }
-  // A failed compare-and-set shows progress too, but is not among the operations that other figures count as successes.
+  // A failed compare-and-set shows progress too, but is not among the operations that other figures
+  // count as successes.
   const verb = attempts.some(({ outcome }) => outcome === 'refused') ? 'got a result' : 'succeeded';
   const formatWindows = (times: number) => `${pluralize(times, 'window')} in which faults left a majority healthy`;
   if (underFault.length > 0 && servedUnderFault.length === 0) {
@@ -95,8 +106,8 @@ export function checkProgress(
       `${pluralize(servedUnderFault.length, 'operation')} ${verb} in ${formatWindows(underFault.length)}`,
     );
   }
-  // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter periods, which can still show that clients were served
-  // during a fault.
+  // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter
+  // periods, which can still show that clients were served during a fault.
   const served = healthyWindows(history, 0)
     .map((window) => countServed(window, attempts))
     .filter((count) => count > 0);
@@ -108,7 +119,10 @@ export function checkProgress(
   return result(true, `${pluralize(total, 'operation')} ${verb} in ${formatWindows(served.length)}`);
 }
 
-/** Describes a kind of operation that never succeeded during the run. Returns null if there is none. Kinds with only a few attempts are ignored. */
+/**
+ * Describes a kind of operation that never succeeded during the run. Returns null if there is none.
+ * Kinds with only a few attempts are ignored.
+ */
 function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
   for (const f of new Set(attempts.map(({ invocation }) => invocation.f))) {
     const ofKind = attempts.filter(({ invocation }) => invocation.f === f);
@@ -123,8 +137,8 @@ function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
 }
 
 /**
- * Counts the operations that healthy nodes answered during a window in which other nodes were faulted. Returns 0 if any kind of operation went
- * entirely unanswered.
+ * Counts the operations that healthy nodes answered during a window in which other nodes were
+ * faulted. Returns 0 if any kind of operation went entirely unanswered.
  */
 function countServed(window: HealthyWindow, attempts: readonly Attempt[]): number {
   if (window.hit.size === 0) {
@@ -140,7 +154,8 @@ function countServed(window: HealthyWindow, attempts: readonly Attempt[]): numbe
 }
 
 /**
- * A client operation that counts as evidence for or against progress. Operations that a node can serve without contacting other nodes do not count.
+ * A client operation that counts as evidence for or against progress. Operations that a node can
+ * serve without contacting other nodes do not count.
  */
 interface Attempt {
   readonly invocation: Operation;
@@ -148,12 +163,16 @@ interface Attempt {
   /** The completion time, or Infinity if the operation never completed. */
   readonly endNs: number;
   /**
-   * `refused` means that the system is working but declined the request, for example because another client holds the lock. `denied` means that the
-   * operation failed in some other way or has an unknown outcome. `unsent` means that nothing was sent to the system.
+   * `refused` means that the system is working but declined the request, for example because
+   * another client holds the lock. `denied` means that the operation failed in some other way or
+   * has an unknown outcome. `unsent` means that nothing was sent to the system.
    */
   readonly outcome: 'succeeded' | 'refused' | 'denied' | 'unsent';
   readonly error: Operation['error'];
-  /** The last node asked, if the outcome is unknown. An operation that hung because a `NotLeader` took it to a faulted node proves no outage. */
+  /**
+   * The last node asked, if the outcome is unknown. An operation that hung because a `NotLeader`
+   * took it to a faulted node proves no outage.
+   */
   readonly hungAt: string | undefined;
 }
 
@@ -166,8 +185,9 @@ function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): 
 }
 
 /**
- * Removes lock acquires that got no response while the lock was held. Waiting is correct in that case and is not a lack of progress. After an acquire
- * or release with an unknown outcome, the lock is assumed to be held for another `maxOutageNs`.
+ * Removes lock acquires that got no response while the lock was held. Waiting is correct in that
+ * case and is not a lack of progress. After an acquire or release with an unknown outcome, the lock
+ * is assumed to be held for another `maxOutageNs`.
  */
 function withoutLockWaits(attempts: readonly Attempt[], maxOutageNs: number): Attempt[] {
   const holders = new Map<Operation['key'], { readonly owner: unknown; readonly untilNs: number }>();
@@ -200,7 +220,10 @@ function toAttempt({ invocation, completion }: Pair): Attempt {
   return { invocation, beginNs, endNs, outcome, error: completion?.error, hungAt };
 }
 
-/** Classifies a completed operation for the progress check: it succeeded, was never sent, was declined by a working system, or failed otherwise. */
+/**
+ * Classifies a completed operation for the progress check: it succeeded, was never sent, was
+ * declined by a working system, or failed otherwise.
+ */
 export function attemptOutcome(completion: Pick<Operation, 'f' | 'type' | 'error'>): Attempt['outcome'] {
   const { f, type, error } = completion;
   if (type === 'ok') {
@@ -229,8 +252,8 @@ interface Outage {
 }
 
 /**
- * Returns the longest period in a window during which one kind of operation went unanswered. Returns null if no such period exceeded `maxOutageNs`, or
- * if too few operations were attempted.
+ * Returns the longest period in a window during which one kind of operation went unanswered.
+ * Returns null if no such period exceeded `maxOutageNs`, or if too few operations were attempted.
  */
 function longestOutage(
   window: HealthyWindow,
@@ -262,8 +285,8 @@ function longestOutage(
 type Gap = Pick<Outage, 'beginNs' | 'endNs'>;
 
 /**
- * Returns the gaps between consecutive responses in a window. The first gap starts at the beginning of the window, and the last gap extends to its
- * end.
+ * Returns the gaps between consecutive responses in a window. The first gap starts at the beginning
+ * of the window, and the last gap extends to its end.
  */
 function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[]): Gap[] {
   const responseTimes = attempts
@@ -275,11 +298,12 @@ function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[
 }
 
 /**
- * Whether an operation is evidence of an outage. `gap` is a period in which no operation of this kind was answered, and the operation must have been
- * invoked during it. One of the following must also hold:
+ * Whether an operation is evidence of an outage. `gap` is a period in which no operation of this
+ * kind was answered, and the operation must have been invoked during it. One of the following must
+ * also hold:
  * - The operation failed within the gap, at least `maxOutageNs` after the gap began.
- * - The gap lasted at least `maxOutageNs`, and when it ended, the operation had been waiting for longer than one election timeout (a fifth of
- *   `maxOutageNs`).
+ * - The gap lasted at least `maxOutageNs`, and when it ended, the operation had been waiting for
+ *   longer than one election timeout (a fifth of `maxOutageNs`).
  */
 function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Gap, maxOutageNs: number): boolean {
   if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + maxOutageNs) {
@@ -303,7 +327,10 @@ function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: Healt
   };
 }
 
-/** Quotes the last change in each node's status before `endNs`. Returns an empty string for a system without terms. */
+/**
+ * Quotes the last change in each node's status before `endNs`. Returns an empty string for a system
+ * without terms.
+ */
 function describeLastReports(history: readonly Operation[], endNs: number): string {
   const reports = nemesisEvents(history, 'node-role').flatMap(({ time = 0, value }) =>
     time > endNs ? [] : [{ ...(value as NodeRole), time }],

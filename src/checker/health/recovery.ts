@@ -6,22 +6,40 @@ import { finalRestartIndex, unreadOpName } from './final-restart.ts';
 import type { MachineLoad } from './machine.ts';
 import { isUnsent } from './unsent.ts';
 
-/** The completion value of the `recovery` nemesis operation: how long each node took to respond after all faults were healed, in milliseconds. */
+/**
+ * The completion value of the `recovery` nemesis operation: how long each node took to respond
+ * after all faults were healed, in milliseconds.
+ */
 export interface RecoveryValue {
   readonly timeoutMs: number;
   readonly recovered: boolean;
   readonly answeredAfterMs: Readonly<Record<string, number | null>>;
   /** The nodes that did not respond, keyed by name. Absent if all nodes responded. */
   readonly silent?: Readonly<Record<string, UnresponsiveNode>>;
-  /** The nodes that were still crashing and being restarted after the recovery timeout. Absent if there are none. */
+  /**
+   * The nodes that were still crashing and being restarted after the recovery timeout. Absent if
+   * there are none.
+   */
   readonly crashLooping?: readonly string[];
-  /** The nodes that responded, but declined every operation until the timeout, for example with "sold out". Absent if there are none. */
+  /**
+   * The nodes that responded, but declined every operation until the timeout, for example with
+   * "sold out". Absent if there are none.
+   */
   readonly declining?: readonly string[];
-  /** The nodes that responded only with `NotLeader`, and report no commit index to show that they have caught up. Absent if there are none. */
+  /**
+   * The nodes that responded only with `NotLeader`, and report no commit index to show that they
+   * have caught up. Absent if there are none.
+   */
   readonly redirecting?: readonly string[];
-  /** The state that each node reported when the wait ended, or null for a node that did not respond. Absent if all nodes recovered. */
+  /**
+   * The state that each node reported when the wait ended, or null for a node that did not respond.
+   * Absent if all nodes recovered.
+   */
   readonly states?: Readonly<Record<string, ReportedState | null>>;
-  /** The time until all nodes were voters, in milliseconds. Null if they never all became voters, and absent if this was not checked. */
+  /**
+   * The time until all nodes were voters, in milliseconds. Null if they never all became voters,
+   * and absent if this was not checked.
+   */
   readonly membersAfterMs?: number | null;
 }
 
@@ -40,14 +58,18 @@ export interface UnresponsiveNode {
   readonly error: string;
   /** The last lines that the node printed. */
   readonly output: string;
-  /** Present if the node exited and will not be restarted, in which case the run stopped waiting for it to recover. */
+  /**
+   * Present if the node exited and will not be restarted, in which case the run stopped waiting for
+   * it to recover.
+   */
   readonly exited?: true;
 }
 
 /**
- * Checks that every node responds in time and is a member again once the faults are healed. A system that does not recover is invalid, no matter how
- * consistent it is. Time during which the machine was overloaded does not count. If that leaves too little time for recovery, the verdict is
- * `unknown`.
+ * Checks that every node responds in time and is a member again once the faults are healed. A
+ * system that does not recover is invalid, no matter how consistent it is. Time during which the
+ * machine was overloaded does not count. If that leaves too little time for recovery, the verdict
+ * is `unknown`.
  */
 export function checkRecovery(history: readonly Operation[], machine?: MachineLoad): CheckerResult {
   const operation = history.findLast((candidate) => candidate.f === 'recovery' && candidate.type === 'info');
@@ -74,7 +96,8 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     return { valid: false, reason: sentence, anomalies: [anomaly], stats };
   }
   if (silent.length === 0 && membersAfterMs !== null) {
-    // A node that declines every operation may be right to do so (as with "sold out"), or may be stuck. The history cannot tell which.
+    // A node that declines every operation may be right to do so (as with "sold out"), or may be
+    // stuck. The history cannot tell which.
     if (declining.length > 0) {
       const reason = `${formatList(declining.toSorted())} declined every operation after the faults, so it is not known whether writes work again`;
       return { valid: 'unknown', reason, anomalies: [], stats };
@@ -90,8 +113,8 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     }
     return { ...before, reason: `${before.reason}; after a final restart of all nodes, ${within} their start` };
   }
-  // Healing can fail because of the system under test, for example if it refuses to readmit a member. In that case, the message must not claim that
-  // all faults were healed.
+  // Healing can fail because of the system under test, for example if it refuses to readmit a
+  // member. In that case, the message must not claim that all faults were healed.
   const isHealed = extractFaults(history).every(({ endTime }) => endTime !== undefined);
   const healing = isHealed ? 'all faults were healed' : 'the last attempt to heal the faults';
   const since = restart < 0 ? healing : 'all nodes were restarted';
@@ -124,12 +147,15 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   return { valid: false, reason: sentence, anomalies: [anomaly], stats };
 }
 
-/** Advice for a client that throws `Refused` without an error code, which leaves it unclear whether the system was down or declined normally. */
+/**
+ * Advice for a client that throws `Refused` without an error code, which leaves it unclear whether
+ * the system was down or declined normally.
+ */
 const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
 
 /**
- * Returns the longest time that any node took to respond, in milliseconds. Nodes that never responded are ignored. Returns null if no node responded
- * or recovery was not checked.
+ * Returns the longest time that any node took to respond, in milliseconds. Nodes that never
+ * responded are ignored. Returns null if no node responded or recovery was not checked.
  */
 export function recoveredAfterMs({ recovery }: Results['checkers']): number | null {
   const { answeredAfterMs } = recovery?.stats ?? {};
@@ -137,7 +163,10 @@ export function recoveredAfterMs({ recovery }: Results['checkers']): number | nu
   return times.length === 0 ? null : Math.max(...times);
 }
 
-/** Whether the nodes had enough time to recover. Time during which the machine was overloaded does not count. */
+/**
+ * Whether the nodes had enough time to recover. Time during which the machine was overloaded does
+ * not count.
+ */
 function hadEnoughTime(
   history: readonly Operation[],
   { time: untilNs = 0 }: Operation,
@@ -146,14 +175,15 @@ function hadEnoughTime(
 ): boolean {
   const fromNs = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.time ?? 0;
   const stalledNs = machine?.stalledNs(fromNs, untilNs) ?? 0;
-  // The run extends its wait to make up for time lost to machine overload. Some overload is only measured after the wait ends, so the extension may
-  // fall short. Getting 90% of the timeout therefore counts as enough.
+  // The run extends its wait to make up for time lost to machine overload. Some overload is only
+  // measured after the wait ends, so the extension may fall short. Getting 90% of the timeout
+  // therefore counts as enough.
   return stalledNs === 0 || untilNs - fromNs - stalledNs >= 0.9 * timeoutMs * 1e6;
 }
 
 /**
- * Whether the harness is to blame for these nodes' silence. This is the case if, for each node, most of the operations meant for it during recovery
- * were never sent.
+ * Whether the harness is to blame for these nodes' silence. This is the case if, for each node,
+ * most of the operations meant for it during recovery were never sent.
  */
 function wereMostlyUnsent(history: readonly Operation[], silent: readonly string[]): boolean {
   const startIndex = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.index ?? 0;
@@ -178,8 +208,8 @@ function describeFailure(silent: readonly string[], restored: boolean): string {
 }
 
 /**
- * Returns the nodes' last error if there are several nodes and they all report the same one, and null otherwise. A shared error suggests that the
- * whole cluster is refusing requests.
+ * Returns the nodes' last error if there are several nodes and they all report the same one, and
+ * null otherwise. A shared error suggests that the whole cluster is refusing requests.
  */
 function sharedError([first, ...others]: readonly UnresponsiveNode[]): string | null {
   if (first === undefined || others.length === 0) {
@@ -196,8 +226,8 @@ function findLeader(states: States): (ReportedState & { readonly id: string }) |
 }
 
 /**
- * Describes an unfinished membership change: `the leader n3 had not finished a membership change, with n1 (incoming) and n2 (outgoing)`. Returns null if
- * there was none.
+ * Describes an unfinished membership change: `the leader n3 had not finished a membership change,
+ * with n1 (incoming) and n2 (outgoing)`. Returns null if there was none.
  */
 function describeMembershipChange(states: States): string | null {
   const { id, members = [] } = findLeader(states) ?? {};
@@ -210,8 +240,9 @@ function describeMembershipChange(states: States): string | null {
 }
 
 /**
- * Describes how far the unresponsive nodes lagged behind:
- * `the log of n3 ended at entry 14, and entry 105 was committed; the leader n1 had matchIndex 14 for it`. Returns null if none of them lagged.
+ * Describes how far the unresponsive nodes lagged behind: `the log of n3 ended at entry 14, and
+ * entry 105 was committed; the leader n1 had matchIndex 14 for it`. Returns null if none of them
+ * lagged.
  */
 function describeLag(silent: readonly string[], states: States): string | null {
   const leader = findLeader(states);
@@ -242,8 +273,8 @@ function describeLastErrors(unresponsive: Readonly<Record<string, UnresponsiveNo
 }
 
 /**
- * Describes the final states: `At the end n1 led term 3, with 20 entries, 18 committed, in a cluster of n1, n2 and n3;
- * n2 did not respond.`
+ * Describes the final states: `At the end n1 led term 3, with 20 entries, 18 committed, in a
+ * cluster of n1, n2 and n3; n2 did not respond.`
  */
 function describeStates(states: States): readonly string[] {
   const parts = Object.entries(states).map(([node, state]) => {

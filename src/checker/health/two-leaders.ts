@@ -16,8 +16,9 @@ interface Claim {
 const pollingDelayNs = (rolePollMs + roleTimeoutMs) * 1e6;
 
 /**
- * Warns if two nodes said at the same time that they were the leader. Different terms are not reported, because a deposed leader learns of its
- * successor only later. This is no anomaly, since what a leader may do is up to the system.
+ * Warns if two nodes said at the same time that they were the leader. Different terms are not
+ * reported, because a deposed leader learns of its successor only later. This is no anomaly, since
+ * what a leader may do is up to the system.
  */
 export function twoLeaderWarnings(history: readonly Operation[]): string[] {
   const claims = findClaims(history);

@@ -39,20 +39,25 @@ export const bankVocabulary: Vocabulary = {
 };
 
 /**
- * Checks a bank workload, in which `transfer` takes `{"from","to","amount"}` and `read` returns all balances. If a read returns a list, the accounts
- * are numbered from 0, as in Jepsen's original bank tests. The anomalies are:
+ * Checks a bank workload, in which `transfer` takes `{"from","to","amount"}` and `read` returns all
+ * balances. If a read returns a list, the accounts are numbered from 0, as in Jepsen's original
+ * bank tests. The anomalies are:
  *
- * - `wrong-total`: a read's balances do not add up to the expected total, so it observed a partial transfer.
+ * - `wrong-total`: a read's balances do not add up to the expected total, so it observed a partial
+ *   transfer.
  * - `unexpected-account`: a read shows an unknown account.
  * - `nil-balance`: a read shows an account without a balance.
  * - `negative-balance`: a read shows a negative balance, and these are not allowed.
- * - `wrong-balance`: on every node, the balances of the last final read differ from the first read plus all later transfers. This catches the loss
- *   of an entire transfer, which leaves the total unchanged.
+ * - `wrong-balance`: on every node, the balances of the last final read differ from the first read
+ *   plus all later transfers. This catches the loss of an entire transfer, which leaves the total
+ *   unchanged.
  * - `not-converged`: this is so on some nodes only, or the nodes keep different balances.
- * - `stale`: the bank must be `linearizable`, and an earlier read does not reflect the transfers that were acknowledged before it began.
+ * - `stale`: the bank must be `linearizable`, and an earlier read does not reflect the transfers
+ *   that were acknowledged before it began.
  *
- * A transfer with an unknown outcome may or may not be included in the final balances. For up to 24 such transfers, every combination is tried.
- * Beyond that, each balance only has to lie within its possible range.
+ * A transfer with an unknown outcome may or may not be included in the final balances. For up to 24
+ * such transfers, every combination is tried. Beyond that, each balance only has to lie within its
+ * possible range.
  */
 export function checkBank(history: readonly Operation[], options: BankOptions = {}): CheckerResult {
   const calls = validatedCalls(history, bankVocabulary);
@@ -145,7 +150,10 @@ function parseBalances(read: Success): Balances {
   return { read, balances, total };
 }
 
-/** Checks the balances returned by one read. Reports at most one anomaly, because any others would be consequences of the first. */
+/**
+ * Checks the balances returned by one read. Reports at most one anomaly, because any others would
+ * be consequences of the first.
+ */
 function checkBalances({ read, balances, total }: Balances, expected: Expected, findings: AnomalyCollector): void {
   const { index } = read.completion;
   const unknownAccounts = [...balances.keys()].filter((account) => !expected.accounts.has(account));
@@ -175,9 +183,15 @@ function checkBalances({ read, balances, total }: Balances, expected: Expected, 
 }
 
 interface Transfers {
-  /** The balances from the first read, updated with every later transfer that definitely took effect. */
+  /**
+   * The balances from the first read, updated with every later transfer that definitely took
+   * effect.
+   */
   readonly balances: ReadonlyMap<string, Numeric>;
-  /** The transfers that may or may not need to be added to these balances. Each is a list of balance changes. */
+  /**
+   * The transfers that may or may not need to be added to these balances. Each is a list of balance
+   * changes.
+   */
   readonly possible: readonly Changes[];
 }
 
@@ -203,7 +217,10 @@ function stateOf(read: Success): string {
   return JSON.stringify(entries.map((entry) => entry.join(': ')).sort());
 }
 
-/** Returns an anomaly for each read whose balances the transfers cannot explain. Reads in `finals` are checked exactly, others only against bounds. */
+/**
+ * Returns an anomaly for each read whose balances the transfers cannot explain. Reads in `finals`
+ * are checked exactly, others only against bounds.
+ */
 function wrongBalances(
   reads: readonly Success[],
   calls: readonly Pair[],
@@ -212,7 +229,8 @@ function wrongBalances(
 ) {
   const anomalies = new Map<Success, Anomaly>();
   const balances = new Map([...first.balances].map(([account, balance]) => [account, balance ?? 0]));
-  // The first read may already reflect a transfer that began before it ended, so such a transfer counts as unacknowledged.
+  // The first read may already reflect a transfer that began before it ended, so such a transfer
+  // counts as unacknowledged.
   const updates = calls
     .filter((call) => operationOutcome(call) !== 'fail')
     .map((call) => (call.invocation.index > first.read.completion.index ? call : { ...call, completion: null }));
@@ -245,12 +263,15 @@ function wrongBalances(
 }
 
 /**
- * The maximum number of uncertain transfers for which every combination is checked against a read. The search splits them into two halves, so 24
- * transfers need only 2 × 2^12 sums.
+ * The maximum number of uncertain transfers for which every combination is checked against a read.
+ * The search splits them into two halves, so 24 transfers need only 2 × 2^12 sums.
  */
 const maxUncertainTransfers = 24;
 
-/** Returns the accounts whose balances are out of bounds. An account that a read omits has the balance 0. */
+/**
+ * Returns the accounts whose balances are out of bounds. An account that a read omits has the
+ * balance 0.
+ */
 function outOfBounds(read: Balances['balances'], transfers: Transfers): readonly string[] {
   return [...new Set([...read.keys(), ...transfers.balances.keys()])].filter((account) => {
     const { lower, upper } = boundsOf(account, transfers);
@@ -259,7 +280,9 @@ function outOfBounds(read: Balances['balances'], transfers: Transfers): readonly
   });
 }
 
-/** Returns the accounts whose balances cannot be explained by any subset of the uncertain transfers. */
+/**
+ * Returns the accounts whose balances cannot be explained by any subset of the uncertain transfers.
+ */
 function unexplainedAccounts(read: Balances['balances'], transfers: Transfers): readonly string[] {
   const outOfRange = outOfBounds(read, transfers);
   const { possible, balances } = transfers;
@@ -267,8 +290,9 @@ function unexplainedAccounts(read: Balances['balances'], transfers: Transfers): 
     return outOfRange;
   }
   const accounts = [...new Set([...read.keys(), ...possible.flat().map(([account]) => account)])];
-  // Meet in the middle. Apply every subset of the first half of the transfers to the known balances, and undo every subset of the second half from
-  // the read's balances. The read is explained if the two sets of results overlap.
+  // Meet in the middle. Apply every subset of the first half of the transfers to the known
+  // balances, and undo every subset of the second half from the read's balances. The read is
+  // explained if the two sets of results overlap.
   const half = Math.ceil(possible.length / 2);
   const firstHalfSums = new Set(subsetSums(accounts, balances, possible.slice(0, half)));
   const others = possible.slice(half).map((changes) => changes.map(([account, change]) => [account, -change] as const));

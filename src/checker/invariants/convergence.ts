@@ -6,11 +6,17 @@ import { finalRestartIndex } from '../health/final-restart.ts';
 import { type Anomaly, type AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
 import { isMarkedFinal, isOk, recoveryIndex, type Success } from './values.ts';
 
-/** The nemesis operation that spans a run's repeated final reads. Its completion value is a `ConvergenceOutcome`. */
+/**
+ * The nemesis operation that spans a run's repeated final reads. Its completion value is a
+ * `ConvergenceOutcome`.
+ */
 export const convergenceOpName = 'convergence';
 export type ConvergenceOutcome = 'converged' | 'timeout' | 'interrupted' | 'unresponsive' | 'progressing';
 
-/** The ways in which the wait for replicas to converge can end too early to prove data loss, each with its explanation. */
+/**
+ * The ways in which the wait for replicas to converge can end too early to prove data loss, each
+ * with its explanation.
+ */
 const inconclusive: Readonly<Record<string, string>> = {
   interrupted: 'the run was stopped before the convergence timeout',
   unresponsive: 'a node did not respond to the final reads',
@@ -18,28 +24,44 @@ const inconclusive: Readonly<Record<string, string>> = {
 };
 
 export interface ConvergenceOptions {
-  /** Whether every read must reflect all writes that were acknowledged, or seen by another read, before it began. */
+  /**
+   * Whether every read must reflect all writes that were acknowledged, or seen by another read,
+   * before it began.
+   */
   readonly linearizable?: boolean;
-  /** Whether the system is only eventually consistent, so that only the reads at the end of the test can prove data loss. */
+  /**
+   * Whether the system is only eventually consistent, so that only the reads at the end of the test
+   * can prove data loss.
+   */
   readonly eventual?: boolean;
 }
 
 /**
- * The final reads of one object: those marked as final, and those that began after a run's recovery. A node has converged if its last final read is
- * complete, so the order in which the nodes were read does not matter. Reads that name no node are grouped by process.
+ * The final reads of one object: those marked as final, and those that began after a run's
+ * recovery. A node has converged if its last final read is complete, so the order in which the
+ * nodes were read does not matter. Reads that name no node are grouped by process.
  */
 export class Convergence {
   /** The successful final reads in invocation order, and the last one of each node. */
   readonly reads: readonly Success[];
   readonly last: readonly Success[];
-  /** Whether the nodes' last reads must be equal. True only if the run waited for convergence; otherwise a pending update may land between them. */
+  /**
+   * Whether the nodes' last reads must be equal. True only if the run waited for convergence;
+   * otherwise a pending update may land between them.
+   */
   readonly mustAgree: boolean;
-  /** How far the nodes are from convergence, such as the number of elements that they lack. A run repeats its final reads until this is 0. */
+  /**
+   * How far the nodes are from convergence, such as the number of elements that they lack. A run
+   * repeats its final reads until this is 0.
+   */
   missing = 0;
   readonly #byNode = new Map<string, Success[]>();
   readonly #unreadNodes: readonly string[];
   readonly #startNs: number;
-  /** The reason why data missing from the final reads may be late rather than lost, or undefined if there is no such reason. */
+  /**
+   * The reason why data missing from the final reads may be late rather than lost, or undefined if
+   * there is no such reason.
+   */
   readonly #inconclusiveReason: string | undefined;
   readonly #isLinearizable: boolean;
   readonly #findings: AnomalyCollector;
@@ -75,7 +97,10 @@ export class Convergence {
     this.#findings = findings;
   }
 
-  /** Reports missing data as an anomaly. If the replicas had too little time to converge, the verdict becomes `unknown` instead. */
+  /**
+   * Reports missing data as an anomaly. If the replicas had too little time to converge, the
+   * verdict becomes `unknown` instead.
+   */
   report(kind: string, mark: number | undefined, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
     this.missing += missing;
     const isProven = this.#inconclusiveReason === undefined || (this.#isLinearizable && kind !== 'not-converged');
@@ -86,7 +111,10 @@ export class Convergence {
     }
   }
 
-  /** Reports a `not-converged` anomaly for the node that served a final read. `problem` describes what is wrong with the read. */
+  /**
+   * Reports a `not-converged` anomaly for the node that served a final read. `problem` describes
+   * what is wrong with the read.
+   */
   reportNode(read: Success, problem: Omit<Anomaly, 'kind'>): void {
     const node = nodeOf(read);
     const { time = 0 } = read.invocation;
@@ -96,7 +124,10 @@ export class Convergence {
     this.report(anomaly.kind, read.completion.index, () => anomaly, Number(problem.details?.['missing']) || 1);
   }
 
-  /** Checks each node's last read of a single value, such as a counter. If only some nodes return a wrong value, they are `not-converged`. */
+  /**
+   * Checks each node's last read of a single value, such as a counter. If only some nodes return a
+   * wrong value, they are `not-converged`.
+   */
   checkStates(problemOf: (read: Success) => Anomaly | undefined, stateOf: (read: Success) => string): void {
     const problems = this.last.map((read) => problemOf(read));
     const correct = this.last[problems.indexOf(undefined)];
@@ -115,7 +146,10 @@ export class Convergence {
     }
   }
 
-  /** Builds the checker's result. Its statistics include how long the replicas took to converge or, if they did not, how much data is missing. */
+  /**
+   * Builds the checker's result. Its statistics include how long the replicas took to converge or,
+   * if they did not, how much data is missing.
+   */
   verdict(
     stats: object,
     isComplete: (read: Success) => boolean,

@@ -31,12 +31,15 @@ export interface CounterOptions extends Pick<ConvergenceOptions, 'eventual'> {
 }
 
 /**
- * Checks a counter workload with `read` and `add` operations. Amounts may be negative. A read must include every addition acknowledged before it
- * began. It may include any other addition that was invoked before it ended and did not fail. A read outside the resulting range is `out-of-bounds`.
- * A read within the range that no choice of those additions adds up to is `impossible-sum`. The verdict is `unknown` if no operation succeeded.
+ * Checks a counter workload with `read` and `add` operations. Amounts may be negative. A read must
+ * include every addition acknowledged before it began. It may include any other addition that was
+ * invoked before it ended and did not fail. A read outside the resulting range is `out-of-bounds`.
+ * A read within the range that no choice of those additions adds up to is `impossible-sum`. The
+ * verdict is `unknown` if no operation succeeded.
  *
- * The counter is eventually consistent if `eventual` is set, or if any reads are marked as final, as in Maelstrom. In that case, only the last final
- * read of each node must include all acknowledged additions, and the verdict is `unknown` if no final read succeeded.
+ * The counter is eventually consistent if `eventual` is set, or if any reads are marked as final,
+ * as in Maelstrom. In that case, only the last final read of each node must include all
+ * acknowledged additions, and the verdict is `unknown` if no final read succeeded.
  */
 export function checkCounter(history: readonly Operation[], { initial, eventual }: CounterOptions = {}): CheckerResult {
   const calls = validatedCalls(history, counterVocabulary);
@@ -115,10 +118,16 @@ function countOf({ completion }: Success): Numeric {
   return found;
 }
 
-/** The maximum number of possible sums that are enumerated for a read. Beyond it, the read only has to lie within its bounds. */
+/**
+ * The maximum number of possible sums that are enumerated for a read. Beyond it, the read only has
+ * to lie within its bounds.
+ */
 const maxSums = { finalRead: 65_536, otherRead: 32 };
 
-/** Returns an anomaly for each read whose value is not the sum of the acknowledged additions and some of the others. */
+/**
+ * Returns an anomaly for each read whose value is not the sum of the acknowledged additions and
+ * some of the others.
+ */
 function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initial: Numeric, last: readonly Success[]) {
   const anomalies = new Map<Success, Anomaly>();
   const amountOf = ({ invocation }: Pair) => invocation.value as Numeric;
@@ -136,7 +145,8 @@ function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initi
         sums.add(addExact(sum, amountOf(addition)));
       }
     }
-    // The order of floating-point additions changes their sum slightly, so only integers are compared exactly.
+    // The order of floating-point additions changes their sum slightly, so only integers are
+    // compared exactly.
     if (sums.has(found) || sums.size > max || ![...sums].every(isInteger)) {
       continue;
     }
@@ -160,11 +170,15 @@ interface Additions {
   readonly acknowledged: number;
   /** Whether any of the added amounts was negative. */
   readonly subtracts: boolean;
-  /** Returns the lowest and highest values that a read may return. If `mayBeStale` is set, the read is allowed to miss acknowledged additions. */
+  /**
+   * Returns the lowest and highest values that a read may return. If `mayBeStale` is set, the read
+   * is allowed to miss acknowledged additions.
+   */
   boundsOf(read: Success, mayBeStale: boolean): Bounds;
   /**
-   * Checks whether an out-of-bounds read would be in bounds if earlier additions that were reported as failed had taken effect after all. If so,
-   * returns the history index of the last failed addition, as a one-element list to cite in the report. Otherwise returns an empty list.
+   * Checks whether an out-of-bounds read would be in bounds if earlier additions that were reported
+   * as failed had taken effect after all. If so, returns the history index of the last failed
+   * addition, as a one-element list to cite in the report. Otherwise returns an empty list.
    */
   explainByFailedAdds(read: Success, found: Numeric, bounds: Bounds): readonly number[];
 }

@@ -15,8 +15,8 @@ import {
 
 export interface LongForkOptions {
   /**
-   * The expected number of keys in each read. A read of any other size makes the verdict `unknown`, unless an anomaly is found. By default, any size
-   * is accepted.
+   * The expected number of keys in each read. A read of any other size makes the verdict `unknown`,
+   * unless an anomaly is found. By default, any size is accepted.
    */
   readonly groupSize?: number;
 }
@@ -28,21 +28,27 @@ export const longForkVocabulary: Vocabulary = {
 };
 
 /**
- * Finds long forks, which parallel snapshot isolation allows but snapshot isolation forbids. In a `long-fork`, one read observes the write to `x` but
- * not the write to `y`, while another observes `y` but not `x`, so the reads disagree on the order of the writes.
+ * Finds long forks, which parallel snapshot isolation allows but snapshot isolation forbids. In a
+ * `long-fork`, one read observes the write to `x` but not the write to `y`, while another observes
+ * `y` but not `x`, so the reads disagree on the order of the writes.
  *
- * Operations are transactions. Each key is written once, by a `write` with the value `[["w",k,v]]`. A `read` has the value `[["r",k,v],...]`, with
- * nil for unwritten keys. If the history contains writes, reading a value that was never written is a `garbage-read`. An acknowledged write that is
+ * Operations are transactions. Each key is written once, by a `write` with the value `[["w",k,v]]`.
+ * A `read` has the value `[["r",k,v],...]`, with nil for unwritten keys. If the history contains
+ * writes, reading a value that was never written is a `garbage-read`. An acknowledged write that is
  * missing from all final reads is `lost`.
  *
- * A key that is written twice cannot be checked, because there is no way to tell which write a read missed.
+ * A key that is written twice cannot be checked, because there is no way to tell which write a read
+ * missed.
  */
 export function checkLongFork(history: readonly Operation[], { groupSize }: LongForkOptions = {}): CheckerResult {
   const transactions = validatedCalls(history, longForkVocabulary);
   const writes = collectWrites(transactions);
   const findings = new AnomalyCollector();
   const partialReads = new Map<Identity, Map<Identity, PartialRead>>();
-  /** The first value read for each key. If the history records no writes, later reads are compared with this value instead of the written one. */
+  /**
+   * The first value read for each key. If the history records no writes, later reads are compared
+   * with this value instead of the written one.
+   */
   const firstValues = new Map<Identity, Identity>();
   const problems: string[] = [];
   let reads = 0;
@@ -83,7 +89,10 @@ interface Write {
 }
 
 interface Writes {
-  /** Maps each key to its write. If a key was written several times, this is the first write that did not fail, or the last one if all failed. */
+  /**
+   * Maps each key to its write. If a key was written several times, this is the first write that
+   * did not fail, or the last one if all failed.
+   */
   readonly keys: ReadonlyMap<Identity, Write>;
   readonly duplicates: readonly string[];
 }
@@ -133,7 +142,9 @@ function collectWrites(transactions: readonly Pair[]): Writes {
   return { keys, duplicates };
 }
 
-/** Returns the keys and values that a transaction read, or null if the transaction is not read-only. */
+/**
+ * Returns the keys and values that a transaction read, or null if the transaction is not read-only.
+ */
 function readOf(pair: Success): Read | null {
   const microOps = parseMicroOps(pair.completion);
   const isRead = microOps.length > 0 && microOps.every(([name]) => name === 'r' || name === 'read');
@@ -202,7 +213,10 @@ function checkLostWrites(
     .filter(isOk)
     .filter(({ invocation }) => invocation.index > recovered)
     .flatMap((pair) => readOf(pair) ?? []);
-  /** For each key, the last read of it after recovery, and whether any read after recovery found a value for it. */
+  /**
+   * For each key, the last read of it after recovery, and whether any read after recovery found a
+   * value for it.
+   */
   const found = new Map<Identity, { readonly pair: Success; readonly key: unknown; readonly isSeen: boolean }>();
   for (const { pair, keys } of finalReads) {
     for (const { key, value } of keys) {
@@ -223,7 +237,10 @@ function checkLostWrites(
   }
 }
 
-/** Reports a long fork if this read observed the write to one key but not to another, and an earlier read observed the opposite. */
+/**
+ * Reports a long fork if this read observed the write to one key but not to another, and an earlier
+ * read observed the opposite.
+ */
 function checkForks(
   { pair, keys }: Read,
   partialReads: Map<Identity, Map<Identity, PartialRead>>,

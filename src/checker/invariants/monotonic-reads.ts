@@ -10,8 +10,9 @@ export const monotonicVocabulary: Vocabulary = {
 };
 
 /**
- * Checks a number that never decreases, such as the length of a log. A `read` must never return less than an earlier read by the same process
- * (`non-monotonic-read`). Reads by different processes are not compared. Nil is treated as less than any number.
+ * Checks a number that never decreases, such as the length of a log. A `read` must never return
+ * less than an earlier read by the same process (`non-monotonic-read`). Reads by different
+ * processes are not compared. Nil is treated as less than any number.
  */
 export function checkMonotonicReads(history: readonly Operation[]): CheckerResult {
   const calls = validatedCalls(history, monotonicVocabulary);

@@ -20,7 +20,10 @@ import {
 export interface QueueOptions extends Pick<ConvergenceOptions, 'eventual'> {
   /** The initial elements; none by default. */
   readonly initial?: unknown;
-  /** Whether elements may be delivered more than once. If so, redeliveries are counted as `repeated` rather than reported as anomalies. */
+  /**
+   * Whether elements may be delivered more than once. If so, redeliveries are counted as `repeated`
+   * rather than reported as anomalies.
+   */
   readonly atLeastOnce?: boolean;
 }
 
@@ -31,8 +34,9 @@ export const queueVocabulary: Vocabulary = {
 };
 
 /**
- * Checks a queue whose elements may be dequeued in any order. Every dequeued element must have been enqueued earlier (`unexpected`), and must not be
- * dequeued more often than it was enqueued (`duplicated`). Elements that were never dequeued are assumed to still be in the queue.
+ * Checks a queue whose elements may be dequeued in any order. Every dequeued element must have been
+ * enqueued earlier (`unexpected`), and must not be dequeued more often than it was enqueued
+ * (`duplicated`). Elements that were never dequeued are assumed to still be in the queue.
  */
 export function checkQueue(history: readonly Operation[], options: QueueOptions = {}): CheckerResult {
   const queue = observe(history, options);
@@ -43,12 +47,13 @@ export function checkQueue(history: readonly Operation[], options: QueueOptions 
 }
 
 /**
- * Checks a queue that is emptied by `dequeue` or `drain` at the end of the test. Performs the same checks as `checkQueue`, and also reports an
- * element as `lost` if its `enqueue` was acknowledged but it was never dequeued. An element that was dequeued although its enqueue had an unknown
+ * Checks a queue that is emptied by `dequeue` or `drain` at the end of the test. Performs the same
+ * checks as `checkQueue`, and also reports an element as `lost` if its `enqueue` was acknowledged
+ * but it was never dequeued. An element that was dequeued although its enqueue had an unknown
  * outcome is not an anomaly; the statistics count it as `recovered`.
  *
- * A dequeue with an unknown outcome may have removed an element without reporting it. If such dequeues could account for all missing elements, the
- * verdict is `unknown`.
+ * A dequeue with an unknown outcome may have removed an element without reporting it. If such
+ * dequeues could account for all missing elements, the verdict is `unknown`.
  */
 export function checkTotalQueue(history: readonly Operation[], options: QueueOptions = {}): CheckerResult {
   const queue = observe(history, options);
@@ -64,13 +69,15 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
       convergence.report('lost', element.acknowledged.at(-1), () => lost(element, count, queue.uncertain));
     }
   }
-  // Keep the run waiting for all missing elements, even those that a dequeue with an unknown outcome may have taken: they may be redelivered.
+  // Keep the run waiting for all missing elements, even those that a dequeue with an unknown
+  // outcome may have taken: they may be redelivered.
   convergence.missing = count;
   let lastArrival = initialIndex;
   for (const { dequeued } of queue.elements.values()) {
     lastArrival = Math.max(lastArrival, dequeued[0] ?? initialIndex);
   }
-  // A dequeue that found the queue empty shows convergence only if no new element was dequeued after it.
+  // A dequeue that found the queue empty shows convergence only if no new element was dequeued
+  // after it.
   const isComplete = ({ completion }: Success) => completion.index > lastArrival || dequeuedBy(completion).length > 0;
   const stats = { ...computeStats(queue), ...findings.counts() };
   return convergence.verdict(stats, isComplete, () => {
@@ -88,7 +95,10 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
 
 interface Element {
   readonly value: unknown;
-  /** The invocation indices of this element's enqueues, in ascending order. Failed enqueues are excluded. */
+  /**
+   * The invocation indices of this element's enqueues, in ascending order. Failed enqueues are
+   * excluded.
+   */
   readonly enqueued: number[];
   readonly acknowledged: number[];
   /** The completion index of a failed enqueue, or null if none failed. */
@@ -99,7 +109,10 @@ interface Element {
 
 interface Queue {
   readonly elements: ReadonlyMap<Identity, Element>;
-  /** The maximum number of elements that operations with an unknown outcome may have removed. Infinity if any of those operations is a drain. */
+  /**
+   * The maximum number of elements that operations with an unknown outcome may have removed.
+   * Infinity if any of those operations is a drain.
+   */
   readonly uncertain: number;
   readonly dequeues: readonly Pair[];
 }
@@ -149,7 +162,10 @@ function observe(history: readonly Operation[], { initial }: QueueOptions): Queu
   return { elements, uncertain, dequeues };
 }
 
-/** Returns the elements that an operation removed from the queue. Some systems return nil when the queue is empty. */
+/**
+ * Returns the elements that an operation removed from the queue. Some systems return nil when the
+ * queue is empty.
+ */
 function dequeuedBy(completion: Operation): readonly unknown[] {
   const { f, value } = completion;
   if (value === null || value === undefined) {

@@ -28,14 +28,20 @@ export interface InvariantOptions {
   readonly atLeastOnce?: boolean;
 }
 
-/** A checker for one property of a data type such as a set or a queue. It is named after the equivalent Jepsen checker, if there is one. */
+/**
+ * A checker for one property of a data type such as a set or a queue. It is named after the
+ * equivalent Jepsen checker, if there is one.
+ */
 export interface Invariant {
   readonly name: string;
   readonly summary: string;
   /** The names of the operations that the checker supports, or null if it accepts any operation. */
   readonly functions: readonly string[] | null;
   checker(options: InvariantOptions): Checker;
-  /** Whether this checker applies to a history's operations. Used to select a checker when the user has not specified one. If absent, it is never selected that way. */
+  /**
+   * Whether this checker applies to a history's operations. Used to select a checker when the user
+   * has not specified one. If absent, it is never selected that way.
+   */
   recognizes?(history: readonly Operation[], functions: ReadonlySet<string>): boolean;
 }
 
@@ -54,8 +60,9 @@ export const invariants: readonly Invariant[] = [
     recognizes: (history, functions) =>
       isSubset(functions, setVocabulary.functions) &&
       (functions.has('add') || functions.has('broadcast') || functions.has('request')) &&
-      // Counters also use `add` and `read`, so require a read that returned a list. If no read returned a value at all, the two cannot be told apart,
-      // and this checker accepts the history too.
+      // Counters also use `add` and `read`, so require a read that returned a list. If no read
+      // returned a value at all, the two cannot be told apart, and this checker accepts the history
+      // too.
       (history.some(isReadWhere((value) => Array.isArray(value))) ||
         !history.some(isReadWhere((value) => !isMissing(value)))),
   },
@@ -75,8 +82,8 @@ export const invariants: readonly Invariant[] = [
       isSubset(functions, ['add', 'read']) &&
       functions.has('add') &&
       history.every(isNumberOrNil) &&
-      // If `add` returns the counter's new value, leave the history to the linearizability checker. It verifies those results too, whereas this
-      // checker looks only at reads.
+      // If `add` returns the counter's new value, leave the history to the linearizability checker.
+      // It verifies those results too, whereas this checker looks only at reads.
       !clientPairs(history).some((pair) => pair.invocation.f === 'add' && returnsSum(pair)),
   },
   {
@@ -148,7 +155,10 @@ function isReadWhere(condition: (value: unknown) => boolean): (operation: Operat
   return ({ type, f, value }) => type === 'ok' && f === 'read' && condition(value);
 }
 
-/** Whether the operation's value is a list of reads and writes, such as `[["r",0,null],["r",1,1]]`. Register operations never have such values. */
+/**
+ * Whether the operation's value is a list of reads and writes, such as `[["r",0,null],["r",1,1]]`.
+ * Register operations never have such values.
+ */
 function hasMicroOps({ process, value }: Operation): boolean {
   if (process === 'nemesis' || isMissing(value)) {
     return true;

@@ -7,8 +7,8 @@ import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { displayValue, type Identity, identityOf, isOk, operationOutcome, recoveryIndex } from './values.ts';
 
 /**
- * The four session guarantees (Terry et al., PDIS 1994), keyed by the pair of operations that each one constrains. For example, `write read` is a
- * write followed by a read in the same session.
+ * The four session guarantees (Terry et al., PDIS 1994), keyed by the pair of operations that each
+ * one constrains. For example, `write read` is a write followed by a read in the same session.
  */
 const guarantees = {
   'read read': 'monotonic-reads',
@@ -19,7 +19,10 @@ const guarantees = {
 
 type Guarantee = (typeof guarantees)[keyof typeof guarantees];
 
-/** The session guarantees in order of precedence. An anomaly that violates several guarantees is named after the one listed first. */
+/**
+ * The session guarantees in order of precedence. An anomaly that violates several guarantees is
+ * named after the one listed first.
+ */
 const precedence: readonly Guarantee[] = [
   'read-your-writes',
   'monotonic-reads',
@@ -28,7 +31,10 @@ const precedence: readonly Guarantee[] = [
 ];
 
 export interface SessionsOptions {
-  /** A single initial value for all keys, or a record that maps each key to its initial value. Nil is always accepted as an initial value too. */
+  /**
+   * A single initial value for all keys, or a record that maps each key to its initial value. Nil
+   * is always accepted as an initial value too.
+   */
   readonly initial?: unknown;
 }
 
@@ -39,15 +45,17 @@ export const sessionsVocabulary: Vocabulary = {
 };
 
 /**
- * Checks the four session guarantees (read your writes, monotonic reads, monotonic writes and writes follow reads) on registers with `write` and
- * `read` operations. Each process is one session.
+ * Checks the four session guarantees (read your writes, monotonic reads, monotonic writes and
+ * writes follow reads) on registers with `write` and `read` operations. Each process is one
+ * session.
  *
- * A session must never go back to an older version of a key. So if it reads or writes A and then B, A must be older than B, and nil is older than
- * everything. If these constraints from all sessions form a cycle, no version order exists. The cycle is reported under the name of the violated
+ * A session must never go back to an older version of a key. So if it reads or writes A and then B,
+ * A must be older than B, and nil is older than everything. If these constraints from all sessions
+ * form a cycle, no version order exists. The cycle is reported under the name of the violated
  * guarantee. Reading a value that was never written is a `garbage-read`.
  *
- * Each key is checked separately, since ordering across keys is a matter of causal consistency. Values must be unique: a key cannot be checked if the
- * same value was written to it twice.
+ * Each key is checked separately, since ordering across keys is a matter of causal consistency.
+ * Values must be unique: a key cannot be checked if the same value was written to it twice.
  */
 export function checkSessions(history: readonly Operation[], { initial }: SessionsOptions = {}): CheckerResult {
   const registers = collectRegisters(history, initial);
@@ -109,7 +117,8 @@ function collectRegisters(history: readonly Operation[], initial: unknown): Map<
     }));
     const outcome = operationOutcome(pair);
     const first = identityOf(initialAt(initial, key));
-    // Writing the initial value counts as a duplicate write, because reads cannot distinguish it from the initial state.
+    // Writing the initial value counts as a duplicate write, because reads cannot distinguish it
+    // from the initial state.
     if (f === 'write' && first !== null && identityOf(invocation.value) === first) {
       register.duplicateValue ??= invocation.value;
     }
@@ -144,14 +153,20 @@ function recordWrite(register: Register, pair: Pair): void {
   }
 }
 
-/** An ordering of two versions, established by two consecutive operations in a session: `from` is no newer than `to`. */
+/**
+ * An ordering of two versions, established by two consecutive operations in a session: `from` is no
+ * newer than `to`.
+ */
 interface VersionEdge {
   readonly from: Identity;
   readonly to: Identity;
   readonly accesses: readonly [Access, Access];
 }
 
-/** Checks the session guarantees for one register. Returns how many pairs of consecutive operations were compared. */
+/**
+ * Checks the session guarantees for one register. Returns how many pairs of consecutive operations
+ * were compared.
+ */
 function checkRegister(register: Register, recovered: number, findings: AnomalyCollector): number {
   const edges: VersionEdge[] = [];
   let steps = 0;
@@ -206,8 +221,8 @@ function checkLostWrites(
 }
 
 function checkRead(register: Register, { version, value, index }: Access, findings: AnomalyCollector): void {
-  // Skip the check for never-written values in two cases: the read returned the initial state, or the history records no writes to this key to
-  // compare it with.
+  // Skip the check for never-written values in two cases: the read returned the initial state, or
+  // the history records no writes to this key to compare it with.
   if (version === null || register.writes.size === 0) {
     return;
   }

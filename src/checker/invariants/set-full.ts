@@ -19,8 +19,8 @@ import { describeAck, displayValue, filterCalls, type Identity, identityOf, isOk
 
 export interface SetFullOptions extends SetOptions, ConvergenceOptions {
   /**
-   * Whether an element may disappear after being read, provided that its add was never acknowledged. This can happen when reads do not wait for
-   * replication.
+   * Whether an element may disappear after being read, provided that its add was never
+   * acknowledged. This can happen when reads do not wait for replication.
    */
   readonly dirtyReads?: boolean;
   /** The wording used for elements in messages. By default, they are called "elements". */
@@ -28,21 +28,25 @@ export interface SetFullOptions extends SetOptions, ConvergenceOptions {
 }
 
 /**
- * Checks a set that clients read throughout the test. `add` inserts one element, and `read` returns all elements.
+ * Checks a set that clients read throughout the test. `add` inserts one element, and `read` returns
+ * all elements.
  *
- * An element is *known* once its add has been acknowledged or a read has returned it. A read that begins after that point should contain the element.
- * Each known element is classified by the last read that could have seen it, which is the last read that did not end before the element's first add
- * began:
- * - If that read contains the element, the element is stable. Earlier reads that should have contained it but did not are stale. The element's
- *   visibility delay runs from the time it became known to the start of the last stale read.
- * - If that read should contain the element but does not, the element is `lost`. If its add had not been acknowledged before the read, it is
- *   `vanished` instead.
+ * An element is *known* once its add has been acknowledged or a read has returned it. A read that
+ * begins after that point should contain the element. Each known element is classified by the last
+ * read that could have seen it, which is the last read that did not end before the element's first
+ * add began:
+ * - If that read contains the element, the element is stable. Earlier reads that should have
+ *   contained it but did not are stale. The element's visibility delay runs from the time it became
+ *   known to the start of the last stale read.
+ * - If that read should contain the element but does not, the element is `lost`. If its add had not
+ *   been acknowledged before the read, it is `vanished` instead.
  * - If no read began after the element became known, the element cannot be checked.
  *
- * An element is not lost if the last final read of some node contains it. Every node whose last final read does not is then `not-converged`.
+ * An element is not lost if the last final read of some node contains it. Every node whose last
+ * final read does not is then `not-converged`.
  *
- * An element that was never added is `unexpected`, and one that appears twice in a read is `duplicated`. Stale reads are an anomaly (`stale`) only if
- * the set must be linearizable.
+ * An element that was never added is `unexpected`, and one that appears twice in a read is
+ * `duplicated`. Stale reads are an anomaly (`stale`) only if the set must be linearizable.
  */
 export function checkSetFull(history: readonly Operation[], options: SetFullOptions = {}): CheckerResult {
   const { linearizable = false, dirtyReads = false, initial, labels = defaultLabels } = options;
@@ -131,11 +135,14 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
 /** A set element, with the reads that decide whether it stayed in the set or was lost. */
 interface TrackedElement {
   readonly attempt: Attempt;
-  /** The index and time of the first operation that proves the element was in the set, or null if there is none. */
+  /**
+   * The index and time of the first operation that proves the element was in the set, or null if
+   * there is none.
+   */
   known: { readonly index: number; readonly time: number | undefined } | null;
   /**
-   * `present` is the most recently invoked read that contains the element. `absent` is the most recently invoked read that could have contained the
-   * element but does not.
+   * `present` is the most recently invoked read that contains the element. `absent` is the most
+   * recently invoked read that could have contained the element but does not.
    */
   present: Success | null;
   absent: Success | null;
@@ -166,7 +173,8 @@ function trackElements(
       const id = identityOf(value);
       const isRepeated = seen.has(id);
       seen.add(id);
-      // Reads are visited from latest to earliest, so overwriting the entry leaves the earliest read that has the duplicate.
+      // Reads are visited from latest to earliest, so overwriting the entry leaves the earliest
+      // read that has the duplicate.
       if (isRepeated) {
         repeated.set(id, { value, read });
       }
@@ -201,18 +209,23 @@ function markPresent(element: TrackedElement, read: Success): void {
 }
 
 /**
- * Finds the latest read that misses each element. Reads are processed from latest to earliest, so an element can be dropped from the list at its
- * first miss. The list is ordered by when each element was first added. An element is visited once for each read that contains it and at most once
- * for a miss, so the total cost is linear.
+ * Finds the latest read that misses each element. Reads are processed from latest to earliest, so
+ * an element can be dropped from the list at its first miss. The list is ordered by when each
+ * element was first added. An element is visited once for each read that contains it and at most
+ * once for a miss, so the total cost is linear.
  */
 class UnresolvedElements {
   readonly #elements: readonly TrackedElement[];
   /**
-   * A linked list of the elements that no read has missed so far. Entry `i` holds the index of the element that follows element `i`. One extra entry
-   * at the end of the array holds the index of the first element.
+   * A linked list of the elements that no read has missed so far. Entry `i` holds the index of the
+   * element that follows element `i`. One extra entry at the end of the array holds the index of
+   * the first element.
    */
   readonly #next: Int32Array;
-  /** For each element, the number of the last read found to contain it, or -1. Reads are numbered in processing order. */
+  /**
+   * For each element, the number of the last read found to contain it, or -1. Reads are numbered in
+   * processing order.
+   */
   readonly #marks: Int32Array;
 
   constructor(elements: readonly TrackedElement[]) {
@@ -228,8 +241,9 @@ class UnresolvedElements {
   }
 
   /**
-   * Finds the listed elements that are missing from this read although their add began before the read ended. Records the read as the latest one that
-   * misses each of them, and removes them from the list.
+   * Finds the listed elements that are missing from this read although their add began before the
+   * read ended. Records the read as the latest one that misses each of them, and removes them from
+   * the list.
    */
   markAbsent(read: Success, readNumber: number): void {
     const count = this.#elements.length;
@@ -251,7 +265,10 @@ class UnresolvedElements {
 
 type ElementOutcome = 'stable' | 'lost' | 'vanished' | 'never-read' | 'unknown';
 
-/** Classifies an element. `isKept` says that the last final read of some node contains it, so it is not lost even if a later read misses it. */
+/**
+ * Classifies an element. `isKept` says that the last final read of some node contains it, so it is
+ * not lost even if a later read misses it.
+ */
 function classifyElement({ attempt, known, present, absent }: TrackedElement, isKept: boolean): ElementOutcome {
   if (known === null) {
     return 'unknown';
@@ -264,7 +281,10 @@ function classifyElement({ attempt, known, present, absent }: TrackedElement, is
   return present === null ? 'never-read' : 'stable';
 }
 
-/** Returns the elements missing from a read. Unless `isLatest` is set, counts only elements known to be in the set before the read began. */
+/**
+ * Returns the elements missing from a read. Unless `isLatest` is set, counts only elements known to
+ * be in the set before the read began.
+ */
 function missingFrom({ invocation, completion }: Success, elements: readonly TrackedElement[], isLatest = false) {
   const found = new Set(readElements(completion).map(identityOf));
   const expectedElements = elements.filter(
@@ -290,8 +310,8 @@ function isStale({ known, absent }: TrackedElement): boolean {
 }
 
 /**
- * Returns the time from when the element was first known to be in the set to the start of the last read that missed it. Returns null if the history
- * has no timestamps.
+ * Returns the time from when the element was first known to be in the set to the start of the last
+ * read that missed it. Returns null if the history has no timestamps.
  */
 function delayOf({ known, absent }: TrackedElement): number | null {
   if (known?.time === undefined) {

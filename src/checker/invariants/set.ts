@@ -26,7 +26,8 @@ export interface SetOptions {
  * - `unexpected`: the read contains an element that was never added.
  * - `duplicated`: the read contains an element more than once.
  *
- * An element that is present although its add had an unknown outcome is not an anomaly. The statistics count it as recovered.
+ * An element that is present although its add had an unknown outcome is not an anomaly. The
+ * statistics count it as recovered.
  */
 export function checkSet(history: readonly Operation[], { initial }: SetOptions = {}): CheckerResult {
   const calls = validatedCalls(history, setVocabulary);
@@ -71,7 +72,10 @@ export function checkSet(history: readonly Operation[], { initial }: SetOptions 
   });
 }
 
-/** Reports unexpected and duplicated elements in a read. Returns all elements that the read contains. */
+/**
+ * Reports unexpected and duplicated elements in a read. Returns all elements that the read
+ * contains.
+ */
 function checkRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, findings: AnomalyCollector): Set<Identity> {
   const seen = new Set<Identity>();
   for (const element of readElements(read.completion)) {
@@ -94,7 +98,10 @@ function lost({ element, acknowledged, invoked }: Attempt, { invocation, complet
   };
 }
 
-/** Describes an element that appears more than once in a read. If `attempt` is given, the anomaly also cites the element's add. */
+/**
+ * Describes an element that appears more than once in a read. If `attempt` is given, the anomaly
+ * also cites the element's add.
+ */
 export function duplicated(element: unknown, { completion }: Success, labels = defaultLabels, attempt?: Attempt) {
   const added = attempt === undefined ? [] : [attempt.invoked, attempt.acknowledged ?? attempt.invoked];
   return {
@@ -127,7 +134,10 @@ export function unexpected(
   };
 }
 
-/** The wording used for set elements in anomaly messages. Other workloads have their own names for elements. */
+/**
+ * The wording used for set elements in anomaly messages. Other workloads have their own names for
+ * elements.
+ */
 export interface SetLabels {
   readonly noun: string;
   /** The past-tense verb for inserting an element, such as `added`. */
@@ -161,14 +171,20 @@ export interface Attempt {
   readonly impossible: boolean;
 }
 
-/** The operations on a set. Also covers the `requests` workload and Maelstrom's broadcast workload, which uses `broadcast` instead of `add`. */
+/**
+ * The operations on a set. Also covers the `requests` workload and Maelstrom's broadcast workload,
+ * which uses `broadcast` instead of `add`.
+ */
 export const setVocabulary: Vocabulary = {
   name: 'set',
   functions: ['add', 'broadcast', 'request', 'read'],
   needsInvocations: true,
 };
 
-/** Returns the initial elements, followed by every element that a client tried to add, in order of first attempt. */
+/**
+ * Returns the initial elements, followed by every element that a client tried to add, in order of
+ * first attempt.
+ */
 export function collectAttempts(calls: readonly Pair[], initial: unknown): Map<Identity, Attempt> {
   const attempts = new Map<Identity, Attempt>();
   for (const element of initialElements(initial)) {
@@ -202,7 +218,10 @@ export function collectAttempts(calls: readonly Pair[], initial: unknown): Map<I
   return attempts;
 }
 
-/** Whether a read may legally contain an element: an add must have begun before the read ended, and at least one add must not have failed. */
+/**
+ * Whether a read may legally contain an element: an add must have begun before the read ended, and
+ * at least one add must not have failed.
+ */
 export function isPossible(attempt: Attempt | undefined, { completion }: Success): boolean {
   return attempt !== undefined && attempt.invoked <= completion.index && !attempt.impossible;
 }

@@ -3,8 +3,9 @@ import { type CheckerResult, pluralize } from '../verdict.ts';
 import { isOk } from './values.ts';
 
 /**
- * Adds the anomaly `not-resumed` to a result with lost requests, if none that was acknowledged after the faults took effect either. That tells a worker
- * which never resumes from a job which a fault has lost.
+ * Adds the anomaly `not-resumed` to a result with lost requests, if none that was acknowledged
+ * after the faults took effect either. That tells a worker which never resumes from a job which a
+ * fault has lost.
  */
 export function withStalledWork(result: CheckerResult, history: readonly Operation[]): CheckerResult {
   const recovery = history.findLast(

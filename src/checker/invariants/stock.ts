@@ -5,9 +5,11 @@ import { validatedCalls } from '../vocabulary.ts';
 import { filterCalls, isOk } from './values.ts';
 
 /**
- * Checks that no item, which is a key, is `oversold`: at most as many `take`s return true as the quantity of its `create`. A take with an unknown
- * outcome may have had no effect, so it does not count. The verdict is unknown unless some item ran out and then turned a buyer away, and
- * also if no take of some item got a response after the faults: its lock may be stuck, or a sale may have been undone.
+ * Checks that no item, which is a key, is `oversold`: at most as many `take`s return true as the
+ * quantity of its `create`. A take with an unknown outcome may have had no effect, so it does not
+ * count. The verdict is unknown unless some item ran out and then turned a buyer away, and also if
+ * no take of some item got a response after the faults: its lock may be stuck, or a sale may have
+ * been undone.
  */
 export function checkStock(history: readonly Operation[]): CheckerResult {
   const findings = new AnomalyCollector();

@@ -37,7 +37,10 @@ export function isMarkedFinal({ invocation, completion }: Pair): boolean {
   return invocation.final === true || completion?.final === true;
 }
 
-/** For each read, yields the updates acknowledged between the previous read's start and its own, and the uncertain ones that it may also reflect. */
+/**
+ * For each read, yields the updates acknowledged between the previous read's start and its own, and
+ * the uncertain ones that it may also reflect.
+ */
 export function* updatesByRead(reads: readonly Success[], updates: readonly Pair[]) {
   let open = [] as Pair[];
   let next = 0;
@@ -63,8 +66,8 @@ export function badInitialError(expected: string): UsageError {
 export const initialIndex = -1;
 
 /**
- * Returns a phrase that explains why an element was expected to be present: `was acknowledged (operation 5)`, or `was in the initial state` for an initial
- * element.
+ * Returns a phrase that explains why an element was expected to be present:
+ * `was acknowledged (operation 5)`, or `was in the initial state` for an initial element.
  */
 export function describeAck(index: number | null | undefined): string {
   return index === initialIndex ? 'was in the initial state' : `was acknowledged (operation #${index})`;
@@ -82,8 +85,8 @@ export function initialElements(initial: unknown): readonly unknown[] {
 }
 
 /**
- * Returns the history index at which the run had recovered from its faults, or Infinity if no recovery was recorded. Only final reads come after this
- * index.
+ * Returns the history index at which the run had recovered from its faults, or Infinity if no
+ * recovery was recorded. Only final reads come after this index.
  */
 export function recoveryIndex(history: readonly Operation[]): number {
   const recovery = history.findLast(({ process, f }) => process === 'nemesis' && f === 'recovery');
@@ -103,14 +106,17 @@ export function isNumeric(value: unknown): value is Numeric {
 }
 
 /**
- * Whether an addition to a counter returned the counter's new value. A result equal to the amount added does not count, because in many histories
- * `add 5` simply returns 5.
+ * Whether an addition to a counter returned the counter's new value. A result equal to the amount
+ * added does not count, because in many histories `add 5` simply returns 5.
  */
 export function returnsSum({ invocation, completion }: Pair): boolean {
   return completion?.type === 'ok' && isNumeric(completion.value) && completion.value !== invocation.value;
 }
 
-/** Adds two numbers exactly. A decimal sum is rounded to the precision of its operands, so 0.1 + 0.2 is 0.3. */
+/**
+ * Adds two numbers exactly. A decimal sum is rounded to the precision of its operands, so 0.1 + 0.2
+ * is 0.3.
+ */
 export function addExact(a: Numeric, b: Numeric): Numeric {
   if (typeof a === 'number' && typeof b === 'number') {
     const sum = a + b;

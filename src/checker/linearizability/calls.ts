@@ -25,7 +25,10 @@ export interface ObjectCalls {
 
 export interface Partitions {
   readonly parts: readonly ObjectCalls[];
-  /** The number of client operations, including those that the search ignores, such as reads that never returned. */
+  /**
+   * The number of client operations, including those that the search ignores, such as reads that
+   * never returned.
+   */
   readonly operations: number;
   /** The number of operations that definitely took effect. */
   readonly required: number;
@@ -34,8 +37,9 @@ export interface Partitions {
 const budgetCheckInterval = 4096;
 
 /**
- * Splits a history into one part per key. The parts can be checked independently because linearizability is a local property (Herlihy and Wing 1990).
- * Throws a `bad-history` UsageError if the model rejects an operation. `checkBudget` runs every few thousand operations and may throw.
+ * Splits a history into one part per key. The parts can be checked independently because
+ * linearizability is a local property (Herlihy and Wing 1990). Throws a `bad-history` UsageError if
+ * the model rejects an operation. `checkBudget` runs every few thousand operations and may throw.
  */
 export function partitionHistory(
   history: readonly Operation[],
@@ -89,7 +93,10 @@ interface Group {
   readonly failed: Pair[];
 }
 
-/** Splits the calls on one key into groups that can be checked independently, if the model allows it. */
+/**
+ * Splits the calls on one key into groups that can be checked independently, if the model allows
+ * it.
+ */
 function partitionGroup(keyGroup: Group, model: SequentialModel): readonly Group[] {
   const partitionKey = model.partition?.(keyGroup.pairs) ?? null;
   if (partitionKey === null || keyGroup.pairs.length === 0) {

@@ -21,7 +21,10 @@ import { operationIndex } from './search/reported-order.ts';
 import { verifyLinearization } from './verify.ts';
 import { findUnplaced, findWitness, type Refutation, type Witness } from './witness.ts';
 
-/** The default budget: 1 GB of memory and no time limit. This is enough to decide most histories, and most machines can spare it. */
+/**
+ * The default budget: 1 GB of memory and no time limit. This is enough to decide most histories,
+ * and most machines can spare it.
+ */
 const defaultBudget: Budget = { ...unlimited, memoryBytes: 1 << 30 };
 
 /** The maximum number of keys whose anomalies are described in full. The rest are only counted. */
@@ -34,9 +37,11 @@ export interface LinearizabilityOptions {
 }
 
 /**
- * Checks linearizability: the operations on each key must take effect one at a time, each between its invocation and its completion. An operation
- * that never completed, or completed with `info`, may take effect at any later time or not at all. The result is exact, and is `unknown` only if the
- * budget runs out or no operation succeeded. Throws a UsageError if the history contains operations that the model does not support.
+ * Checks linearizability: the operations on each key must take effect one at a time, each between
+ * its invocation and its completion. An operation that never completed, or completed with `info`,
+ * may take effect at any later time or not at all. The result is exact, and is `unknown` only if
+ * the budget runs out or no operation succeeded. Throws a UsageError if the history contains
+ * operations that the model does not support.
  */
 export function checkLinearizability(
   history: readonly Operation[],
@@ -100,7 +105,10 @@ function check(
 /** The verdict for the calls on one key. */
 type PartVerdict =
   | { readonly kind: 'linearizable' }
-  /** The calls are not linearizable. Only the first few such keys are explained; the rest are only located. */
+  /**
+   * The calls are not linearizable. Only the first few such keys are explained; the rest are only
+   * located.
+   */
   | {
       readonly kind: 'invalid';
       readonly anomaly?: Anomaly;
@@ -109,19 +117,22 @@ type PartVerdict =
   | { readonly kind: 'undecided'; readonly reason: () => string };
 
 /**
- * Keys are searched in rounds, and each round retries the undecided keys with a higher work limit. These are the limits per key, in units of a few
- * hundred search steps. The first round is short so that every key gets an early turn, because a single non-linearizable key decides the verdict.
+ * Keys are searched in rounds, and each round retries the undecided keys with a higher work limit.
+ * These are the limits per key, in units of a few hundred search steps. The first round is short so
+ * that every key gets an early turn, because a single non-linearizable key decides the verdict.
  */
 const roundWorkLimits = [40, 2000, Number.POSITIVE_INFINITY];
 
 /**
- * Checks the independent parts of a history, usually one per key. One non-linearizable part decides the verdict. After such a part is found,
- * undecided parts get further rounds of search only if a time limit bounds the extra work.
+ * Checks the independent parts of a history, usually one per key. One non-linearizable part decides
+ * the verdict. After such a part is found, undecided parts get further rounds of search only if a
+ * time limit bounds the extra work.
  */
 function checkParts(parts: readonly ObjectCalls[], budget: Budget): readonly PartVerdict[] {
   const verdicts: PartVerdict[] = [];
   let listedCount = 0;
-  // Checks one part of the history. A violation is explained immediately, before searches on other parts can exhaust the time budget.
+  // Checks one part of the history. A violation is explained immediately, before searches on other
+  // parts can exhaust the time budget.
   const checkPart = (part: ObjectCalls, workLimit: number, problem = part.problem): PartVerdict => {
     const result = decide(problem, withPollLimit(budget, workLimit));
     switch (result.kind) {
@@ -167,7 +178,10 @@ function buildWitness(part: ObjectCalls, refutation: Refutation, budget: Budget)
   return findWitness(part.problem, contradiction ? { ...refutation, contradiction } : refutation, budget);
 }
 
-/** All built-in models. If several of them support every operation in a history, the first is chosen. */
+/**
+ * All built-in models. If several of them support every operation in a history, the first is
+ * chosen.
+ */
 export const models: readonly SequentialModel[] = [
   register,
   casRegister,
@@ -183,7 +197,10 @@ export const models: readonly SequentialModel[] = [
   set,
 ];
 
-/** Returns the model with this name or alias. If there is none, throws a UsageError listing the known models. */
+/**
+ * Returns the model with this name or alias. If there is none, throws a UsageError listing the
+ * known models.
+ */
 export function getModel(name: string): SequentialModel {
   const model = models.find((candidate) => candidate.name === name || candidate.aliases?.includes(name));
   if (model !== undefined) {

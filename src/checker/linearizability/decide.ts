@@ -6,8 +6,8 @@ import { verifyLinearization } from './verify.ts';
 import { toProblem } from './weaken.ts';
 
 /**
- * The work limit for the search that double-checks a contradiction reported by a model's fast path. The unit is a few hundred search steps (the
- * interval at which a search checks its budget).
+ * The work limit for the search that double-checks a contradiction reported by a model's fast path.
+ * The unit is a few hundred search steps (the interval at which a search checks its budget).
  */
 const confirmWorkLimit = 200;
 
@@ -17,8 +17,9 @@ const confirmWorkLimit = 200;
  * 2. `decideBySegments`, which applies only if few calls overlap.
  * 3. A full search.
  *
- * The fast path's result is always verified. If it returns an order, the order is replayed against the model. If it returns a few contradictory
- * calls, a search confirms that those calls have no legal order.
+ * The fast path's result is always verified. If it returns an order, the order is replayed against
+ * the model. If it returns a few contradictory calls, a search confirms that those calls have no
+ * legal order.
  */
 export function decide(problem: Problem, budget: Budget): LinearizationResult {
   return withinBudget(
@@ -28,8 +29,9 @@ export function decide(problem: Problem, budget: Budget): LinearizationResult {
 }
 
 /**
- * Decides linearizability with the model's specialized algorithm instead of the general search. Returns null if the model has none or if its result
- * could not be confirmed. May throw BudgetExceeded.
+ * Decides linearizability with the model's specialized algorithm instead of the general search.
+ * Returns null if the model has none or if its result could not be confirmed. May throw
+ * BudgetExceeded.
  */
 function tryFastPath(problem: Problem, budget: Budget): LinearizationResult | null {
   const checkBudget = withDeadline(budget, () => {});

@@ -9,7 +9,10 @@ export interface ModelOperation {
   readonly f: string;
   /** The value with which the operation was invoked. */
   readonly input: unknown;
-  /** The returned value. Undefined if the operation never returned, in which case any result is possible. */
+  /**
+   * The returned value. Undefined if the operation never returned, in which case any result is
+   * possible.
+   */
   readonly output: unknown;
 }
 
@@ -21,18 +24,27 @@ export interface ModelDefinition<State> {
   /** The names of the read-only operations. Reads that never returned are ignored. */
   readonly reads?: readonly string[];
   readonly initial: State;
-  /** Returns the next state, or undefined if the operation cannot have this result in `state`. Must not modify `state`. */
+  /**
+   * Returns the next state, or undefined if the operation cannot have this result in `state`. Must
+   * not modify `state`.
+   */
   step(state: State, operation: ModelOperation): State | undefined;
-  /** Returns the name of the partition of the state that an operation accesses. Each partition is checked separately. */
+  /**
+   * Returns the name of the partition of the state that an operation accesses. Each partition is
+   * checked separately.
+   */
   partition?(f: string, input: unknown): string;
-  /** Returns a string that uniquely identifies a state. Defaults to the state's JSON with sorted keys. */
+  /**
+   * Returns a string that uniquely identifies a state. Defaults to the state's JSON with sorted
+   * keys.
+   */
   stateKey?(state: State): string;
   describeState?(state: State): string;
 }
 
 /**
- * Creates a model from a definition. Failed operations are assumed to have no effect. If `step` turns out not to be a pure function, the check throws
- * a `bad-model` UsageError.
+ * Creates a model from a definition. Failed operations are assumed to have no effect. If `step`
+ * turns out not to be a pure function, the check throws a `bad-model` UsageError.
  */
 export function defineModel<State>(definition: ModelDefinition<State>): SequentialModel<State, ModelOperation> {
   const { name, summary = 'a user-defined model', functions, reads = [], initial, partition } = definition;
@@ -83,8 +95,8 @@ function summarize({ f, input }: ModelOperation): string {
 }
 
 /**
- * Wraps the user's `step` function with checks that it is pure. The search caches results, so the checks run only once for each combination of state
- * and operation.
+ * Wraps the user's `step` function with checks that it is pure. The search caches results, so the
+ * checks run only once for each combination of state and operation.
  */
 function checkedStep<State>(
   { name, step }: ModelDefinition<State>,

@@ -6,8 +6,9 @@ import { stringify } from './values.ts';
 import type { Witness } from './witness.ts';
 
 /**
- * Returns the first pair of acquires that show two owners holding a lock at the same time. The owner is the operation's value, or its process if it
- * has no value. Returns undefined if there is no such pair, or if one owner releases a lock that another acquired.
+ * Returns the first pair of acquires that show two owners holding a lock at the same time. The
+ * owner is the operation's value, or its process if it has no value. Returns undefined if there is
+ * no such pair, or if one owner releases a lock that another acquired.
  */
 export function findDoubleAcquire({ problem, pairs }: ObjectCalls): readonly CallRef[] | undefined {
   if (problem.model.name !== mutex.name) {
@@ -42,8 +43,9 @@ export function findDoubleAcquire({ problem, pairs }: ObjectCalls): readonly Cal
 }
 
 /**
- * Describes two simultaneous owners of a lock: `n3 granted k10 to owner-137 at 68.6 s, while owner-135 had held it since 62.5 s.` Returns null unless
- * the contradiction consists of two acquires.
+ * Describes two simultaneous owners of a lock: `n3 granted k10 to owner-137 at 68.6 s, while
+ * owner-135 had held it since 62.5 s.` Returns null unless the contradiction consists of two
+ * acquires.
  */
 export function describeDoubleAcquire(
   { key, pairs }: ObjectCalls,

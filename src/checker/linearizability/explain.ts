@@ -58,8 +58,8 @@ export function violationKind(part: ObjectCalls, unplaced: number): string {
 const truncationNote = ' (This counterexample may not be minimal: shrinking ran out of budget.)';
 
 /**
- * Looks for a failed write of a value that this call returned, which suggests that the write took effect after all. Ignores values that another
- * operation could have written.
+ * Looks for a failed write of a value that this call returned, which suggests that the write took
+ * effect after all. Ignores values that another operation could have written.
  */
 function findFailedWrite(part: ObjectCalls, call: Pair): Pair | undefined {
   const { pairs, failed, problem } = part;
@@ -86,10 +86,16 @@ function describeFailedWrite(pair: Pair): string {
   return `The ${f} of ${stringify(writtenValue(pair.invocation))} by process ${process} had failed (operation #${operationIndex(pair)}).`;
 }
 
-/** The maximum number of operations listed in a message. If there are more, the message only gives a count. */
+/**
+ * The maximum number of operations listed in a message. If there are more, the message only gives a
+ * count.
+ */
 const maxListed = 6;
 
-/** Formats an object's key for use in a message, such as ` on "x"`. Returns an empty string if there is no key. */
+/**
+ * Formats an object's key for use in a message, such as ` on "x"`. Returns an empty string if there
+ * is no key.
+ */
 export function formatKeySuffix({ key }: { readonly key: ObjectCalls['key'] }): string {
   return key === undefined ? '' : ` on ${stringify(key)}`;
 }
@@ -135,7 +141,10 @@ interface Provenance {
   readonly isUnique: boolean;
 }
 
-/** Determines which operation wrote the value that a call read. Returns null if the call modified the object or observed only part of its state. */
+/**
+ * Determines which operation wrote the value that a call read. Returns null if the call modified
+ * the object or observed only part of its state.
+ */
 function findSource(part: ObjectCalls, reader: number): Provenance | null {
   const { model, initial, calls } = part.problem;
   const observedState = observedStateKey(model, calls[reader]?.action);
@@ -190,8 +199,8 @@ function summarize(
     descriptions.length <= maxListed
       ? formatList(descriptions)
       : `the ${descriptions.length} related operations (from #${indices[0]} to #${indices.at(-1)})`;
-  // The reported call is legal at some point in the order, but placing it there makes another call impossible. The message therefore blames the calls
-  // together.
+  // The reported call is legal at some point in the order, but placing it there makes another call
+  // impossible. The message therefore blames the calls together.
   if (witness.isLegalAlone) {
     return `${subject}, ${origin === null ? 'which no order explains' : 'but no order explains that'} together with ${context}.`;
   }
@@ -202,7 +211,10 @@ function summarize(
   return `${subject}, but given ${context}, only ${possibleStates} was possible then.`;
 }
 
-/** Describes the source of a value that was read, such as `, which n1 had written at 68.612 s (operation #30)`. */
+/**
+ * Describes the source of a value that was read, such as
+ * `, which n1 had written at 68.612 s (operation #30)`.
+ */
 function describeSource(origin: Provenance | null, reader: Pair): string {
   if (origin === null) {
     return '';
@@ -217,12 +229,18 @@ function describeSource(origin: Provenance | null, reader: Pair): string {
   return `, which ${clientOf(pair)}${isUnique ? '' : ', among others,'} ${verb} (operation #${operationIndex(pair)})`;
 }
 
-/** Formats an operation's time for use in a message, such as ` at 68.612 s`. Returns an empty string if there is no timestamp. */
+/**
+ * Formats an operation's time for use in a message, such as ` at 68.612 s`. Returns an empty string
+ * if there is no timestamp.
+ */
 function formatTime(operation: Operation | null, digits = 3): string {
   return operation?.time === undefined ? '' : ` at ${(operation.time / 1e9).toFixed(digits)} s`;
 }
 
-/** Formats the times of two events with enough digits to tell them apart. Omits equal times, where only the history's order shows which was first. */
+/**
+ * Formats the times of two events with enough digits to tell them apart. Omits equal times, where
+ * only the history's order shows which was first.
+ */
 function formatInOrder(earlier: Operation | null, later: Operation): readonly [string, string] {
   const digits = [3, 6, 9].find((count) => formatTime(earlier, count) !== formatTime(later, count));
   return digits === undefined ? ['', ''] : [formatTime(earlier, digits), formatTime(later, digits)];

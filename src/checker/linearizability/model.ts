@@ -3,10 +3,12 @@ import type { Operation, Pair } from '../../history/operation.ts';
 import { stringify } from './values.ts';
 
 /**
- * The specification of a sequential object: its states and the effect of each operation. A history is linearizable if its operations can be put in an
- * order that is legal for this object, with each taking effect between its invocation and its completion.
+ * The specification of a sequential object: its states and the effect of each operation. A history
+ * is linearizable if its operations can be put in an order that is legal for this object, with each
+ * taking effect between its invocation and its completion.
  *
- * All functions are pure. An `Action` is an operation together with its result. A `State` is immutable.
+ * All functions are pure. An `Action` is an operation together with its result. A `State` is
+ * immutable.
  */
 export interface SequentialModel<State = unknown, Action = unknown> {
   readonly name: string;
@@ -15,33 +17,43 @@ export interface SequentialModel<State = unknown, Action = unknown> {
   readonly summary: string;
   /** The names of the operations that the model supports. */
   readonly functions: readonly string[];
-  /** This model's defaults for interpreting a history, such as what a read of nil means. They apply to all file formats; users can override them. */
+  /**
+   * This model's defaults for interpreting a history, such as what a read of nil means. They apply
+   * to all file formats; users can override them.
+   */
   readonly semantics?: Partial<Semantics>;
   /**
-   * Preprocesses operations that can only be interpreted in the context of the whole history. For example, a refused lock acquire proves nothing if
-   * it overlaps another acquire. Returns all operations, rewritten or not.
+   * Preprocesses operations that can only be interpreted in the context of the whole history. For
+   * example, a refused lock acquire proves nothing if it overlaps another acquire. Returns all
+   * operations, rewritten or not.
    */
   preprocess?(pairs: readonly Pair[]): readonly Pair[];
-  /** Returns the state before the first operation. Throws an InvalidOpError if the initial value is invalid for this object. */
+  /**
+   * Returns the state before the first operation. Throws an InvalidOpError if the initial value is
+   * invalid for this object.
+   */
   initial(semantics: Semantics): State;
   /**
-   * Converts an operation and its result to an action. Returns null if the operation carries no information, because it failed or is a read that
-   * never returned. Only `ok` and `fail` completions count as results. Throws an InvalidOpError if the model does not accept the operation.
+   * Converts an operation and its result to an action. Returns null if the operation carries no
+   * information, because it failed or is a read that never returned. Only `ok` and `fail`
+   * completions count as results. Throws an InvalidOpError if the model does not accept the
+   * operation.
    */
   action(pair: Pair, semantics: Semantics): Action | null;
   /**
-   * Whether an operation's completion shows what the operation did. For example, a dequeue that completed without a value does not. Such an operation
-   * is treated as if it never returned.
+   * Whether an operation's completion shows what the operation did. For example, a dequeue that
+   * completed without a value does not. Such an operation is treated as if it never returned.
    */
   hasKnownResult?(invocation: Operation, completion: Operation): boolean;
   /**
-   * Whether an operation belongs to this model. Used to distinguish models that share operation names. By default, any operation with a known name is
-   * accepted.
+   * Whether an operation belongs to this model. Used to distinguish models that share operation
+   * names. By default, any operation with a known name is accepted.
    */
   accepts?(operation: Operation): boolean;
   /**
-   * Returns a function that maps each operation to the name of the state partition it accesses, so that partitions can be checked separately. Returns
-   * null if the operations may affect each other.
+   * Returns a function that maps each operation to the name of the state partition it accesses, so
+   * that partitions can be checked separately. Returns null if the operations may affect each
+   * other.
    */
   partition?(pairs: readonly Pair[]): ((pair: Pair) => string) | null;
   /** Returns the possible next states, or an empty list if the action is illegal in this state. */
@@ -51,30 +63,38 @@ export interface SequentialModel<State = unknown, Action = unknown> {
   /** Returns a key for an action. Two actions may share a key only if they are interchangeable. */
   actionKey(action: Action): string;
   effect(action: Action): ActionEffect;
-  /** Returns the same action with an unknown result, for an operation that never returned. Returns null if such an action would have no effect. */
+  /**
+   * Returns the same action with an unknown result, for an operation that never returned. Returns
+   * null if such an action would have no effect.
+   */
   withoutResult(action: Action): Action | null;
   /**
-   * Returns the only state in which an action is legal (`from`) and the resulting state (`to`). `from` is null if the action is legal in any state,
-   * and `to` is null if the action changes nothing. A model may define this method only if all of its actions can be described this way.
+   * Returns the only state in which an action is legal (`from`) and the resulting state (`to`).
+   * `from` is null if the action is legal in any state, and `to` is null if the action changes
+   * nothing. A model may define this method only if all of its actions can be described this way.
    */
   transition?(action: Action): { readonly from: State | null; readonly to: State | null };
   /**
-   * Whether `action` could still be legal at some later point, if the object is now in `state` and is not overwritten in between. For example, an
-   * append-only string that is now "ab" can later be read as "abc", but never as "b". Must return true when in doubt.
+   * Whether `action` could still be legal at some later point, if the object is now in `state` and
+   * is not overwritten in between. For example, an append-only string that is now "ab" can later be
+   * read as "abc", but never as "b". Must return true when in doubt.
    */
   canReach?(state: State, action: Action): boolean;
   /**
-   * Replaces a problem's actions with simpler ones, without affecting whether the calls are linearizable. Returns null if nothing can be simplified.
+   * Replaces a problem's actions with simpler ones, without affecting whether the calls are
+   * linearizable. Returns null if nothing can be simplified.
    */
   reduce?(calls: readonly Call<Action>[], initial: State): Reduction<State, Action> | null;
   /**
-   * Tries to decide a problem with a fast, model-specific algorithm. Returns null if the algorithm does not apply. The caller verifies the result, so
-   * a wrong result cannot cause a wrong verdict. The algorithm must call `checkBudget` periodically; `checkBudget` throws when time runs out.
+   * Tries to decide a problem with a fast, model-specific algorithm. Returns null if the algorithm
+   * does not apply. The caller verifies the result, so a wrong result cannot cause a wrong verdict.
+   * The algorithm must call `checkBudget` periodically; `checkBudget` throws when time runs out.
    */
   decide?(problem: Problem<State, Action>, checkBudget: BudgetCheck): Decision<Action> | null;
   /**
-   * A wildcard that stands for an unknown state. Any action that is legal in some state is legal in this one. If a set of calls has no legal order
-   * even from this state, it has none whatever came before it.
+   * A wildcard that stands for an unknown state. Any action that is legal in some state is legal in
+   * this one. If a set of calls has no legal order even from this state, it has none whatever came
+   * before it.
    */
   readonly anyState?: State;
   describeState(state: State): string;
@@ -92,22 +112,32 @@ export type ActionEffect = 'observe' | 'update' | 'blind' | 'overwrite';
 
 export type BudgetCheck = () => void;
 
-/** Rules for interpreting a history that differ between tools: the initial value, and the meaning of a nil read or a failed cas. */
+/**
+ * Rules for interpreting a history that differ between tools: the initial value, and the meaning of
+ * a nil read or a failed cas.
+ */
 export interface Semantics {
-  /** A single initial value for all objects, or a record that maps each key to its initial value. If undefined, the model's default is used. */
+  /**
+   * A single initial value for all objects, or a record that maps each key to its initial value. If
+   * undefined, the model's default is used.
+   */
   readonly initial?: unknown;
-  /** How to interpret a read that returned nil: either the object has no value (`absent`), or the result is `unknown`. */
+  /**
+   * How to interpret a read that returned nil: either the object has no value (`absent`), or the
+   * result is `unknown`.
+   */
   readonly nilRead: 'absent' | 'unknown';
   /**
-   * How to interpret a failed cas. With `value-differed`, the cas found a different value, unless it reports an error other than `cas-mismatch`. With
-   * `never-happened`, a failed cas carries no information.
+   * How to interpret a failed cas. With `value-differed`, the cas found a different value, unless
+   * it reports an error other than `cas-mismatch`. With `never-happened`, a failed cas carries no
+   * information.
    */
   readonly failedCas: 'value-differed' | 'never-happened';
 }
 
 /**
- * Returns a key's initial value. If the history uses keys and `initial` is a record such as `{ x: 1, y: 2 }`, the key is looked up in it. Otherwise,
- * `initial` itself is the value.
+ * Returns a key's initial value. If the history uses keys and `initial` is a record such as
+ * `{ x: 1, y: 2 }`, the key is looked up in it. Otherwise, `initial` itself is the value.
  */
 export function initialAt(initial: unknown, key: Operation['key']): unknown {
   if (key === undefined || !isRecord(initial)) {
@@ -116,13 +146,19 @@ export function initialAt(initial: unknown, key: Operation['key']): unknown {
   return Object.hasOwn(initial, `${key}`) ? initial[`${key}`] : undefined;
 }
 
-/** The conventions used by our own histories: `null` means no value, and `cas-mismatch` means that a cas found a different value. */
+/**
+ * The conventions used by our own histories: `null` means no value, and `cas-mismatch` means that a
+ * cas found a different value.
+ */
 export const defaultSemantics: Semantics = { nilRead: 'absent', failedCas: 'value-differed' };
 
 /** An action that takes effect once, after `invoked` and before `completed`. */
 export interface Call<Action = unknown> {
   readonly action: Action;
-  /** The history indices of the call's invocation and completion. `completed` is Infinity if the call never completed. */
+  /**
+   * The history indices of the call's invocation and completion. `completed` is Infinity if the
+   * call never completed.
+   */
   readonly invoked: number;
   readonly completed: number;
   /** Whether the call definitely took effect. If not, the call is optional. */
@@ -138,13 +174,16 @@ export interface Problem<State = unknown, Action = unknown> {
 
 export interface Reduction<State = unknown, Action = unknown> {
   readonly initial: State;
-  /** For each call, a simpler operation that gives the same linearizability verdict, or null if the call cannot affect the verdict. */
+  /**
+   * For each call, a simpler operation that gives the same linearizability verdict, or null if the
+   * call cannot affect the verdict.
+   */
   readonly actions: readonly (Action | null)[];
 }
 
 /**
- * A call that is part of a contradiction. It may be a weakened copy of the original call, one that is easier to satisfy. If even the weakened calls
- * have no legal order, neither do the originals.
+ * A call that is part of a contradiction. It may be a weakened copy of the original call, one that
+ * is easier to satisfy. If even the weakened calls have no legal order, neither do the originals.
  */
 export interface CallRef<Action = unknown> {
   /** The index of the original call among all calls being checked for linearizability. */
@@ -153,14 +192,18 @@ export interface CallRef<Action = unknown> {
 }
 
 /**
- * The result of a model's fast path. It is either a legal order of the calls, given as call numbers, or a small set of calls that has no legal
- * order. Such a set proves that the whole problem is not linearizable.
+ * The result of a model's fast path. It is either a legal order of the calls, given as call
+ * numbers, or a small set of calls that has no legal order. Such a set proves that the whole
+ * problem is not linearizable.
  */
 export type Decision<Action = unknown> =
   | { readonly kind: 'linearizable'; readonly order: ArrayLike<number> }
   | { readonly kind: 'contradiction'; readonly items: readonly CallRef<Action>[] };
 
-/** A human-readable description of an action: its name (`read`), its outcome (`returned 1`), and a short form that combines both (`read of 1`). */
+/**
+ * A human-readable description of an action: its name (`read`), its outcome (`returned 1`), and a
+ * short form that combines both (`read of 1`).
+ */
 export interface ActionText {
   readonly name: string;
   readonly outcome: string;
@@ -168,8 +211,8 @@ export interface ActionText {
 }
 
 /**
- * Thrown when the model does not accept an operation. The message only says what is wrong; the code that catches the error adds which operation it
- * was.
+ * Thrown when the model does not accept an operation. The message only says what is wrong; the code
+ * that catches the error adds which operation it was.
  */
 export class InvalidOpError extends Error {
   override readonly name = 'InvalidOpError';
@@ -190,7 +233,10 @@ export function requireValue({ value }: Operation): string {
   return stringify(value);
 }
 
-/** Returns what a read returned, with null for nil. Returns undefined if the read carries no information. */
+/**
+ * Returns what a read returned, with null for nil. Returns undefined if the read carries no
+ * information.
+ */
 export function readResult({ completion }: Pair, { nilRead }: Semantics): unknown {
   if (completion?.type !== 'ok') {
     return undefined;
@@ -225,37 +271,46 @@ export type ContainerAction =
 export type ContainerProblem = Problem<unknown, ContainerAction>;
 
 export type SetAction =
-  /** `changed` is true if the operation modified the set, false if it did not, and null if that is unknown. */
+  /**
+   * `changed` is true if the operation modified the set, false if it did not, and null if that is
+   * unknown.
+   */
   | { readonly f: 'add' | 'remove'; readonly element: string; readonly changed: boolean | null }
   | { readonly f: 'contains'; readonly element: string; readonly found: boolean }
-  /** `total` is the number of elements that the read returned. `elements` may be only a subset of them. */
+  /**
+   * `total` is the number of elements that the read returned. `elements` may be only a subset of
+   * them.
+   */
   | { readonly f: 'read'; readonly elements: readonly string[]; readonly total: number };
 
 export type LogAction =
   | { readonly f: 'append'; readonly value: string }
   /**
-   * `values` holds some or all of the values that the read returned, and `total` is the number it returned. `text` is `values` as one string, with a
-   * comma before each value.
+   * `values` holds some or all of the values that the read returned, and `total` is the number it
+   * returned. `text` is `values` as one string, with a comma before each value.
    */
   | { readonly f: 'read'; readonly values: readonly string[]; readonly text: string; readonly total: number };
 
-/** Represents a read of an append-only log for the linearizability check. `values` may be a subset of the `total` values that the read returned. */
+/**
+ * Represents a read of an append-only log for the linearizability check. `values` may be a subset
+ * of the `total` values that the read returned.
+ */
 export function createLogRead(values: readonly string[], total: number): LogAction & { readonly f: 'read' } {
   // Joining the values with commas is unambiguous, because string values are quoted.
   return { f: 'read', values, text: ['', ...values].join(','), total };
 }
 
 /**
- * Whether a write completed with the result `false` although it was not writing `false`. Some clients report a refusal this way, so it is unclear
- * whether the write took effect.
+ * Whether a write completed with the result `false` although it was not writing `false`. Some
+ * clients report a refusal this way, so it is unclear whether the write took effect.
  */
 export function isAmbiguousWrite(invocation: Operation, completion: Operation): boolean {
   return completion.value === false && invocation.value !== false;
 }
 
 /**
- * Whether an operation completed with `ok` but its result shows that it did nothing. Some clients signal this by returning `false` or, as Redis does,
- * 0.
+ * Whether an operation completed with `ok` but its result shows that it did nothing. Some clients
+ * signal this by returning `false` or, as Redis does, 0.
  */
 export function wasRejected({ invocation, completion }: Pair): boolean {
   if (completion?.type !== 'ok' || completion.value === invocation.value) {
@@ -264,7 +319,10 @@ export function wasRejected({ invocation, completion }: Pair): boolean {
   return completion.value === false || completion.value === 0;
 }
 
-/** Returns `cas` if the cas may have changed the value, `differs` if it found a different value, and null if its result carries no information. */
+/**
+ * Returns `cas` if the cas may have changed the value, `differs` if it found a different value, and
+ * null if its result carries no information.
+ */
 export function classifyCas(pair: Pair, { failedCas }: Semantics): 'cas' | 'differs' | null {
   const { completion } = pair;
   if (wasRejected(pair)) {

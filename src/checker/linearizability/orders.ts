@@ -7,14 +7,23 @@ export interface OrderStep {
   readonly state: unknown;
 }
 
-/** An order of some of the calls that cannot be extended, because the model allows none of the calls that would have to come next. */
+/**
+ * An order of some of the calls that cannot be extended, because the model allows none of the calls
+ * that would have to come next.
+ */
 export interface LegalPrefix {
   readonly steps: readonly OrderStep[];
-  /** The indices of the required calls that real-time order allows to come next, but that are illegal in the last state. */
+  /**
+   * The indices of the required calls that real-time order allows to come next, but that are
+   * illegal in the last state.
+   */
   readonly blocked: readonly number[];
 }
 
-/** The maximum number of calls for which orders are enumerated. An explanation with more calls would be unreadable. */
+/**
+ * The maximum number of calls for which orders are enumerated. An explanation with more calls would
+ * be unreadable.
+ */
 const maxCalls = 100;
 const maxConfigurations = 5000;
 
@@ -24,7 +33,10 @@ interface Configuration {
   readonly remaining: readonly number[];
   readonly state: unknown;
   readonly path: Path | null;
-  /** `length` is the number of calls linearized so far. `required` counts those among them that are known to have taken effect. */
+  /**
+   * `length` is the number of calls linearized so far. `required` counts those among them that are
+   * known to have taken effect.
+   */
   readonly length: number;
   readonly required: number;
 }
@@ -34,8 +46,9 @@ interface Path extends OrderStep {
 }
 
 /**
- * Returns the legal orders that include as many required calls as possible. Only one order is kept per final state and set of blocked calls. Orders
- * with the fewest optional calls come first. Returns null if there are too many calls or the budget runs out.
+ * Returns the legal orders that include as many required calls as possible. Only one order is kept
+ * per final state and set of blocked calls. Orders with the fewest optional calls come first.
+ * Returns null if there are too many calls or the budget runs out.
  */
 export function longestOrders(problem: Problem, budget: Budget): readonly LegalPrefix[] | null {
   const { calls, model } = problem;
@@ -65,8 +78,9 @@ export function longestOrders(problem: Problem, budget: Budget): readonly LegalP
 }
 
 /**
- * Returns every state that the object can be in while the call `unplaced` is in progress. This is the call that no order explains, and it must be the
- * last to complete. Tries all orders of the other calls. Returns null if there are too many calls or the budget runs out.
+ * Returns every state that the object can be in while the call `unplaced` is in progress. This is
+ * the call that no order explains, and it must be the last to complete. Tries all orders of the
+ * other calls. Returns null if there are too many calls or the budget runs out.
  */
 export function statesDuring(problem: Problem, unplaced: number, budget: Budget): readonly unknown[] | null {
   const { calls, model } = problem;
@@ -82,7 +96,8 @@ export function statesDuring(problem: Problem, unplaced: number, budget: Budget)
 }
 
 /**
- * Visits every configuration reachable by applying these calls in an order consistent with real time. Returns whether it finished within the budget.
+ * Visits every configuration reachable by applying these calls in an order consistent with real
+ * time. Returns whether it finished within the budget.
  */
 function explore(
   { model, initial, calls }: Problem,
@@ -117,7 +132,8 @@ function explore(
         if (nextStates.length === 0) {
           continue;
         }
-        // The calls that can still take effect. An optional call that completed before the chosen call began has missed its chance, so it is dropped.
+        // The calls that can still take effect. An optional call that completed before the chosen
+        // call began has missed its chance, so it is dropped.
         const remaining = config.remaining.filter((other) => other !== index && calls[other]!.completed > invoked);
         const counts = { length: config.length + 1, required: config.required + (required ? 1 : 0) };
         for (const state of nextStates) {

@@ -3,9 +3,10 @@ import type { ObjectCalls } from './calls.ts';
 import type { Problem, SequentialModel } from './model.ts';
 
 /**
- * An action, annotated with where its call appears in the history as originally recorded, before any allowance for clock skew. `begin` is the
- * invocation's position, and `end` is the completion's. `clocks` names the process and the node that recorded the call. Positions are only compared
- * between calls that share one of these clocks.
+ * An action, annotated with where its call appears in the history as originally recorded, before
+ * any allowance for clock skew. `begin` is the invocation's position, and `end` is the
+ * completion's. `clocks` names the process and the node that recorded the call. Positions are only
+ * compared between calls that share one of these clocks.
  */
 interface RecordedAction {
   readonly action: unknown;
@@ -17,16 +18,17 @@ interface RecordedAction {
 interface RecordedState {
   readonly state: unknown;
   /**
-   * For each process and node, the position of its latest invocation among the calls that have taken effect so far. A call that completed before that
-   * position can no longer take effect.
+   * For each process and node, the position of its latest invocation among the calls that have
+   * taken effect so far. A call that completed before that position can no longer take effect.
    */
   readonly latest: ReadonlyMap<string, number>;
 }
 
 /**
- * Restores ordering constraints that were lost when call times were widened to allow for clock skew. Skew does not affect calls recorded by the same
- * process or node. If one such call completed before another began, the returned problem requires them to take effect in that order. Returns null if
- * the history makes no allowance for skew, because no constraints were lost.
+ * Restores ordering constraints that were lost when call times were widened to allow for clock
+ * skew. Skew does not affect calls recorded by the same process or node. If one such call completed
+ * before another began, the returned problem requires them to take effect in that order. Returns
+ * null if the history makes no allowance for skew, because no constraints were lost.
  */
 export function withRecordedOrder({ pairs, problem: { model, initial, calls } }: ObjectCalls): Problem | null {
   if (pairs[0]?.invocation.recorded === undefined) {
@@ -47,8 +49,9 @@ export function withRecordedOrder({ pairs, problem: { model, initial, calls } }:
 }
 
 /**
- * Wraps a model so that it also enforces the order in which each process and node recorded its own calls. If one of them recorded that call A
- * completed before call B began, the wrapper rejects A once B has taken effect.
+ * Wraps a model so that it also enforces the order in which each process and node recorded its own
+ * calls. If one of them recorded that call A completed before call B began, the wrapper rejects A
+ * once B has taken effect.
  */
 function enforceRecordedOrder(model: SequentialModel): SequentialModel<RecordedState, RecordedAction> {
   const { name, summary, functions } = model;

@@ -3,8 +3,9 @@ import type { CheckerResult } from '../verdict.ts';
 import { checkLinearizability, getModel, type LinearizabilityOptions } from './check.ts';
 
 /**
- * Checks the `register` workload, which performs `read`, `write` and `cas` operations on a `key`. Every register is initially null. A cas that failed
- * with `cas-mismatch` is assumed to have found a different value. The result is `unknown` if no read succeeded or no write succeeded.
+ * Checks the `register` workload, which performs `read`, `write` and `cas` operations on a `key`.
+ * Every register is initially null. A cas that failed with `cas-mismatch` is assumed to have found
+ * a different value. The result is `unknown` if no read succeeded or no write succeeded.
  */
 export function checkRegister(history: readonly Operation[], options: LinearizabilityOptions = {}): CheckerResult {
   const result = checkLinearizability(history, getModel('cas-register'), options);

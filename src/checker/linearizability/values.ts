@@ -1,6 +1,6 @@
 /**
- * Returns a value's canonical string form. Equal values produce equal strings, regardless of key order in objects, Maps and Sets. Integers above 2^53
- * keep their full precision.
+ * Returns a value's canonical string form. Equal values produce equal strings, regardless of key
+ * order in objects, Maps and Sets. Integers above 2^53 keep their full precision.
  */
 export function stringify(value: unknown): string {
   if (typeof value === 'string') {
@@ -22,7 +22,8 @@ export function stringify(value: unknown): string {
     return `${value.constructor.name}[${new Uint8Array(value.buffer, value.byteOffset, value.byteLength)}]`;
   }
   if (typeof value === 'object' && value !== null) {
-    // Honor `toJSON`, as `JSON.stringify` does. A Date, for example, has no fields that hold its value.
+    // Honor `toJSON`, as `JSON.stringify` does. A Date, for example, has no fields that hold its
+    // value.
     if ('toJSON' in value && typeof value.toJSON === 'function') {
       return stringify(value.toJSON());
     }
@@ -37,8 +38,8 @@ function joinSorted<Item>(items: Iterable<Item>, text: (item: Item) => string): 
 }
 
 /**
- * Returns the same value with the other type: "5" for 5, and 5 for "5". Clients often confuse numbers with numeric strings. Returns undefined for any
- * other value.
+ * Returns the same value with the other type: "5" for 5, and 5 for "5". Clients often confuse
+ * numbers with numeric strings. Returns undefined for any other value.
  */
 export function swapNumericType(value: unknown): string | number | undefined {
   if (typeof value === 'number') {

@@ -2,8 +2,9 @@ import { type Budget, unlimited, withDeadline } from '../budget.ts';
 import type { Problem } from './model.ts';
 
 /**
- * Verifies a linearization, given as a list of call numbers in `order`. Every required call must take effect, no call may take effect twice, each
- * must take effect between its invocation and its completion, and the model must allow the order. Returns the first violation, or null if there is
+ * Verifies a linearization, given as a list of call numbers in `order`. Every required call must
+ * take effect, no call may take effect twice, each must take effect between its invocation and its
+ * completion, and the model must allow the order. Returns the first violation, or null if there is
  * none. Throws BudgetExceeded when time runs out.
  */
 export function verifyLinearization(

@@ -4,13 +4,17 @@ export function toProblem(model: SequentialModel, initial: unknown, items: reado
   return { model, initial, calls: items.map(({ call }) => call) };
 }
 
-/** Returns the calls invoked up to time `end`. Calls that had not completed by then become optional. */
+/**
+ * Returns the calls invoked up to time `end`. Calls that had not completed by then become optional.
+ */
 export function prefixUpTo({ model, calls }: Problem, end: number): CallRef[] {
   const items = calls.map((call, id) => ({ id, call }));
   return problemUpTo(model, items, end);
 }
 
-/** Selects the calls invoked up to time `end`. Calls that had not completed by then become optional. */
+/**
+ * Selects the calls invoked up to time `end`. Calls that had not completed by then become optional.
+ */
 export function problemUpTo(model: SequentialModel, items: readonly CallRef[], end: number): CallRef[] {
   return items.flatMap((item) => {
     if (item.call.invoked > end) {
@@ -21,8 +25,8 @@ export function problemUpTo(model: SequentialModel, items: readonly CallRef[], e
 }
 
 /**
- * Returns the calls from time `start` onward, assuming nothing about the earlier state. Calls that had completed by then are dropped, and calls that
- * were still open become optional.
+ * Returns the calls from time `start` onward, assuming nothing about the earlier state. Calls that
+ * had completed by then are dropped, and calls that were still open become optional.
  */
 export function windowFrom(model: SequentialModel, items: readonly CallRef[], start: number): CallRef[] {
   return items.flatMap((item) => {
@@ -35,8 +39,9 @@ export function windowFrom(model: SequentialModel, items: readonly CallRef[], st
 }
 
 /**
- * Simplifies a counterexample so that its last call, which completes at `end`, starts after all other required calls have completed. Does this by
- * making every call that overlaps the last one optional.
+ * Simplifies a counterexample so that its last call, which completes at `end`, starts after all
+ * other required calls have completed. Does this by making every call that overlaps the last one
+ * optional.
  */
 export function isolateLastCall(model: SequentialModel, items: readonly CallRef[], end: number): CallRef[] {
   const start = items.find(({ call }) => call.completed === end)?.call.invoked ?? end;
@@ -46,15 +51,19 @@ export function isolateLastCall(model: SequentialModel, items: readonly CallRef[
   });
 }
 
-/** Makes a call optional and discards its result. Returns an empty list if that leaves the call with no effect, since it can be dropped. */
+/**
+ * Makes a call optional and discards its result. Returns an empty list if that leaves the call with
+ * no effect, since it can be dropped.
+ */
 function makeOptional(model: SequentialModel, { id, call }: CallRef, completed: number): CallRef[] {
   const action = model.withoutResult(call.action);
   return action === null ? [] : [{ id, call: { action, invoked: call.invoked, completed, required: false } }];
 }
 
 /**
- * Tests whether a smaller set of calls is still a contradiction. `isContradiction` returns true only if no order explains the calls. `isExhausted`
- * returns true once the budget for these tests is exhausted.
+ * Tests whether a smaller set of calls is still a contradiction. `isContradiction` returns true
+ * only if no order explains the calls. `isExhausted` returns true once the budget for these tests
+ * is exhausted.
  */
 interface ShrinkOracle {
   isContradiction(items: readonly CallRef[]): boolean;
@@ -62,8 +71,9 @@ interface ShrinkOracle {
 }
 
 /**
- * Shrinks a contradiction using delta debugging (Zeller). A contradiction is a set of calls that no order explains. Drops reads, makes required calls
- * optional and drops optional calls, as long as the result is still a contradiction.
+ * Shrinks a contradiction using delta debugging (Zeller). A contradiction is a set of calls that no
+ * order explains. Drops reads, makes required calls optional and drops optional calls, as long as
+ * the result is still a contradiction.
  */
 export function shrinkWitness(
   model: SequentialModel,
@@ -94,7 +104,10 @@ export function shrinkWitness(
   }
 }
 
-/** Drops the calls that do not affect whether a valid order exists, as determined by the model's `reduce` function. */
+/**
+ * Drops the calls that do not affect whether a valid order exists, as determined by the model's
+ * `reduce` function.
+ */
 function prune(model: SequentialModel, items: readonly CallRef[], initial: unknown): readonly CallRef[] {
   const calls = items.map(({ call }) => call);
   const reduced = model.reduce?.(calls, initial);

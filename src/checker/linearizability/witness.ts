@@ -10,24 +10,31 @@ import { isolateLastCall, prefixUpTo, problemUpTo, shrinkWitness, toProblem, win
 /** A small set of calls that no order explains, regardless of the other calls in the history. */
 export interface Witness {
   /**
-   * The linearizability problem that contains only the witness's calls. If they contradict each other whatever happened before them, the initial
-   * state is `model.anyState`, a wildcard that matches any state.
+   * The linearizability problem that contains only the witness's calls. If they contradict each
+   * other whatever happened before them, the initial state is `model.anyState`, a wildcard that
+   * matches any state.
    */
   readonly problem: Problem;
   /** For each call in the counterexample, its index among all the calls that were checked. */
   readonly ids: readonly number[];
   /**
-   * The index in `problem` of the call that cannot be explained. The calls that completed earlier have a valid order, but adding this call makes that
-   * impossible.
+   * The index in `problem` of the call that cannot be explained. The calls that completed earlier
+   * have a valid order, but adding this call makes that impossible.
    */
   readonly unplaced: number;
-  /** How many calls in the full history, taken in completion order, are known to have a valid order. */
+  /**
+   * How many calls in the full history, taken in completion order, are known to have a valid order.
+   */
   readonly explained: number;
-  /** All states that the object can be in while the unexplained call is in progress, or null if they are unknown or too numerous. */
+  /**
+   * All states that the object can be in while the unexplained call is in progress, or null if they
+   * are unknown or too numerous.
+   */
   readonly states: readonly unknown[] | null;
   /**
-   * Whether the unexplained call is legal in some state that the object can be in during that call. If so, the call is not wrong by itself, but
-   * applying it makes another call impossible. Also true if those states are unknown.
+   * Whether the unexplained call is legal in some state that the object can be in during that call.
+   * If so, the call is not wrong by itself, but applying it makes another call impossible. Also
+   * true if those states are unknown.
    */
   readonly isLegalAlone: boolean;
   /** The longest valid orders of the calls, or null if they are unknown or too numerous. */
@@ -37,28 +44,32 @@ export interface Witness {
 }
 
 /**
- * Work limits for a single search while a counterexample is being minimized. Searches for the first unexplained call get the higher limit. The unit
- * is a few hundred search steps (the interval at which a search checks its budget).
+ * Work limits for a single search while a counterexample is being minimized. Searches for the first
+ * unexplained call get the higher limit. The unit is a few hundred search steps (the interval at
+ * which a search checks its budget).
  */
 const prefixWorkLimit = 2000;
 const attemptWorkLimit = 40;
 /**
- * The combined work limit for all searches that minimize one counterexample. The unit is a few hundred search steps (the interval at which a search
- * checks its budget).
+ * The combined work limit for all searches that minimize one counterexample. The unit is a few
+ * hundred search steps (the interval at which a search checks its budget).
  */
 const totalWorkLimit = 3000;
 /**
- * A second combined limit on the searches that minimize a counterexample. This one accounts for problem size, because more calls mean larger states
- * and slower steps. A search over n calls is charged about n units when it starts, and again every few hundred steps.
+ * A second combined limit on the searches that minimize a counterexample. This one accounts for
+ * problem size, because more calls mean larger states and slower steps. A search over n calls is
+ * charged about n units when it starts, and again every few hundred steps.
  */
 const maxCost = 4_000_000;
 const costPerAttempt = 100;
 const maxCostPerCheck = 1000;
 
 /**
- * Reduces a non-linearizable history to a few calls that a person can read. First drops everything after the first completion that cannot be
- * explained, then as many early calls as possible, and finally individual calls. No step adds a constraint, so the remaining calls still prove that
- * the history is not linearizable. If `contradiction` is given, the reduction starts from its calls only.
+ * Reduces a non-linearizable history to a few calls that a person can read. First drops everything
+ * after the first completion that cannot be explained, then as many early calls as possible, and
+ * finally individual calls. No step adds a constraint, so the remaining calls still prove that the
+ * history is not linearizable. If `contradiction` is given, the reduction starts from its calls
+ * only.
  */
 export function findWitness(problem: Problem, { explained, contradiction }: Refutation, budget: Budget): Witness {
   const searcher = new BoundedSearch(budget);
@@ -69,8 +80,9 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
   }
   const { items, isFirst } = earliestFound;
   const witness = minimize(problem, items, 0, searcher);
-  // This witness was built from only a few of the history's calls, and the omitted calls could have produced other states. Its list of possible
-  // states is therefore discarded, unless the witness assumes nothing about the starting state.
+  // This witness was built from only a few of the history's calls, and the omitted calls could have
+  // produced other states. Its list of possible states is therefore discarded, unless the witness
+  // assumes nothing about the starting state.
   const { initial } = witness.problem;
   const overrides = initial === problem.model.anyState ? {} : { states: null, isLegalAlone: true };
   const end = witness.problem.calls[witness.unplaced]?.completed ?? 0;
@@ -81,9 +93,11 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
 export type Refutation = Omit<Extract<LinearizationResult, { kind: 'not-linearizable' }>, 'kind'>;
 
 /**
- * Looks for an earlier contradiction than the given one, by repeatedly checking the history up to just before the current contradiction's last
- * completion. Returns the earliest one found. `isFirst` is true if the history before it is known to be linearizable. Returns null if an earlier part
- * of the history is not linearizable but the check does not say which calls are responsible.
+ * Looks for an earlier contradiction than the given one, by repeatedly checking the history up to
+ * just before the current contradiction's last completion. Returns the earliest one found.
+ * `isFirst` is true if the history before it is known to be linearizable. Returns null if an
+ * earlier part of the history is not linearizable but the check does not say which calls are
+ * responsible.
  */
 function findEarliest(
   problem: Problem,
@@ -110,14 +124,20 @@ function idAt(items: readonly CallRef[], index: number): number {
   return present(items[index], 'the call with this ID').id;
 }
 
-/** Returns the index of a call that cannot be explained. Much cheaper than `findWitness`, which also finds the calls that prove it. */
+/**
+ * Returns the index of a call that cannot be explained. Much cheaper than `findWitness`, which also
+ * finds the calls that prove it.
+ */
 export function findUnplaced(problem: Problem, { explained, contradiction }: Refutation, budget: Budget): number {
   const all = contradiction ?? problem.calls.map((call, id) => ({ id, call }));
   const { time } = firstUnexplained(problem, all, contradiction ? 0 : explained, new BoundedSearch(budget));
   return all.find(({ call }) => call.completed === time)?.id ?? 0;
 }
 
-/** Finds the first completion that no order explains, and how many completions are known to have an order. */
+/**
+ * Finds the first completion that no order explains, and how many completions are known to have an
+ * order.
+ */
 function firstUnexplained(
   { model, initial }: Problem,
   all: readonly CallRef[],
@@ -172,7 +192,10 @@ function exploreOrders(
   return { orders, states, isLegalAlone: states?.some(allows) ?? true };
 }
 
-/** Finds one valid order of all calls except `unplaced`, or returns null. Used when there are too many calls to enumerate all orders. */
+/**
+ * Finds one valid order of all calls except `unplaced`, or returns null. Used when there are too
+ * many calls to enumerate all orders.
+ */
 function orderOfOthers(problem: Problem, unplaced: number, searcher: BoundedSearch): readonly LegalPrefix[] | null {
   const { model, initial, calls } = problem;
   const others = calls.flatMap((call, id) => (id === unplaced ? [] : [{ id, call }]));
@@ -205,14 +228,15 @@ function findWindow(
     return null;
   }
   const alwaysFails = (items: readonly CallRef[]): boolean => isContradiction(items, anyState);
-  // A contradiction is easier to understand if no call overlaps the last one, so first try making all overlapping calls optional.
+  // A contradiction is easier to understand if no call overlaps the last one, so first try making
+  // all overlapping calls optional.
   const isolated = isolateLastCall(model, prefix, end);
   return latestWindow(isolated, model, alwaysFails) ?? latestWindow(prefix, model, alwaysFails);
 }
 
 /**
- * Runs short searches for a smaller contradiction under a shared budget. Once the budget is exhausted, the smallest contradiction found so far is
- * good enough.
+ * Runs short searches for a smaller contradiction under a shared budget. Once the budget is
+ * exhausted, the smallest contradiction found so far is good enough.
  */
 class BoundedSearch {
   readonly budget: Budget;
@@ -244,8 +268,9 @@ class BoundedSearch {
 }
 
 /**
- * Finds the smallest number from `low` to `high` for which `predicate` returns true, trying numbers near `low` first. `predicate` must be monotonic:
- * once it is true, it stays true for all larger numbers.
+ * Finds the smallest number from `low` to `high` for which `predicate` returns true, trying numbers
+ * near `low` first. `predicate` must be monotonic: once it is true, it stays true for all larger
+ * numbers.
  */
 function gallopingSearch(low: number, high: number, predicate: (id: number) => boolean): number {
   let from = low;
@@ -260,7 +285,10 @@ function gallopingSearch(low: number, high: number, predicate: (id: number) => b
   return binarySearch(from, to, predicate);
 }
 
-/** Finds a short suffix of the calls that no order explains, regardless of the starting state. Returns null if none is found. */
+/**
+ * Finds a short suffix of the calls that no order explains, regardless of the starting state.
+ * Returns null if none is found.
+ */
 function latestWindow(
   prefix: readonly CallRef[],
   model: SequentialModel,

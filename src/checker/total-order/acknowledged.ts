@@ -5,7 +5,10 @@ import type { Log } from './log.ts';
 import type { Ack, Observations, Read } from './observations.ts';
 import { PositionTable } from './position-table.ts';
 
-/** The acknowledged messages that could not be checked for loss: their number, and the nodes concerned. */
+/**
+ * The acknowledged messages that could not be checked for loss: their number, and the nodes
+ * concerned.
+ */
 export interface DurabilityResult {
   /** The number of messages that could not be confirmed as delivered on every node. */
   readonly unchecked: number;
@@ -20,11 +23,17 @@ export interface DurabilityResult {
 interface Loss {
   readonly node: string;
   readonly read: Read;
-  /** The message that the node delivered at the lost message's acknowledged position. Null if the node's final read stops short of that position. */
+  /**
+   * The message that the node delivered at the lost message's acknowledged position. Null if the
+   * node's final read stops short of that position.
+   */
   readonly replacedBy: string | null;
 }
 
-/** Checks durability: every node delivers every acknowledged message (`lost`), at the acknowledged position (`wrong-ack`). */
+/**
+ * Checks durability: every node delivers every acknowledged message (`lost`), at the acknowledged
+ * position (`wrong-ack`).
+ */
 export function checkAcksDelivered(observations: Observations, log: Log, findings: AnomalyCollector): DurabilityResult {
   const { acks } = observations;
   const losses = new Map<Ack, Loss[]>();
@@ -45,8 +54,9 @@ export function checkAcksDelivered(observations: Observations, log: Log, finding
       if (verdict === 'delivered') {
         continue;
       }
-      // The message's position is covered by a snapshot that the node received, and reads cannot see inside snapshots. Assume that the snapshot
-      // contains the message, provided that some node was seen to deliver it.
+      // The message's position is covered by a snapshot that the node received, and reads cannot
+      // see inside snapshots. Assume that the snapshot contains the message, provided that some
+      // node was seen to deliver it.
       if (verdict === 'restored' && log.firstDelivery(ack.id) !== null) {
         restored++;
         continue;
@@ -70,7 +80,10 @@ export function checkAcksDelivered(observations: Observations, log: Log, finding
   return { unchecked: unchecked.size, uncheckedNodes, example, restored };
 }
 
-/** Maps each node to the indices of its reads, sorted by boot and then by time. Nodes that left the cluster are omitted. */
+/**
+ * Maps each node to the indices of its reads, sorted by boot and then by time. Nodes that left the
+ * cluster are omitted.
+ */
 function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, number[]> {
   const members = new Map<string, number[]>();
   for (const node of nodes) {
@@ -86,9 +99,10 @@ function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, n
 }
 
 /**
- * Reconstructs a node's log as of the end of the run, from the reads of that node. Reads since the node's last restart take priority, along with its
- * snapshot if it reports one. Reads from before that restart fill in positions that no later read covers. They do so only up to the highest position
- * seen since the restart, because the node may have lost anything beyond it.
+ * Reconstructs a node's log as of the end of the run, from the reads of that node. Reads since the
+ * node's last restart take priority, along with its snapshot if it reports one. Reads from before
+ * that restart fill in positions that no later read covers. They do so only up to the highest
+ * position seen since the restart, because the node may have lost anything beyond it.
  */
 class FinalState {
   readonly #node: string;
@@ -98,7 +112,10 @@ class FinalState {
   readonly #readByPosition: PositionTable;
   readonly #readIndices: readonly number[];
   readonly #maxPosition: number;
-  /** The highest position that the node received in a snapshot during its last boot, or 0 if there was no snapshot. */
+  /**
+   * The highest position that the node received in a snapshot during its last boot, or 0 if there
+   * was no snapshot.
+   */
   readonly #restored: number;
   #delivered: Uint8Array | null = null;
 
@@ -164,13 +181,16 @@ class FinalState {
 }
 
 /**
- * A node's final reads. A final read proves that the node is missing a message if it began after the message was acknowledged but stops short of the
- * message's position.
+ * A node's final reads. A final read proves that the node is missing a message if it began after
+ * the message was acknowledged but stops short of the message's position.
  */
 class FinalReads {
   /** The node's final reads, sorted by invocation time. */
   readonly #reads: readonly Read[];
-  /** Entry `i` is the read that reaches the least far into the log, among final read `i` and those invoked after it. */
+  /**
+   * Entry `i` is the read that reaches the least far into the log, among final read `i` and those
+   * invoked after it.
+   */
   readonly #shortest: Read[] = [];
 
   constructor(reads: readonly Read[]) {
@@ -186,8 +206,8 @@ class FinalReads {
   }
 
   /**
-   * Returns a final read that began after the history index `afterIndex` but whose last message lies before log position `position`. Returns null if
-   * there is none.
+   * Returns a final read that began after the history index `afterIndex` but whose last message
+   * lies before log position `position`. Returns null if there is none.
    */
   endingBefore(position: number, afterIndex: number): Read | null {
     const first = binarySearch(0, this.#reads.length, (offset) => this.#reads[offset]!.invoked > afterIndex);
@@ -218,7 +238,10 @@ function lost({ reads }: Observations, log: Log, ack: Ack, losses: readonly Loss
   };
 }
 
-/** Describes which nodes lost a message. Nodes that delivered the same message in its place are grouped together. */
+/**
+ * Describes which nodes lost a message. Nodes that delivered the same message in its place are
+ * grouped together.
+ */
 function describeLosses(losses: readonly Loss[], position: number): string {
   const nodesByOutcome = new Map<string, string[]>();
   for (const { node, read, replacedBy } of losses) {
@@ -235,7 +258,10 @@ function formatAckNode({ node }: Ack): string {
   return node === null ? '' : ` by ${node}`;
 }
 
-/** Checks that each acknowledgement names the right message, and that its position is unique and matches where the message was delivered. */
+/**
+ * Checks that each acknowledgement names the right message, and that its position is unique and
+ * matches where the message was delivered.
+ */
 function checkAckPositions(observations: Observations, log: Log, findings: AnomalyCollector): void {
   const { acks, mismatchedAcks, reads, messages } = observations;
   for (const { broadcast, acknowledged } of mismatchedAcks) {
@@ -276,7 +302,10 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
   }
 }
 
-/** Returns a flag for each message ID: 1 if some read shows the message at its acknowledged position, and 0 otherwise. */
+/**
+ * Returns a flag for each message ID: 1 if some read shows the message at its acknowledged
+ * position, and 0 otherwise.
+ */
 function confirmedBy(reads: readonly Read[], positions: Float64Array): Uint8Array {
   const confirmed = new Uint8Array(positions.length);
   for (const { ids, from } of reads) {

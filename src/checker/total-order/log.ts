@@ -3,8 +3,9 @@ import type { Observations, Read } from './observations.ts';
 import { PositionTable } from './position-table.ts';
 
 /**
- * The log that all nodes should agree on, reconstructed from the reads. Each position holds the first message that any read returned for it. The
- * positions seen may have large gaps, so entries are stored and numbered in the order in which they were first read, rather than by position.
+ * The log that all nodes should agree on, reconstructed from the reads. Each position holds the
+ * first message that any read returned for it. The positions seen may have large gaps, so entries
+ * are stored and numbered in the order in which they were first read, rather than by position.
  */
 export class Log {
   readonly positions: number[] = [];
@@ -14,11 +15,14 @@ export class Log {
   /** Number of positions at which two different messages were delivered. */
   conflictCount = 0;
   readonly #entries: PositionTable;
-  /** For each entry, the index of the first read that returned a different message at the same position, or -1 if there is none. */
+  /**
+   * For each entry, the index of the first read that returned a different message at the same
+   * position, or -1 if there is none.
+   */
   readonly #conflictingReads: number[] = [];
   /**
-   * For each message ID, the index of the first read that returned the message, and the position at which it appeared. The index is -1 if no read
-   * returned the message.
+   * For each message ID, the index of the first read that returned the message, and the position at
+   * which it appeared. The index is -1 if no read returned the message.
    */
   readonly #firstReads: Int32Array;
   readonly #firstPositions: Float64Array;
@@ -58,7 +62,10 @@ export class Log {
     this.#conflictingReads.push(-1);
   }
 
-  /** Returns the index of the entry stored for a log position, or -1 if no read covered that position. */
+  /**
+   * Returns the index of the entry stored for a log position, or -1 if no read covered that
+   * position.
+   */
   entryAt(position: number): number {
     return this.#entries.get(position);
   }
@@ -72,7 +79,10 @@ export class Log {
     return this.positions.filter((_, entry) => this.#conflictingReads[entry] !== -1);
   }
 
-  /** Returns the index of the first read that found a different message at this position than an earlier read did. Such a read must exist. */
+  /**
+   * Returns the index of the first read that found a different message at this position than an
+   * earlier read did. Such a read must exist.
+   */
   conflictingReadAt(position: number): number {
     return this.#conflictingReads[this.#entries.get(position)]!;
   }
@@ -143,8 +153,8 @@ export function isPremature(observations: Observations, log: Log, id: number): b
 }
 
 /**
- * Groups adjacent positions into ranges, so that each range is reported once. Once two logs diverge, they usually differ at all later positions for
- * the same reason.
+ * Groups adjacent positions into ranges, so that each range is reported once. Once two logs
+ * diverge, they usually differ at all later positions for the same reason.
  */
 function toRanges(positions: readonly number[]): (readonly [first: number, last: number])[] {
   const ranges: [number, number][] = [];

@@ -12,8 +12,9 @@ export class MessageIds {
   }
 
   /**
-   * Converts delivered messages to their IDs. `from` is the position of the first message. `expected` holds the message already acknowledged or
-   * delivered at each position. Nodes usually agree, and comparing against the expected message is much faster than a map lookup.
+   * Converts delivered messages to their IDs. `from` is the position of the first message.
+   * `expected` holds the message already acknowledged or delivered at each position. Nodes usually
+   * agree, and comparing against the expected message is much faster than a map lookup.
    */
   toIds(delivered: readonly string[], from: number, expected: PositionTable): Int32Array {
     const ids = new Int32Array(delivered.length);

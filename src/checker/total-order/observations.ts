@@ -13,11 +13,14 @@ export const totalOrderVocabulary: Vocabulary = {
 };
 
 /**
- * A history of the `broadcast` workload, preprocessed for checking. Messages are represented by numeric IDs. Invocation and completion times are
- * given as indices into the history.
+ * A history of the `broadcast` workload, preprocessed for checking. Messages are represented by
+ * numeric IDs. Invocation and completion times are given as indices into the history.
  */
 export interface Observations {
-  /** The text of each message, indexed by ID. Messages that were broadcast come first, in the same order as `broadcasts`. */
+  /**
+   * The text of each message, indexed by ID. Messages that were broadcast come first, in the same
+   * order as `broadcasts`.
+   */
   readonly messages: readonly string[];
   readonly broadcasts: readonly Broadcast[];
   /** The acknowledged broadcasts, sorted by invocation. */
@@ -30,7 +33,10 @@ export interface Observations {
   readonly reads: readonly Read[];
   /** All nodes that were read from or that responded, sorted by name. */
   readonly nodes: readonly string[];
-  /** Nodes that have permanently left the cluster. They are not required to deliver anything further. */
+  /**
+   * Nodes that have permanently left the cluster. They are not required to deliver anything
+   * further.
+   */
   readonly departed: ReadonlySet<string>;
 }
 
@@ -55,7 +61,10 @@ export interface Ack extends Broadcast {
 
 interface MismatchedAck {
   readonly broadcast: Broadcast;
-  /** The message named in the acknowledgement, which differs from the message that the client broadcast. */
+  /**
+   * The message named in the acknowledgement, which differs from the message that the client
+   * broadcast.
+   */
   readonly acknowledged: string;
 }
 
@@ -73,8 +82,8 @@ export interface Read {
   readonly ids: Int32Array;
   readonly final: boolean;
   /**
-   * The last position that the node received in a snapshot, or 0 if there was no snapshot. The node is not required to deliver messages up to this
-   * position.
+   * The last position that the node received in a snapshot, or 0 if there was no snapshot. The node
+   * is not required to deliver messages up to this position.
    */
   readonly restored: number;
 }
@@ -88,8 +97,9 @@ export function observe(history: Iterable<Operation>): Observations {
 }
 
 /**
- * The operation that a client process has in progress. `call` is its invocation, or null if the process is idle. If the operation is a broadcast,
- * `broadcast` is the record to fill in when it completes.
+ * The operation that a client process has in progress. `call` is its invocation, or null if the
+ * process is idle. If the operation is a broadcast, `broadcast` is the record to fill in when it
+ * completes.
  */
 interface Client {
   call: Operation | null;
@@ -100,7 +110,10 @@ const newClient = (): Client => ({ call: null, broadcast: null });
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
-/** Collects a history's broadcasts and reads, one operation at a time. Allocates only one object per broadcast, because there may be millions. */
+/**
+ * Collects a history's broadcasts and reads, one operation at a time. Allocates only one object per
+ * broadcast, because there may be millions.
+ */
 class Observer {
   readonly #clients = new Map<Operation['process'], Client>();
   readonly #ids = new MessageIds();
@@ -134,8 +147,9 @@ class Observer {
     for (const { position, id } of acks) {
       expected.set(position, id);
     }
-    // Process the reads only now, when every broadcast message already has its ID. A message's ID then equals its index in `broadcasts`, and any
-    // higher ID marks a message that was delivered but never broadcast.
+    // Process the reads only now, when every broadcast message already has its ID. A message's ID
+    // then equals its index in `broadcasts`, and any higher ID marks a message that was delivered
+    // but never broadcast.
     const reads = this.#reads
       .sort((a, b) => a.invocation.index - b.invocation.index)
       .map(({ invocation, completion }) => toRead(invocation, completion, this.#ids, expected))
@@ -214,7 +228,10 @@ class Observer {
     }
   }
 
-  /** Tracks which nodes join and leave the cluster, based on the `join` and `leave` nemesis operations. */
+  /**
+   * Tracks which nodes join and leave the cluster, based on the `join` and `leave` nemesis
+   * operations.
+   */
   #trackMembership({ f, value }: Operation): void {
     if (f !== 'join' && f !== 'leave') {
       return;
@@ -237,8 +254,9 @@ function isAck(broadcast: Broadcast): broadcast is Ack {
 }
 
 /**
- * Infers snapshots that the nodes did not report. A node that restarts or joins late may receive the start of the log as a snapshot. Asked for
- * messages from position 1, it may then answer from position 50. The skipped positions are treated as a snapshot rather than a gap, unless the node
+ * Infers snapshots that the nodes did not report. A node that restarts or joins late may receive
+ * the start of the log as a snapshot. Asked for messages from position 1, it may then answer from
+ * position 50. The skipped positions are treated as a snapshot rather than a gap, unless the node
  * delivered one of them during the same boot.
  */
 function inferSnapshots(reads: readonly Read[], joined: ReadonlySet<string>): Read[] {
@@ -263,7 +281,10 @@ function parseNodeNames(value: unknown): readonly string[] {
   return [value, node, nodes].flat().filter((name) => typeof name === 'string');
 }
 
-/** Converts a `deliveries` response to a `Read`. `expected` holds the message previously acknowledged or read at each position. */
+/**
+ * Converts a `deliveries` response to a `Read`. `expected` holds the message previously
+ * acknowledged or read at each position.
+ */
 function toRead(invocation: Operation, completion: Operation, messageIds: MessageIds, expected: PositionTable): Read {
   const { node, boot, from, messages, snapshot = 0 } = deliveriesValue(completion);
   const request = recordOf(invocation.value);

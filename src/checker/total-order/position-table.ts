@@ -1,6 +1,6 @@
 /**
- * Maps log positions to numbers, with -1 for unset positions. Positions up to the message count are stored in an array. Higher positions never occur
- * in a correct history, and are stored in a map.
+ * Maps log positions to numbers, with -1 for unset positions. Positions up to the message count are
+ * stored in an array. Higher positions never occur in a correct history, and are stored in a map.
  */
 export class PositionTable {
   readonly #dense: Int32Array;

@@ -13,17 +13,24 @@ export interface PositionClaim {
 }
 
 /**
- * All evidence of messages' log positions, sorted by time. Each item is called a claim. An acknowledgement yields one claim, for the acknowledged
- * position. A read also yields one, for the highest position that it returned. Positions at which nodes delivered different messages prove nothing
- * and are skipped.
+ * All evidence of messages' log positions, sorted by time. Each item is called a claim. An
+ * acknowledgement yields one claim, for the acknowledged position. A read also yields one, for the
+ * highest position that it returned. Positions at which nodes delivered different messages prove
+ * nothing and are skipped.
  */
 export class PositionClaims {
   length = 0;
   readonly #observations: Observations;
-  /** The completion index of each acknowledgement or read that reveals a message's log position, in ascending order. */
+  /**
+   * The completion index of each acknowledgement or read that reveals a message's log position, in
+   * ascending order.
+   */
   readonly #completions: Float64Array;
   readonly #positions: Float64Array;
-  /** The operation that revealed each log position. With n acknowledgements, `i` < n means acknowledgement `i`, and any other `i` means read `i - n`. */
+  /**
+   * The operation that revealed each log position. With n acknowledgements, `i` < n means
+   * acknowledgement `i`, and any other `i` means read `i - n`.
+   */
   readonly #sources: Int32Array;
 
   constructor(observations: Observations, log: Log) {
@@ -43,7 +50,10 @@ export class PositionClaims {
     }
   }
 
-  /** Records that an acknowledgement or read revealed a log position. Ignores position 0, which means "no position". */
+  /**
+   * Records that an acknowledgement or read revealed a log position. Ignores position 0, which
+   * means "no position".
+   */
   #add(source: number, completed: number, position: number): void {
     if (position === 0) {
       return;
@@ -86,8 +96,9 @@ function lastAgreedPosition({ from, end }: Read, log: Log): number {
 }
 
 /**
- * Checks real-time order (`realtime`). If message A was acknowledged or delivered before the broadcast of message B began, A must have a lower
- * position than B. Positions are taken from acknowledgements and from deliveries, except where nodes delivered different messages at the same
+ * Checks real-time order (`realtime`). If message A was acknowledged or delivered before the
+ * broadcast of message B began, A must have a lower position than B. Positions are taken from
+ * acknowledgements and from deliveries, except where nodes delivered different messages at the same
  * position.
  */
 export function checkRealtimeOrder(
@@ -124,7 +135,8 @@ export function checkRealtimeOrder(
     if (highest < 0 || position > claims.position(highest)) {
       continue;
     }
-    // Skip a message that was delivered before it was broadcast, because it has already been reported as a phantom.
+    // Skip a message that was delivered before it was broadcast, because it has already been
+    // reported as a phantom.
     if (isPremature(observations, log, id)) {
       continue;
     }
@@ -143,9 +155,10 @@ export function checkRealtimeOrder(
 }
 
 /**
- * Checks that no message has a position higher than the number of broadcasts begun so far. Positions are consecutive from 1. If a message is at
- * position 10 after only 8 broadcasts, some earlier position must be empty or hold an unknown message, even if no read shows it. Skipped if another
- * check has found an anomaly, because that anomaly may be the cause.
+ * Checks that no message has a position higher than the number of broadcasts begun so far.
+ * Positions are consecutive from 1. If a message is at position 10 after only 8 broadcasts, some
+ * earlier position must be empty or hold an unknown message, even if no read shows it. Skipped if
+ * another check has found an anomaly, because that anomaly may be the cause.
  */
 export function checkPositionGaps(
   observations: Observations,

@@ -11,8 +11,9 @@ interface View {
 }
 
 /**
- * Checks the sequence of messages that each node delivered between restarts. Reports a sequence that skips positions (`gap`), repeats a message
- * (`duplicated`), or orders two messages differently from another sequence (`reordered`).
+ * Checks the sequence of messages that each node delivered between restarts. Reports a sequence
+ * that skips positions (`gap`), repeats a message (`duplicated`), or orders two messages
+ * differently from another sequence (`reordered`).
  */
 export function checkViews(observations: Observations, log: Log, findings: AnomalyCollector): void {
   for (const read of observations.reads) {
@@ -20,7 +21,8 @@ export function checkViews(observations: Observations, log: Log, findings: Anoma
   }
   const views = groupViews(observations);
   checkDuplicates(observations, log, new Set(views.values()), findings);
-  // If the reads agree on the message at every position, all nodes delivered in the same order, so there is nothing to compare.
+  // If the reads agree on the message at every position, all nodes delivered in the same order, so
+  // there is nothing to compare.
   if (log.conflictCount === 0) {
     return;
   }
@@ -63,9 +65,10 @@ function groupViews({ reads }: Observations): Map<Read, View> {
 }
 
 /**
- * Finds messages that were delivered at two positions. Either one node delivered the message twice without restarting, or the message appears twice
- * in the log pieced together from all nodes' reads. The second case ignores positions at which nodes delivered different messages, because those are
- * reported as a split brain.
+ * Finds messages that were delivered at two positions. Either one node delivered the message twice
+ * without restarting, or the message appears twice in the log pieced together from all nodes'
+ * reads. The second case ignores positions at which nodes delivered different messages, because
+ * those are reported as a split brain.
  */
 function checkDuplicates(
   observations: Observations,
@@ -154,10 +157,11 @@ function duplicate(message: string, first: Delivery, second: Delivery) {
 }
 
 /**
- * Chooses which pairs of views to compare for reordered messages. A view is what one node delivered between restarts. Comparing all pairs would be
- * quadratic, so each view is compared with at most one other: the view that was first seen with a different message at the
- * position where this view first diverges. That one comparison is enough to explain the divergence. Returns a map from each such view to the views to
- * compare with it.
+ * Chooses which pairs of views to compare for reordered messages. A view is what one node delivered
+ * between restarts. Comparing all pairs would be quadratic, so each view is compared with at most
+ * one other: the view that was first seen with a different message at the position where this view
+ * first diverges. That one comparison is enough to explain the divergence. Returns a map from each
+ * such view to the views to compare with it.
  */
 function pairConflictingViews({ reads }: Observations, log: Log, viewOf: ReadonlyMap<Read, View>): Map<View, View[]> {
   const viewsByConflict = new Map<View, View[]>();
@@ -176,8 +180,8 @@ function pairConflictingViews({ reads }: Observations, log: Log, viewOf: Readonl
 }
 
 /**
- * Compares one node's deliveries with the log pieced together from all reads. Returns the number of the log entry at which they first differ, or null
- * if they agree.
+ * Compares one node's deliveries with the log pieced together from all reads. Returns the number of
+ * the log entry at which they first differ, or null if they agree.
  */
 function firstDifference(view: View, log: Log): number | null {
   for (const read of view.reads) {
@@ -192,13 +196,16 @@ function firstDifference(view: View, log: Log): number | null {
 }
 
 /**
- * The position at which one node, during one boot, first delivered each message. An instance can be reloaded with another boot's deliveries, which
- * avoids allocating new tables.
+ * The position at which one node, during one boot, first delivered each message. An instance can be
+ * reloaded with another boot's deliveries, which avoids allocating new tables.
  */
 class FirstDeliveries {
   readonly #positions: Float64Array;
   readonly #reads: (Read | undefined)[];
-  /** The IDs of the messages that the node delivered during this boot, in the order in which they were read. */
+  /**
+   * The IDs of the messages that the node delivered during this boot, in the order in which they
+   * were read.
+   */
   ids: number[] = [];
 
   constructor({ messages }: Observations) {
@@ -223,7 +230,10 @@ class FirstDeliveries {
     }
   }
 
-  /** Returns the position at which the node first delivered a message during this boot, or 0 if it did not deliver it. */
+  /**
+   * Returns the position at which the node first delivered a message during this boot, or 0 if it
+   * did not deliver it.
+   */
   position(id: number): number {
     return this.#positions[id]!;
   }
@@ -240,7 +250,9 @@ interface SharedMessage {
   readonly inOtherView: Delivery;
 }
 
-/** Finds pairs of messages that two nodes, or two boots of one node, delivered in different orders. */
+/**
+ * Finds pairs of messages that two nodes, or two boots of one node, delivered in different orders.
+ */
 function checkOrder(
   { messages }: Observations,
   view: View,
@@ -285,8 +297,8 @@ function reordered(view: View, conflictingView: View, previous: SharedMessage, n
 }
 
 /**
- * Returns the name to use for a node when two delivery sequences are compared in a message. If both come from the same node, adds the boot number to
- * tell them apart, as in `n1 (boot 2)`.
+ * Returns the name to use for a node when two delivery sequences are compared in a message. If both
+ * come from the same node, adds the boot number to tell them apart, as in `n1 (boot 2)`.
  */
 function viewName(view: View, other: View): string {
   return view.node === other.node ? `${view.node} (boot ${view.boot})` : view.node;

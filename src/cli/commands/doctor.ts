@@ -72,7 +72,10 @@ async function runChecks({ kubernetes, system: module }: DoctorFlags, log: (line
   return kubernetesDoctor({ target: kubernetes, system, systemOptions: spec.system.options, log });
 }
 
-/** Tests the simulator with a short run that injects every kind of fault. Requires nothing but Node.js. */
+/**
+ * Tests the simulator with a short run that injects every kind of fault. Requires nothing but
+ * Node.js.
+ */
 async function checkSimulator(): Promise<DoctorCheck> {
   const name = 'simulation';
   const nemeses = nodeNemesisKinds.map((kind) => nemesisSpec(kind.name, { every: 2, for: 1 }));

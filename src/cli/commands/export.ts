@@ -50,7 +50,8 @@ async function write(lines: Iterable<string>, output: string | undefined): Promi
       writeOutput(output, toChunks(lines));
     } else {
       const chunks = Readable.from(toChunks(lines));
-      // A terminal would interpret control characters. Both export formats allow them to be escaped.
+      // A terminal would interpret control characters. Both export formats allow them to be
+      // escaped.
       await pipeline(process.stdout.isTTY ? chunks.map(escapeControlLines) : chunks, process.stdout, { end: false });
     }
   } catch (thrown) {

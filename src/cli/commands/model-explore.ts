@@ -40,7 +40,10 @@ async function exploreModel(args: ExploreArguments, command: string): Promise<vo
   await serveUntilInterrupted(await serveExplorer(model, { port, bounds, command }));
 }
 
-/** Returns the command line that reopens the explorer on the same model. The page displays it, because the page's links only work for that model. */
+/**
+ * Returns the command line that reopens the explorer on the same model. The page displays it,
+ * because the page's links only work for that model.
+ */
 function formatExploreCommand(explore: Command): string {
   const setOptions = explore.options.filter((option) => explore.getOptionValueSource(option.attributeName()) === 'cli');
   const flags = setOptions.map((option) => {

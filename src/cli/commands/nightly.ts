@@ -164,7 +164,8 @@ async function bisectRun(folder: string, { good, bad, build, times }: BisectOpti
   }
   const { interrupt } = context;
   const result = await bisect({
-    // Pass all of the system's options explicitly, because a swarm would randomize any that are omitted.
+    // Pass all of the system's options explicitly, because a swarm would randomize any that are
+    // omitted.
     options: { ...optionsOfSpec(test.options), option: test.options.system.options },
     kinds: [...new Set(results.anomalies.map(({ kind }) => kind))],
     good,

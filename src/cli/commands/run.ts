@@ -18,7 +18,10 @@ When all nodes have acknowledged a write, they lose power just before the first 
 a file. They restart, and next time it is the second call, then the third, and so on. No acknowledged write may be lost. The
 workloads set, append and broadcast detect that best, and --nodes 1 keeps replicas from masking a loss.`;
 
-/** The default time limit per crash point, in seconds. It can be generous, because the run ends as soon as the last crash point is tested. */
+/**
+ * The default time limit per crash point, in seconds. It can be generous, because the run ends as
+ * soon as the last crash point is tested.
+ */
 const secondsPerPoint = 30;
 
 export function configure(command: Command, exit: Exit): void {

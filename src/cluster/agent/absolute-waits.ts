@@ -2,7 +2,10 @@ import { readOrEmpty } from './processes.ts';
 import type { ClockShifts } from './protocol.ts';
 import { absoluteFutexCommands, futexCommandBits } from './system-calls.ts';
 
-/** A thread's wait with an absolute timeout. The program computes the timeout from its skewed clock, but the kernel uses the real clock. */
+/**
+ * A thread's wait with an absolute timeout. The program computes the timeout from its skewed clock,
+ * but the kernel uses the real clock.
+ */
 export interface AbsoluteWait {
   readonly clock: keyof ClockShifts;
   /** The call and the thread's name, such as `futex of VM Thread`. */
@@ -15,8 +18,8 @@ const futexClockRealtime = 0x100;
 const wallClockIds = [0, 8, 11];
 
 /**
- * Returns the absolute wait that a thread is in at this moment, or null. `thread` is its directory in `/proc`, and `syscallNumbers` has the system calls by
- * name.
+ * Returns the absolute wait that a thread is in at this moment, or null. `thread` is its directory
+ * in `/proc`, and `syscallNumbers` has the system calls by name.
  */
 export function readAbsoluteWait(thread: string, syscallNumbers: ReadonlyMap<string, number>): AbsoluteWait | null {
   const [syscall, firstArg, secondArg = 0, , fourthArg] = readOrEmpty(`${thread}/syscall`).split(' ').map(Number);
@@ -27,7 +30,8 @@ export function readAbsoluteWait(thread: string, syscallNumbers: ReadonlyMap<str
   if (syscall === syscallNumbers.get('clock_nanosleep') && secondArg & 1) {
     return toWait('clock_nanosleep', wallClockIds.includes(firstArg ?? 0));
   }
-  // A futex call that was interrupted by a pause resumes as `restart_syscall`, with the same arguments.
+  // A futex call that was interrupted by a pause resumes as `restart_syscall`, with the same
+  // arguments.
   const isFutex =
     syscall === syscallNumbers.get('futex') ||
     (syscall === syscallNumbers.get('restart_syscall') && readOrEmpty(`${thread}/wchan`).includes('futex'));

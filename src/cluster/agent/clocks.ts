@@ -23,24 +23,32 @@ import {
 } from './vdso.ts';
 
 /**
- * Skews the clocks seen by the node's processes, in any programming language. Programs read the time through the vDSO, a set of functions that the
- * kernel maps into every process. The agent patches those functions with the code in `node-image/machine-code`. Programs that make the system call
- * directly and 32-bit programs still see the real time.
+ * Skews the clocks seen by the node's processes, in any programming language. Programs read the
+ * time through the vDSO, a set of functions that the kernel maps into every process. The agent
+ * patches those functions with the code in `node-image/machine-code`. Programs that make the system
+ * call directly and 32-bit programs still see the real time.
  *
- * If the node's system calls are intercepted, `node-image/lib/Agent/Clock.pm` patches new programs and corrects absolute timeouts. Otherwise the
- * agent polls for both: it patches new programs a little late, and can only report waits with absolute timeouts.
+ * If the node's system calls are intercepted, `node-image/lib/Agent/Clock.pm` patches new programs
+ * and corrects absolute timeouts. Otherwise the agent polls for both: it patches new programs a
+ * little late, and can only report waits with absolute timeouts.
  */
 export interface NodeClocks extends AgentHandlers<'checkClocks' | 'clocks' | 'time' | 'uncorrectedWait'> {
   /**
-   * Restores the wall clocks. Monotonic clocks return to normal speed but keep their offset until the process exits, because they must never go
-   * backwards.
+   * Restores the wall clocks. Monotonic clocks return to normal speed but keep their offset until
+   * the process exits, because they must never go backwards.
    */
   restoreClocks(): void;
 }
 
-/** The interval in milliseconds between scans for new processes in a node whose system calls are not intercepted. */
+/**
+ * The interval in milliseconds between scans for new processes in a node whose system calls are not
+ * intercepted.
+ */
 const pollIntervalMs = 20;
-/** Checking for waits with absolute timeouts reads one `/proc` file per thread, so only every nth scan does it. A wait that hangs is still detected. */
+/**
+ * Checking for waits with absolute timeouts reads one `/proc` file per thread, so only every nth
+ * scan does it. A wait that hangs is still detected.
+ */
 const scansPerWaitScan = 5;
 
 export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): NodeClocks {
@@ -55,9 +63,10 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
   };
 
   /**
-   * Stops the processes that `selectPids` returns, writes the clock shifts into their memory, and resumes them. Throws `clock-in-use` if a thread was
-   * stopped in the middle of a clock function, because that call would see a mix of old and new state, or if a new process has escaped the stop. The
-   * agent cannot wait for the thread, because the engine may have frozen it.
+   * Stops the processes that `selectPids` returns, writes the clock shifts into their memory, and
+   * resumes them. Throws `clock-in-use` if a thread was stopped in the middle of a clock function,
+   * because that call would see a mix of old and new state, or if a new process has escaped the
+   * stop. The agent cannot wait for the thread, because the engine may have frozen it.
    */
   const installShifts = (selectPids: () => readonly number[], computeShifts: () => ClockShifts): Promise<void> => {
     const pids = selectPids();
@@ -70,7 +79,8 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
       }
       shifts = computeShifts();
       const patch = buildPatch(vdso(), shifts);
-      // Send the new vDSO patch to the Perl helper first, because it also patches processes and could otherwise overwrite the new patch with the old one.
+      // Send the new vDSO patch to the Perl helper first, because it also patches processes and
+      // could otherwise overwrite the new patch with the old one.
       if (launcher.isStarted) {
         await launcher.request(`clocks ${patch.map(formatPatchPart).join(' ')}`);
       }
@@ -106,7 +116,8 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
   const scanForever = async (): Promise<void> => {
     for (let scan = 0; ; scan++) {
       await sleep(pollIntervalMs);
-      // A process may exit while its clocks are being patched, or be using them. The next scan tries again.
+      // A process may exit while its clocks are being patched, or be using them. The next scan
+      // tries again.
       await enqueue(() => scanProcesses(scan)).catch(() => undefined);
     }
   };
@@ -127,7 +138,8 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
         }
         return present(shifts, 'clock offsets must be set after a clock change');
       }),
-    // Copies the clock functions of the node's main process into a helper process, and calls them there.
+    // Copies the clock functions of the node's main process into a helper process, and calls them
+    // there.
     time: () =>
       enqueue(async () => {
         const pid = (await processes.inspect())?.pid;
@@ -136,7 +148,8 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
           return null;
         }
         const functions = readMemory(mapping, 0, mapping.length);
-        // If the process has exited in the meantime, the copy may be incomplete and would crash the clock reader.
+        // If the process has exited in the meantime, the copy may be incomplete and would crash the
+        // clock reader.
         if (findVdsoMapping(mapping.pid)?.start !== mapping.start) {
           return null;
         }
@@ -159,8 +172,8 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
         return;
       }
       const monotonic = withRate(shifts.monotonic, realTimeNs().monotonic, 1);
-      // A fast clock keeps gaining time between the reading above and the write below. Add the most it can gain to the offset, so that no process
-      // sees time go backwards.
+      // A fast clock keeps gaining time between the reading above and the write below. Add the most
+      // it can gain to the offset, so that no process sees time go backwards.
       const padded = { ...monotonic, offsetNs: monotonic.offsetNs + Math.max(0, shifts.monotonic.drift) * maxDelayNs };
       const patch = buildPatch(vdso(), { wall: unshiftedClocks.wall, monotonic: padded });
       const unpatched = unpatchedPids();
@@ -192,7 +205,10 @@ function isSkewed({ offsetNs, drift }: ClockShift): boolean {
   return offsetNs !== 0 || drift !== 0;
 }
 
-/** The longest expected delay between reading the real time and writing a clock patch into a process, in nanoseconds. */
+/**
+ * The longest expected delay between reading the real time and writing a clock patch into a
+ * process, in nanoseconds.
+ */
 const maxDelayNs = 10e6;
 
 function realTimeNs(): { readonly wall: number; readonly monotonic: number } {
@@ -227,7 +243,8 @@ function startClockReader(): ClockReader {
     const [nowS = Number.NaN, wallS = Number.NaN] = value.split(' ').map(Number);
     return { nowNs: nowS * 1e9, wallMs: wallS * 1e3 };
   };
-  // The helper's clock functions must not be overwritten while it is using them. Its first reply shows that it has finished starting up and is idle.
+  // The helper's clock functions must not be overwritten while it is using them. Its first reply
+  // shows that it has finished starting up and is idle.
   const started = queryTime();
   return async (functions) => {
     await started;

@@ -4,9 +4,10 @@ import type { PacketFilter } from './packet-filter.ts';
 import type { AgentHandlers, DiskReport } from './protocol.ts';
 
 /**
- * Injects disk faults by intercepting the node's disk system calls. The node's program is started by a small launcher, which makes the kernel hand
- * those calls to a Perl helper (`node-image/disk-faults.pl`). The first call to any of these handlers starts the helper, and must happen before the
- * node starts.
+ * Injects disk faults by intercepting the node's disk system calls. The node's program is started
+ * by a small launcher, which makes the kernel hand those calls to a Perl helper
+ * (`node-image/disk-faults.pl`). The first call to any of these handlers starts the helper, and
+ * must happen before the node starts.
  */
 export function diskHandlers(
   { request }: HelperProcess,

@@ -7,7 +7,10 @@ import { ChaosError } from '../../base/errors.ts';
 import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 
-/** A Perl program that does things the agent cannot do from Node.js. It replies to each request with a single line. */
+/**
+ * A Perl program that does things the agent cannot do from Node.js. It replies to each request with
+ * a single line.
+ */
 export interface HelperProcess {
   /** Sends a request. If the helper has exited, rejects with the tail of its stderr. */
   request(line: string): Promise<string>;
@@ -21,7 +24,10 @@ interface HelperOptions {
   readonly onExit: () => void;
 }
 
-/** Starts a helper from the agent's image. Resolves once the helper prints its first line, which signals that it is ready. */
+/**
+ * Starts a helper from the agent's image. Resolves once the helper prints its first line, which
+ * signals that it is ready.
+ */
 export async function startHelper(
   program: string,
   args: readonly string[],
@@ -56,7 +62,10 @@ export async function startHelper(
   };
 }
 
-/** The helper process that handles the node's intercepted system calls. The first request starts it, and must come before the node starts. */
+/**
+ * The helper process that handles the node's intercepted system calls. The first request starts it,
+ * and must come before the node starts.
+ */
 export interface LauncherHelper extends HelperProcess {
   readonly isStarted: boolean;
 }
@@ -71,7 +80,8 @@ export function launcherHelper(): LauncherHelper {
       helper ??= startHelper('disk-faults.pl', [], {
         problem: ['no-launcher', "cannot intercept the node's system calls"],
         remedy: 'the kernel of the Docker host needs seccomp user notifications and pidfd_getfd (Linux 5.6 or later)',
-        // Without the helper, the node's calls would fail. Take down the pod instead, so that the run does not blame the system under test.
+        // Without the helper, the node's calls would fail. Take down the pod instead, so that the
+        // run does not blame the system under test.
         onExit: () => process.exit(1),
       });
       return (await helper).request(line);
@@ -84,8 +94,9 @@ export const sidecarSocket = '/tmp/sidecar';
 const sidecarStartTimeoutMs = 5000;
 
 /**
- * Connects to the disk helper of a container that the harness did not create. The helper runs in the sidecar that owns this PID namespace, which may
- * still be starting. Without a sidecar, requests have no effect and get empty responses.
+ * Connects to the disk helper of a container that the harness did not create. The helper runs in
+ * the sidecar that owns this PID namespace, which may still be starting. Without a sidecar,
+ * requests have no effect and get empty responses.
  */
 export async function connectToSidecar(): Promise<HelperProcess> {
   if (process.env['RAFT_CHAOS_SIDECAR'] !== 'yes') {

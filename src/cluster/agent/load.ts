@@ -11,7 +11,10 @@ export interface LoadMeter {
   takeSample(): AgentLoad;
 }
 
-/** Creates a load meter for a node. `listThreads` returns the `/proc` directories of the node's threads. */
+/**
+ * Creates a load meter for a node. `listThreads` returns the `/proc` directories of the node's
+ * threads.
+ */
 export function loadMeter(listThreads: () => readonly string[]): LoadMeter {
   const waits = new ThreadWaits();
   const lagMonitor = startLagMonitor(() => waits.sample());
@@ -32,27 +35,32 @@ interface ThreadTimes {
 }
 
 /**
- * The number of threads whose CPU wait times are sampled continuously. Only the busiest are watched, because a server may have hundreds of threads.
+ * The number of threads whose CPU wait times are sampled continuously. Only the busiest are
+ * watched, because a server may have hundreds of threads.
  */
 const maxWatchedThreads = 4;
 
 interface Thread {
   readonly times: ThreadTimes;
-  /** The thread's recent CPU time in milliseconds: the time used since the previous sample, plus half of the previous value. */
+  /**
+   * The thread's recent CPU time in milliseconds: the time used since the previous sample, plus
+   * half of the previous value.
+   */
   readonly recentCpuMs: number;
 }
 
 /**
- * Measures the longest time that the node's busiest thread waited for a CPU. The other threads are ignored, because they can wait without delaying
- * any response.
+ * Measures the longest time that the node's busiest thread waited for a CPU. The other threads are
+ * ignored, because they can wait without delaying any response.
  */
 class ThreadWaits {
   #threads = new Map<string, Thread>();
   readonly #watched = new Map<string, { waitedMs: number; worstMs: number }>();
 
   /**
-   * Samples each watched thread's total CPU wait time, and keeps the largest increase between two samples. The kernel adds a wait to the total only
-   * when the wait ends, so one long wait shows up as one large increase.
+   * Samples each watched thread's total CPU wait time, and keeps the largest increase between two
+   * samples. The kernel adds a wait to the total only when the wait ends, so one long wait shows up
+   * as one large increase.
    */
   sample(): void {
     for (const [name, thread] of this.#watched) {
@@ -63,8 +71,8 @@ class ThreadWaits {
   }
 
   /**
-   * Returns the busiest thread's longest wait since the previous call, in milliseconds, or null if there are no threads. `names` lists all current
-   * threads.
+   * Returns the busiest thread's longest wait since the previous call, in milliseconds, or null if
+   * there are no threads. `names` lists all current threads.
    */
   takeWorstMs(names: readonly string[]): number | null {
     this.sample();
@@ -89,7 +97,10 @@ class ThreadWaits {
   }
 }
 
-/** Returns a thread's run and wait times, or null if the thread has exited or the kernel lacks scheduler statistics. */
+/**
+ * Returns a thread's run and wait times, or null if the thread has exited or the kernel lacks
+ * scheduler statistics.
+ */
 function readThreadTimes(thread: string): ThreadTimes | null {
   const [cpuNs, waitedNs] = readOrEmpty(`${thread}/schedstat`).split(' ').map(Number);
   if (cpuNs === undefined || waitedNs === undefined || !Number.isFinite(cpuNs + waitedNs)) {
@@ -98,7 +109,10 @@ function readThreadTimes(thread: string): ThreadTimes | null {
   return { cpuMs: cpuNs / 1e6, waitedMs: waitedNs / 1e6 };
 }
 
-/** Times 4 KiB writes to the disk that holds the node's data. Each call to `takeWorstMs` starts a new write, unless one is still in progress. */
+/**
+ * Times 4 KiB writes to the disk that holds the node's data. Each call to `takeWorstMs` starts a
+ * new write, unless one is still in progress.
+ */
 function diskProbe(): { takeWorstMs(): number } {
   const file = open(join(tmpdir(), 'raft-chaos-disk-probe'), 'w');
   const block = new Uint8Array(4096);

@@ -1,10 +1,13 @@
 /**
- * A node's fault-injection agent. It injects faults from inside the network and PID namespaces that it shares with the node.
+ * A node's fault-injection agent. It injects faults from inside the network and PID namespaces that
+ * it shares with the node.
  *
- * The agent exits when its stdin closes, which happens when the controller dies. Because the agent is PID 1 in the namespace, its exit also kills the
- * node. The exception is a container that the harness did not create, where the node keeps running.
+ * The agent exits when its stdin closes, which happens when the controller dies. Because the agent
+ * is PID 1 in the namespace, its exit also kills the node. The exception is a container that the
+ * harness did not create, where the node keeps running.
  *
- * The node's orphaned processes are reparented to the agent, and remain zombies until the pod stops.
+ * The node's orphaned processes are reparented to the agent, and remain zombies until the pod
+ * stops.
  */
 
 import { lookup } from 'node:dns/promises';
@@ -27,7 +30,8 @@ import { createLinkShaper, removeLinkShaper } from './slow-links.ts';
 import { listeningAddresses, outboundAddresses } from './sockets.ts';
 
 /**
- * Whether the node's container was created outside the harness. Such a container outlives the agent, so the agent removes its link faults on exit.
+ * Whether the node's container was created outside the harness. Such a container outlives the
+ * agent, so the agent removes its link faults on exit.
  */
 const isAttached = process.env['RAFT_CHAOS_ATTACHED'] === 'yes';
 const filter = packetFilter();
@@ -80,7 +84,8 @@ process.on('exit', () => {
 serveRequests(handlers, () => void exit());
 
 async function exit(): Promise<void> {
-  // A command that is still running would add its rules after their removal. Both of these requests queue behind such commands.
+  // A command that is still running would add its rules after their removal. Both of these requests
+  // queue behind such commands.
   if (isAttached) {
     await Promise.race([succeeds(filter.dropped().then(linkShaper.traffic)), sleep(5000)]);
   }

@@ -20,7 +20,8 @@ export function outsideHostHandlers() {
     serveStub: async ({ certificate, stubPort, callers }) => {
       const nextStatus = errors.nextStatus.bind(errors);
       const { plain, secure } = createStubProxy({ http, https, certificate, stubPort, nextStatus });
-      // Redirection leaves ports 80 and 443 free for the stub itself, and lets the harness reach it without faults.
+      // Redirection leaves ports 80 and 443 free for the stub itself, and lets the harness reach it
+      // without faults.
       const redirect = async (from: number, server: http.Server): Promise<string> => {
         await once(server.listen(0, '0.0.0.0'), 'listening');
         const { port } = server.address() as AddressInfo;
@@ -51,7 +52,10 @@ export function outsideHostHandlers() {
   } satisfies Partial<AgentHandlers>;
 }
 
-/** Reads a DNS query's question: labels with length prefixes, a zero byte, and four bytes of type and class. */
+/**
+ * Reads a DNS query's question: labels with length prefixes, a zero byte, and four bytes of type
+ * and class.
+ */
 function parseQuestion(query: Buffer) {
   const labels: string[] = [];
   let offset = dnsHeaderBytes;

@@ -4,14 +4,22 @@ import { exec } from './command.ts';
 import { serialQueue } from './promises.ts';
 import { type DroppedCounts, type NodeLinkFaults, noLinkFaults } from './protocol.ts';
 
-/** Drops and duplicates packets by address in this network namespace. Calls take effect in order. */
+/**
+ * Drops and duplicates packets by address in this network namespace. Calls take effect in order.
+ */
 export interface PacketFilter {
-  /** Replaces the current drop and duplication rules with those in `desired`. Ignores `desired.degraded`. */
+  /**
+   * Replaces the current drop and duplication rules with those in `desired`. Ignores
+   * `desired.degraded`.
+   */
   apply(desired: NodeLinkFaults): Promise<void>;
   /** Starts or stops dropping all of the pod's packets. Other drop rules are unaffected. */
   dropAll(enabled: boolean): Promise<void>;
   dropped(): Promise<DroppedCounts>;
-  /** Returns the number of duplicated packets per destination address since the duplication rules last changed. */
+  /**
+   * Returns the number of duplicated packets per destination address since the duplication rules
+   * last changed.
+   */
   duplicated(): Promise<Readonly<Record<string, number>>>;
 }
 
@@ -64,8 +72,9 @@ export function removePacketFilter(): void {
   spawnSync('nft', ['delete', 'table', 'ip', table]);
 }
 
-// The nft script that sets up the packet filter. It first deletes any table that a killed agent left behind. Each blocked address gets its own
-// counter of dropped packets, which is unaffected when other addresses are blocked or unblocked.
+// The nft script that sets up the packet filter. It first deletes any table that a killed agent
+// left behind. Each blocked address gets its own counter of dropped packets, which is unaffected
+// when other addresses are blocked or unblocked.
 const setupScript = `
 add table ip ${table}
 delete table ip ${table}
@@ -79,7 +88,10 @@ add rule ip ${table} input ip saddr @inbound drop
 add rule ip ${table} output ip daddr @outbound drop
 `;
 
-/** Returns the nft commands that update an address set from `current` to `desired`. Addresses present in both keep their counters. */
+/**
+ * Returns the nft commands that update an address set from `current` to `desired`. Addresses
+ * present in both keep their counters.
+ */
 function setUpdateCommands(set: keyof DroppedCounts, current: readonly string[], desired: readonly string[]): string[] {
   const removed = current.filter((address) => !desired.includes(address));
   const added = desired.filter((address) => !current.includes(address));
@@ -89,8 +101,9 @@ function setUpdateCommands(set: keyof DroppedCounts, current: readonly string[],
 }
 
 /**
- * Returns the nft commands that replace the duplication rules with those in `desired`. Each rule is tagged with its destination address in an nft
- * comment, so that its counter can be looked up later.
+ * Returns the nft commands that replace the duplication rules with those in `desired`. Each rule is
+ * tagged with its destination address in an nft comment, so that its counter can be looked up
+ * later.
  */
 function duplicationCommands(current: NodeLinkFaults['duplicated'], desired: NodeLinkFaults['duplicated']): string[] {
   if (JSON.stringify(current) === JSON.stringify(desired)) {

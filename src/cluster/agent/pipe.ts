@@ -1,7 +1,10 @@
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 
-/** Pipes a socket and an HTTP/2 stream to each other. A graceful close is propagated as a graceful close, and anything else as a reset. */
+/**
+ * Pipes a socket and an HTTP/2 stream to each other. A graceful close is propagated as a graceful
+ * close, and anything else as a reset.
+ */
 export function pipeBothWays(socket: Socket, stream: ClientHttp2Stream | ServerHttp2Stream): void {
   socket.setNoDelay(true);
   socket.pipe(stream);

@@ -3,11 +3,17 @@ import { realClock } from '../../base/real/clock.ts';
 import { measureEchoes } from '../echoes.ts';
 import { type AgentHandlers, probePayload, probePort, probePrefix } from './protocol.ts';
 
-/** The interval between probes to a peer, in milliseconds. Probes are repeated so that a lost packet is not mistaken for a cut link. */
+/**
+ * The interval between probes to a peer, in milliseconds. Probes are repeated so that a lost packet
+ * is not mistaken for a cut link.
+ */
 const probeIntervalMs = 50;
 const maxRounds = 16;
 
-/** The prefixes of a test message and its echo. They are the same length, so the echo is the same size as the message. */
+/**
+ * The prefixes of a test message and its echo. They are the same length, so the echo is the same
+ * size as the message.
+ */
 const [echoPrefix, echoedPrefix] = ['raft-chaos echo ', 'raft-chaos back '] as const;
 
 interface ProbeRound {
@@ -16,8 +22,9 @@ interface ProbeRound {
 }
 
 /**
- * Sends probe packets to peers and records which peers' probes arrive. It uses UDP because a link may be cut in only one direction. TCP needs both
- * directions, so it could not tell which one is cut.
+ * Sends probe packets to peers and records which peers' probes arrive. It uses UDP because a link
+ * may be cut in only one direction. TCP needs both directions, so it could not tell which one is
+ * cut.
  */
 export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
   const rounds = new Map<number, ProbeRound>();
@@ -44,8 +51,8 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
     if (!text.startsWith(probePrefix)) {
       return;
     }
-    // A peer's probe may arrive before the controller has asked this agent to start the same probe round. Record it anyway, creating the round if
-    // necessary.
+    // A peer's probe may arrive before the controller has asked this agent to start the same probe
+    // round. Record it anyway, creating the round if necessary.
     const round = getRound(Number(text.slice(probePrefix.length)));
     round.senders.add(sender.address);
     round.onProbe();
@@ -68,7 +75,8 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
           }
         };
         send();
-        // Keep sending for the full duration even after hearing from every peer, because they may not have heard from this node yet.
+        // Keep sending for the full duration even after hearing from every peer, because they may
+        // not have heard from this node yet.
         const resendTimer = setInterval(send, probeIntervalMs);
         setTimeout(() => {
           clearInterval(resendTimer);
@@ -79,7 +87,8 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
     probeSenders: async ({ round }) => [...getRound(round).senders],
     echo: ({ address, count, messageBytes }) =>
       measureEchoes(realClock(), count, ({ onOpen, onEcho }) => {
-        // Use a separate socket for each measurement, so that late echoes from earlier measurements are not counted.
+        // Use a separate socket for each measurement, so that late echoes from earlier measurements
+        // are not counted.
         const echoSocket = createSocket('udp4', (datagram) => {
           onEcho([Number.parseInt(datagram.toString('latin1', echoedPrefix.length), 10)]);
         });

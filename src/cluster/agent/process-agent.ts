@@ -1,8 +1,10 @@
 /**
- * The agent that pauses, kills and observes a container in a Kubernetes pod. It shares the container's PID namespace, so it dies with the container.
- * The pod's links are left to a second agent (`main.ts`), which outlives it and can always remove its rules.
+ * The agent that pauses, kills and observes a container in a Kubernetes pod. It shares the
+ * container's PID namespace, so it dies with the container. The pod's links are left to a second
+ * agent (`main.ts`), which outlives it and can always remove its rules.
  *
- * The container's PID 1 ignores SIGSTOP and SIGKILL from its own namespace, so a helper has the same effect with ptrace.
+ * The container's PID 1 ignores SIGSTOP and SIGKILL from its own namespace, so a helper has the
+ * same effect with ptrace.
  */
 import { type HelperProcess, startHelper } from './helper.ts';
 import { processHandlers } from './process-handlers.ts';

@@ -9,18 +9,27 @@ export interface NodeProcesses {
   /**
    * Sends a signal to all of the node's processes, and resolves to the number signalled.
    *
-   * For SIGSTOP and SIGCONT, waits until the kernel reports each process as stopped or resumed, and rejects with `signal-timeout` on timeout.
-   * Processes frozen by the cgroup freezer are not waited for, because they react only when thawed. For SIGKILL, does not wait for the processes to
-   * exit.
+   * For SIGSTOP and SIGCONT, waits until the kernel reports each process as stopped or resumed, and
+   * rejects with `signal-timeout` on timeout. Processes frozen by the cgroup freezer are not waited
+   * for, because they react only when thawed. For SIGKILL, does not wait for the processes to exit.
    */
   signal(signal: NodeSignal): Promise<number>;
-  /** Returns the state of the main process in the node's container, or null if there is no such process. */
+  /**
+   * Returns the state of the main process in the node's container, or null if there is no such
+   * process.
+   */
   inspect(): Promise<ProcessStatus | null>;
   /** The `/proc` directories of all the node's threads, such as `/proc/12/task/13`. */
   threads(): string[];
-  /** The IDs of the node's own processes, without those that `docker exec` has added, such as health checks. */
+  /**
+   * The IDs of the node's own processes, without those that `docker exec` has added, such as health
+   * checks.
+   */
   pids(): number[];
-  /** Calls `work` while all threads in these processes are stopped. Afterwards, resumes the processes unless they were already paused. */
+  /**
+   * Calls `work` while all threads in these processes are stopped. Afterwards, resumes the
+   * processes unless they were already paused.
+   */
   whileStopped<T>(pids: readonly number[], work: () => Promise<T>): Promise<T>;
 }
 
@@ -32,11 +41,14 @@ interface NodeProcess extends ProcessStat {
 type StoppedState = 'T' | 't';
 
 const pollMs = 2;
-/** How long to wait for a signal to take effect, in milliseconds. A process blocked on a slow disk reacts only once the I/O completes. */
+/**
+ * How long to wait for a signal to take effect, in milliseconds. A process blocked on a slow disk
+ * reacts only once the I/O completes.
+ */
 const signalTimeoutMs = 8_000;
 /**
- * How long to watch a process to determine whether it is frozen, in milliseconds. A running node is scheduled many times in this interval, if only to
- * send heartbeats.
+ * How long to watch a process to determine whether it is frozen, in milliseconds. A running node is
+ * scheduled many times in this interval, if only to send heartbeats.
  */
 const activitySampleMs = 150;
 
@@ -76,8 +88,9 @@ export function nodeProcesses(
       if (first === null || first.isCertain) {
         return first?.status ?? null;
       }
-      // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it while a process is still on a run queue, which
-      // a process that was just frozen may be on a busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
+      // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it
+      // while a process is still on a run queue, which a process that was just frozen may be on a
+      // busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
       const { pid, detail } = first.status;
       const switchesBefore = contextSwitches(proc, pid);
       await sleep(activitySampleMs);
@@ -128,7 +141,10 @@ export function nodeProcesses(
   };
 }
 
-/** Returns the state of the main process, and whether it proves that the process is paused or is not. Returns null if there is no such process. */
+/**
+ * Returns the state of the main process, and whether it proves that the process is paused or is
+ * not. Returns null if there is no such process.
+ */
 function readMainProcess(
   proc: string,
   stoppedState: StoppedState,
@@ -149,8 +165,10 @@ function readMainProcess(
 }
 
 /**
- * Returns the threads in a `/proc/PID/task` directory that may still run after SIGSTOP, meaning those that are not stopped, frozen or dead. A thread
- * in uninterruptible sleep stops before its next instruction. It is not waited for, because it may itself wait for a stopped child of `vfork`.
+ * Returns the threads in a `/proc/PID/task` directory that may still run after SIGSTOP, meaning
+ * those that are not stopped, frozen or dead. A thread in uninterruptible sleep stops before its
+ * next instruction. It is not waited for, because it may itself wait for a stopped child of
+ * `vfork`.
  */
 function runnableThreads(threads: string): NodeProcess[] {
   return listOrEmpty(threads).flatMap((name) => {
@@ -163,8 +181,9 @@ function runnableThreads(threads: string): NodeProcess[] {
 }
 
 /**
- * Returns the node's live processes. Containers are distinguished by their mount namespaces. Excluded are the agent's own container, and any that is in
- * another network namespace: a sidecar (`sidecar.ts`), or the agent from before a restart.
+ * Returns the node's live processes. Containers are distinguished by their mount namespaces.
+ * Excluded are the agent's own container, and any that is in another network namespace: a sidecar
+ * (`sidecar.ts`), or the agent from before a restart.
  */
 function liveProcesses(proc: string): NodeProcess[] {
   const namespace = (name: string, kind: 'mnt' | 'net'): string => readlinkSync(`${proc}/${name}/ns/${kind}`);
@@ -192,8 +211,9 @@ function liveProcesses(proc: string): NodeProcess[] {
 }
 
 /**
- * Returns the node's main process. Only processes started by the Docker engine have a parent outside the PID namespace. The oldest of these is the
- * main process, and the others come from `docker exec`.
+ * Returns the node's main process. Only processes started by the Docker engine have a parent
+ * outside the PID namespace. The oldest of these is the main process, and the others come from
+ * `docker exec`.
  */
 function mainProcess(processes: readonly NodeProcess[]): NodeProcess | null {
   const roots = processes.filter(({ parent }) => parent === 0);
@@ -212,8 +232,9 @@ function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal, stoppedState
 /**
  * Returns whether the cgroup freezer has parked a process, given its state and its wait channel.
  *
- * cgroup v2 parks it in `do_freezer_trap` (state S). cgroup v1 parks it in `__refrigerator` (state D), or in `do_signal_stop` if it was already
- * stopped. Since Linux 6.1, v1 can also freeze a process mid-sleep, which appears as state D in a function that normally has state S.
+ * cgroup v2 parks it in `do_freezer_trap` (state S). cgroup v1 parks it in `__refrigerator` (state
+ * D), or in `do_signal_stop` if it was already stopped. Since Linux 6.1, v1 can also freeze a
+ * process mid-sleep, which appears as state D in a function that normally has state S.
  */
 function isFrozen(state: string, waitChannel: string | null): boolean {
   if ((state !== 'D' && state !== 'S') || waitChannel === null) {
@@ -226,20 +247,29 @@ const freezerFunctions = /^(__refrigerator|do_signal_stop|do_freezer_trap|get_si
 const interruptibleSleepFunctions =
   /^((__)?futex_|hrtimer_nanosleep|do_nanosleep|ep_poll|do_epoll_wait|do_poll|do_select|do_sigtimedwait)/;
 
-/** Returns the kernel function that a process is blocked in, or null if the kernel does not expose it. */
+/**
+ * Returns the kernel function that a process is blocked in, or null if the kernel does not expose
+ * it.
+ */
 function readWaitChannel(proc: string, pid: number): string | null {
   const waitChannel = readOrEmpty(`${proc}/${pid}/wchan`).trim();
   return waitChannel === '' || waitChannel === '0' ? null : waitChannel;
 }
 
-/** Returns the context switch counts of a process's threads, as a string that can be compared with a later sample. */
+/**
+ * Returns the context switch counts of a process's threads, as a string that can be compared with a
+ * later sample.
+ */
 function contextSwitches(proc: string, pid: number): string {
   return listOrEmpty(`${proc}/${pid}/task`)
     .map((thread) => readOrEmpty(`${proc}/${pid}/task/${thread}/status`).match(/ctxt_switches:\s*\d+/g))
     .join();
 }
 
-/** Lists a directory. Returns an empty list if it does not exist, because the process may have exited. */
+/**
+ * Lists a directory. Returns an empty list if it does not exist, because the process may have
+ * exited.
+ */
 export function listOrEmpty(directory: string): string[] {
   try {
     return readdirSync(directory);

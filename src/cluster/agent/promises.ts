@@ -15,7 +15,9 @@ export function succeeds(promise: Promise<unknown>): Promise<boolean> {
   return promise.then(() => true).catch(() => false);
 }
 
-/** Like `Promise.all`, but waits for all promises to settle before it rejects with the first error. */
+/**
+ * Like `Promise.all`, but waits for all promises to settle before it rejects with the first error.
+ */
 export async function settleAll<T>(promises: readonly (T | Promise<T>)[]): Promise<T[]> {
   await Promise.allSettled(promises);
   return Promise.all(promises);

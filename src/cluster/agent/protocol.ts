@@ -14,21 +14,24 @@ import type { FlippedBit } from '../../system/observer.ts';
 import type { EchoStats } from '../cluster.ts';
 
 /**
- * The protocol between the controller and a node's agent. The agent reads requests from stdin and writes replies to stdout, one JSON object per line.
- * Each reply carries its request's `id`, and replies may arrive in any order. Nodes are identified by IPv4 address.
+ * The protocol between the controller and a node's agent. The agent reads requests from stdin and
+ * writes replies to stdout, one JSON object per line. Each reply carries its request's `id`, and
+ * replies may arrive in any order. Nodes are identified by IPv4 address.
  */
 export interface AgentCalls {
   /** Returns the Node.js, kernel and nft versions. Replies once the packet filter is ready. */
   state: { params: object; result: AgentState };
   /**
-   * Replaces the faults on the node's links with the given ones. An address that was blocked and stays blocked keeps its count of dropped packets.
+   * Replaces the faults on the node's links with the given ones. An address that was blocked and
+   * stays blocked keeps its count of dropped packets.
    */
   links: { params: NodeLinkFaults; result: null };
   /** Returns the number of packets the kernel has dropped for each address since it was blocked. */
   dropped: { params: object; result: DroppedCounts };
   /**
-   * Returns packet counts for each peer address, covering the time during which the link was degraded (for example, by delay or loss). `duplicated`
-   * counts packets sent to the address. All other counts are for packets received from it.
+   * Returns packet counts for each peer address, covering the time during which the link was
+   * degraded (for example, by delay or loss). `duplicated` counts packets sent to the address. All
+   * other counts are for packets received from it.
    */
   traffic: { params: object; result: Readonly<Record<string, LinkTraffic>> };
   /** Sends numbered messages to the agent at an address, and measures the echoes. */
@@ -36,7 +39,10 @@ export interface AgentCalls {
     params: { readonly address: string; readonly count: number; readonly messageBytes: number };
     result: EchoStats;
   };
-  /** Sends probe packets to the peers for `waitMs`, or until a probe for the same round has arrived from every peer. */
+  /**
+   * Sends probe packets to the peers for `waitMs`, or until a probe for the same round has arrived
+   * from every peer.
+   */
   probe: {
     params: { readonly round: number; readonly peers: readonly string[]; readonly waitMs: number };
     result: null;
@@ -44,65 +50,79 @@ export interface AgentCalls {
   /** Returns the addresses from which a probe has arrived in this round. */
   probeSenders: { params: { readonly round: number }; result: readonly string[] };
   /**
-   * Sends a signal to all of the node's processes, and returns how many were signalled. For SIGSTOP and SIGCONT, replies once the signal has taken
-   * effect.
+   * Sends a signal to all of the node's processes, and returns how many were signalled. For SIGSTOP
+   * and SIGCONT, replies once the signal has taken effect.
    */
   signal: { params: { readonly signal: NodeSignal }; result: number };
-  /** Returns the state of the node's process, and tries to connect to one of its ports with a timeout of `waitMs` milliseconds. */
+  /**
+   * Returns the state of the node's process, and tries to connect to one of its ports with a
+   * timeout of `waitMs` milliseconds.
+   */
   observe: {
     params: { readonly address: string; readonly port: number; readonly waitMs: number };
     result: NodeInspection;
   };
-  /** Returns the addresses that the node has connected to, excluding its own and loopback addresses. */
+  /**
+   * Returns the addresses that the node has connected to, excluding its own and loopback addresses.
+   */
   outbound: { params: object; result: readonly Address[] };
   /** Resolves a host name as the node would. Returns null if that fails or takes seconds. */
   lookup: { params: { readonly host: string }; result: string | null };
   /** Returns the addresses that the node is listening on. */
   listening: { params: object; result: readonly Address[] };
   /**
-   * Changes the clocks seen by the node's processes. The change persists across node restarts. `since` says how far the clocks already deviate from
-   * the real time, and `change` is applied on top of that. Returns the new deviation.
+   * Changes the clocks seen by the node's processes. The change persists across node restarts.
+   * `since` says how far the clocks already deviate from the real time, and `change` is applied on
+   * top of that. Returns the new deviation.
    */
   clocks: { params: { readonly since: ClockShifts; readonly change: ClockChange }; result: ClockShifts };
-  /** Returns the time according to the node's clock functions, or null if the node is not running. */
+  /**
+   * Returns the time according to the node's clock functions, or null if the node is not running.
+   */
   time: { params: object; result: NodeTime | null };
   /** Fails if this machine cannot change the clocks of processes. */
   checkClocks: { params: object; result: null };
   /**
-   * Describes a wait whose absolute timeout was affected by clock skew, such as `futex of java`. Without syscall interception, a node is also watched for
-   * `watchMs` for any wait with an absolute timeout. Returns null if none was seen.
+   * Describes a wait whose absolute timeout was affected by clock skew, such as `futex of java`.
+   * Without syscall interception, a node is also watched for `watchMs` for any wait with an
+   * absolute timeout. Returns null if none was seen.
    */
   uncorrectedWait: { params: { readonly watchMs: number }; result: string | null };
   /**
-   * Replaces the active disk faults with the given ones. The first such request must be sent before the node starts, because it starts the helper
-   * process that handles the node's disk system calls.
+   * Replaces the active disk faults with the given ones. The first such request must be sent before
+   * the node starts, because it starts the helper process that handles the node's disk system
+   * calls.
    */
   disk: { params: { readonly impairments: readonly DiskFault[] }; result: null };
   /**
-   * Makes the node's `atCall`-th disk system call from now, and all later ones, hang. For example, 1 blocks the very next call. Pass 0 to unblock
-   * them.
+   * Makes the node's `atCall`-th disk system call from now, and all later ones, hang. For example,
+   * 1 blocks the very next call. Pass 0 to unblock them.
    */
   stopDisk: { params: { readonly atCall: number }; result: null };
   diskReport: { params: object; result: DiskReport };
   /**
-   * Flips a bit in the node's most often synced file, which is usually its log. `relativeOffset` is from 0 to 1. Returns null if the node has
-   * written nothing.
+   * Flips a bit in the node's most often synced file, which is usually its log. `relativeOffset` is
+   * from 0 to 1. Returns null if the node has written nothing.
    */
   flipBit: { params: { readonly relativeOffset: number; readonly bit: number }; result: FlippedBit | null };
   flipBack: { params: FlippedBit; result: null };
   /**
    * Simulates a power cut in three steps:
-   * - `silent` halts the disk, and starts dropping all packets to and from the pod. Send it before killing the node, so that the node syncs nothing
-   *   more, and no peer sees its connections close.
-   * - `off` undoes the node's unsynced writes. Send it after killing the node. The result lists the image's own files that it has spared, which it
-   *   does unless `files` is `all`.
+   * - `silent` halts the disk, and starts dropping all packets to and from the pod. Send it before
+   *   killing the node, so that the node syncs nothing more, and no peer sees its connections
+   *   close.
+   * - `off` undoes the node's unsynced writes. Send it after killing the node. The result lists the
+   *   image's own files that it has spared, which it does unless `files` is `all`.
    * - `on` lets packets through again.
    */
   power: {
     params: { readonly state: 'silent' | 'off' | 'on'; readonly files?: PowerCutFiles };
     result: readonly string[];
   };
-  /** Sends the connections of `callers` to ports 80 and 443 through a proxy to the stub on `stubPort`. */
+  /**
+   * Sends the connections of `callers` to ports 80 and 443 through a proxy to the stub on
+   * `stubPort`.
+   */
   serveStub: {
     params: { readonly certificate: StubCertificate; readonly stubPort: number; readonly callers: readonly string[] };
     result: null;
@@ -110,12 +130,21 @@ export interface AgentCalls {
   injectHttpError: { params: { readonly fault: string; readonly error: HttpError }; result: null };
   healHttpError: { params: { readonly fault: string }; result: HttpErrorCounts };
   healHttpErrors: { params: object; result: null };
-  /** Starts a name server at `nameServerAddress` that knows no host. `unknownHosts` returns the names that it was asked for. */
+  /**
+   * Starts a name server at `nameServerAddress` that knows no host. `unknownHosts` returns the
+   * names that it was asked for.
+   */
   serveNames: { params: object; result: null };
   unknownHosts: { params: object; result: readonly string[] };
-  /** Tells the agent to keep running after its stdin closes, so that the pod can outlive the controller. */
+  /**
+   * Tells the agent to keep running after its stdin closes, so that the pod can outlive the
+   * controller.
+   */
   detach: { params: object; result: null };
-  /** Returns the longest stalls that machine load has caused the node and this agent since the previous `load` request. */
+  /**
+   * Returns the longest stalls that machine load has caused the node and this agent since the
+   * previous `load` request.
+   */
   load: { params: object; result: AgentLoad };
 }
 
@@ -125,7 +154,10 @@ export const nameServerAddress = '127.0.0.54';
 export interface AgentLoad {
   /** The maximum lateness of a timer in the agent. */
   readonly timersLateMs: number;
-  /** The longest time one of the node's threads was runnable but waiting for a CPU. Null if the kernel does not report it. */
+  /**
+   * The longest time one of the node's threads was runnable but waiting for a CPU. Null if the
+   * kernel does not report it.
+   */
   readonly processorWaitMs: number | null;
   /** The maximum latency of a small synced disk write. */
   readonly diskWriteMs: number;
@@ -133,13 +165,21 @@ export interface AgentLoad {
 
 export interface DiskReport {
   readonly counters: DiskCounters;
-  /** The number of the node's disk system calls that failed with an injected error since the node last started. */
+  /**
+   * The number of the node's disk system calls that failed with an injected error since the node
+   * last started.
+   */
   readonly errorsSinceStart: number;
-  /** The blocked call and its file, such as `fdatasync of /data/log`. Null if no call is blocked. */
+  /**
+   * The blocked call and its file, such as `fdatasync of /data/log`. Null if no call is blocked.
+   */
   readonly blockedCall: string | null;
 }
 
-/** A clock's deviation from the real time. At real time t, the clock reads t + `offsetNs` + (t - `anchorNs`) * `drift`. */
+/**
+ * A clock's deviation from the real time. At real time t, the clock reads t + `offsetNs` + (t -
+ * `anchorNs`) * `drift`.
+ */
 export interface ClockShift {
   readonly anchorNs: number;
   readonly offsetNs: number;
@@ -155,7 +195,10 @@ export interface ClockShifts {
 const unshiftedClock: ClockShift = { anchorNs: 0, offsetNs: 0, drift: 0 };
 export const unshiftedClocks: ClockShifts = { wall: unshiftedClock, monotonic: unshiftedClock };
 
-/** A node's monotonic time in nanoseconds, and its wall-clock time in milliseconds since the Unix epoch. */
+/**
+ * A node's monotonic time in nanoseconds, and its wall-clock time in milliseconds since the Unix
+ * epoch.
+ */
 export interface NodeTime {
   readonly nowNs: number;
   readonly wallMs: number;
@@ -172,7 +215,10 @@ export interface ProcessStatus {
   /** The process ID as seen from inside the pod. */
   readonly pid: number;
   readonly paused: boolean;
-  /** The state as reported by the kernel, such as `S (sleeping)`, `T (stopped)` or `frozen: D (disk sleep) in __refrigerator`. */
+  /**
+   * The state as reported by the kernel, such as `S (sleeping)`, `T (stopped)` or
+   * `frozen: D (disk sleep) in __refrigerator`.
+   */
   readonly detail: string;
 }
 
@@ -207,7 +253,10 @@ export type AgentRequest = {
   [Op in AgentOperation]: { readonly id: number; readonly op: Op } & AgentCalls[Op]['params'];
 }[AgentOperation];
 
-/** The agent's request handlers, by operation. If an operation's result type is null, its handler may return anything, because the value is ignored. */
+/**
+ * The agent's request handlers, by operation. If an operation's result type is null, its handler
+ * may return anything, because the value is ignored.
+ */
 export type AgentHandlers<Ops extends AgentOperation = AgentOperation> = {
   readonly [Op in Ops]: (params: AgentCalls[Op]['params']) => Promise<HandlerResult<AgentCalls[Op]['result']>>;
 };
@@ -217,7 +266,10 @@ export type AgentReply =
   | { readonly id: number; readonly ok: true; readonly result: unknown }
   | ({ readonly id: number; readonly ok: false } & Pick<ChaosError, 'code' | 'message' | 'remedy'>);
 
-/** The UDP port for the agents' probe packets. The node shares its agent's network namespace, so it cannot use this port. */
+/**
+ * The UDP port for the agents' probe packets. The node shares its agent's network namespace, so it
+ * cannot use this port.
+ */
 export const probePort = 7999;
 
 export function probePayload(round: number): string {

@@ -3,8 +3,9 @@ import { asChaosError } from '../../base/errors.ts';
 import type { AgentHandlers, AgentReply, AgentRequest } from './protocol.ts';
 
 /**
- * Serves the requests on stdin. Calls `exit` on SIGTERM, and when the controller is gone: stdin has closed, or has been silent for
- * RAFT_CHAOS_IDLE_TIMEOUT_MS if that is set. An empty line is a heartbeat.
+ * Serves the requests on stdin. Calls `exit` on SIGTERM, and when the controller is gone: stdin has
+ * closed, or has been silent for RAFT_CHAOS_IDLE_TIMEOUT_MS if that is set. An empty line is a
+ * heartbeat.
  */
 export function serveRequests(ownHandlers: Partial<AgentHandlers>, exit: () => void): void {
   let isDetached = false;

@@ -11,22 +11,25 @@ import { formatDelay, type HelperProcess, startHelper } from './helper.ts';
 import { serialQueue, succeeds } from './promises.ts';
 
 /**
- * Delays, drops and reorders packets from selected addresses. It can also reset connections, except for `drop-commits`.
- * The kernel queues the packets to a Perl helper (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect
- * in order.
+ * Delays, drops and reorders packets from selected addresses. It can also reset connections, except
+ * for `drop-commits`. The kernel queues the packets to a Perl helper (`node-image/slow-links.pl`),
+ * which starts on the first such fault. Calls take effect in order.
  */
 export interface LinkShaper {
   /** Replaces the current link conditions with the given ones, keyed by source address. */
   apply(degraded: Readonly<Record<string, CombinedCondition>>): Promise<void>;
   /**
-   * Returns counts of the packets received from each address while its link was degraded. `duplicated` is always 0 here, because the packet filter
-   * counts duplicates.
+   * Returns counts of the packets received from each address while its link was degraded.
+   * `duplicated` is always 0 here, because the packet filter counts duplicates.
    */
   traffic(): Promise<Readonly<Record<string, LinkTraffic>>>;
 }
 
 const chain = 'RAFT_CHAOS';
-/** The NFQUEUE number that the Perl helper reads packets from. Other programs in the pod are unlikely to use it. */
+/**
+ * The NFQUEUE number that the Perl helper reads packets from. Other programs in the pod are
+ * unlikely to use it.
+ */
 const queueNumber = 7999;
 
 export function createLinkShaper(): LinkShaper {
@@ -64,7 +67,10 @@ export function removeLinkShaper(): void {
   spawnSync('iptables', ['-X', chain]);
 }
 
-/** Queues packets from these addresses, and only these, to the Perl helper. If the helper has exited, all packets pass through. */
+/**
+ * Queues packets from these addresses, and only these, to the Perl helper. If the helper has
+ * exited, all packets pass through.
+ */
 async function queueToHelper(addresses: readonly string[]): Promise<void> {
   const rules = addresses.map(
     (address) => `-A ${chain} -s ${address} -j NFQUEUE --queue-num ${queueNumber} --queue-bypass`,

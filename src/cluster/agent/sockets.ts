@@ -4,8 +4,9 @@ import type { Address } from '../../base/ports/network.ts';
 const listenState = '0A';
 
 /**
- * Returns the distinct remote addresses that programs in this network namespace have connected to, including those of recently closed connections.
- * Ignores inbound connections, and connections to the namespace's own or loopback addresses.
+ * Returns the distinct remote addresses that programs in this network namespace have connected to,
+ * including those of recently closed connections. Ignores inbound connections, and connections to
+ * the namespace's own or loopback addresses.
  *
  * `table` is the contents of `/proc/net/tcp` and `/proc/net/tcp6`.
  */
@@ -19,7 +20,10 @@ export function outboundAddresses(table: string): readonly Address[] {
   return [...new Map(outbound.map(({ to }) => [`${to.host}:${to.port}`, to])).values()];
 }
 
-/** Returns the addresses that programs in this network namespace are listening on. `table` is as for `outboundAddresses`. */
+/**
+ * Returns the addresses that programs in this network namespace are listening on. `table` is as for
+ * `outboundAddresses`.
+ */
 export function listeningAddresses(table: string): readonly Address[] {
   // Skip Docker's embedded DNS server, which listens in every namespace.
   return parseSockets(table).flatMap(({ from, state }) =>
@@ -38,8 +42,9 @@ function parseSockets(table: string) {
 }
 
 /**
- * Parses a hex address from `/proc/net/tcp` or `/proc/net/tcp6`. For example, `0100007F:1F90` is 127.0.0.1:8080, with the IP bytes reversed. In an
- * IPv4-mapped IPv6 address, the last eight digits hold the IPv4 address. Returns null for native IPv6 addresses.
+ * Parses a hex address from `/proc/net/tcp` or `/proc/net/tcp6`. For example, `0100007F:1F90` is
+ * 127.0.0.1:8080, with the IP bytes reversed. In an IPv4-mapped IPv6 address, the last eight digits
+ * hold the IPv4 address. Returns null for native IPv6 addresses.
  */
 function parseEndpoint(text = ''): Address | null {
   const [address = '', port = ''] = text.split(':');

@@ -5,8 +5,9 @@ import type { ClockShifts } from './protocol.ts';
 import type { Processor } from './system-calls.ts';
 
 /**
- * How to patch the vDSO on each CPU architecture. `functions` names the clock functions, in the order in which the machine code lists their replacements.
- * `jump` encodes the instruction that redirects a function to its replacement.
+ * How to patch the vDSO on each CPU architecture. `functions` names the clock functions, in the
+ * order in which the machine code lists their replacements. `jump` encodes the instruction that
+ * redirects a function to its replacement.
  */
 const architectures: Readonly<Partial<Record<string, Architecture>>> = {
   x64: {
@@ -52,8 +53,9 @@ export interface PatchPart {
 }
 
 /**
- * The size in bytes of the clock shifts (anchor, offset and gain for both clocks), which are stored at the start of the injected code. A table with
- * the offset of each replacement function follows them.
+ * The size in bytes of the clock shifts (anchor, offset and gain for both clocks), which are stored
+ * at the start of the injected code. A table with the offset of each replacement function follows
+ * them.
  */
 const shiftsLength = 48;
 
@@ -85,7 +87,10 @@ export function readVdso(): Vdso {
   return { processor, code, freeOffset, jumps };
 }
 
-/** Parses a 64-bit ELF image. Returns its function offsets by name and the end of its loaded segments. */
+/**
+ * Parses a 64-bit ELF image. Returns its function offsets by name and the end of its loaded
+ * segments.
+ */
 function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number>; readonly loadedEnd: number } {
   const readUint64 = (offset: number): number => Number(image.readBigUInt64LE(offset));
   let loadedEnd = 0;
@@ -105,7 +110,8 @@ function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number
   }
   const [stringTable = 0, symbolTable = 0] = [tags.get(5), tags.get(6)];
   const symbols = new Map<string, number>();
-  // The symbol table's length is not recorded. The string table follows it directly, so read symbols until the string table begins.
+  // The symbol table's length is not recorded. The string table follows it directly, so read
+  // symbols until the string table begins.
   for (let offset = symbolTable; offset < stringTable; offset += 24) {
     const name = stringTable + image.readUInt32LE(offset);
     symbols.set(image.toString('latin1', name, image.indexOf(0, name)), readUint64(offset + 8));
@@ -134,7 +140,10 @@ export function findVdsoMapping(pid: number): VdsoMapping | null {
   }
 }
 
-/** Returns the patch that gives a process these clock shifts, in write order: first the code, then the jumps to it. */
+/**
+ * Returns the patch that gives a process these clock shifts, in write order: first the code, then
+ * the jumps to it.
+ */
 export function buildPatch({ code, freeOffset, jumps }: Vdso, shifts: ClockShifts): readonly PatchPart[] {
   return [{ offset: freeOffset, bytes: Buffer.concat([encodeShifts(shifts), code.subarray(shiftsLength)]) }, ...jumps];
 }
@@ -144,8 +153,9 @@ export function isPatched({ jumps }: Vdso, mapping: VdsoMapping): boolean {
 }
 
 /**
- * Whether patching this stopped process now would overwrite code that one of its threads is executing. That code is either our replacement functions,
- * or the first bytes of a vDSO function, where the jump is written.
+ * Whether patching this stopped process now would overwrite code that one of its threads is
+ * executing. That code is either our replacement functions, or the first bytes of a vDSO function,
+ * where the jump is written.
  */
 export function isExecutingPatchArea({ code, freeOffset, jumps }: Vdso, { pid, start }: VdsoMapping): boolean {
   return instructionPointers(pid).some((address) => {
@@ -185,7 +195,10 @@ export function writeMemory({ pid, start }: VdsoMapping, offset: number, bytes: 
   withMemory(pid, 'r+', (fd) => writeSync(fd, bytes, 0, bytes.length, start + offset));
 }
 
-/** Does nothing if the process has exited. Throws `no-clock-faults` if the kernel refuses the access. */
+/**
+ * Does nothing if the process has exited. Throws `no-clock-faults` if the kernel refuses the
+ * access.
+ */
 function withMemory(pid: number, flags: 'r' | 'r+', use: (fd: number) => number): void {
   let fd: number | null = null;
   try {

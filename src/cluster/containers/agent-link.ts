@@ -8,21 +8,24 @@ import type { AgentCalls, AgentOperation, AgentReply } from '../agent/protocol.t
 import { emptyEchoStats } from '../echoes.ts';
 
 /**
- * The controller's connection to the standard streams of a node's agent. When `close` is called or the controller dies, the agent's stdin
- * closes, which stops the agent.
+ * The controller's connection to the standard streams of a node's agent. When `close` is called or
+ * the controller dies, the agent's stdin closes, which stops the agent.
  */
 export interface AgentLink {
   /**
-   * Sends a request. Requests are delivered in call order. Rejects with the agent's own error, with `agent-lost` if the connection to the agent or
-   * the engine is lost, or with `agent-timeout`.
+   * Sends a request. Requests are delivered in call order. Rejects with the agent's own error, with
+   * `agent-lost` if the connection to the agent or the engine is lost, or with `agent-timeout`.
    */
   request<Op extends AgentOperation>(op: Op, params: AgentCalls[Op]['params']): Promise<AgentCalls[Op]['result']>;
   /**
-   * Starts a relay in the agent's container to forward connections to the node. Resolves to the relay's standard streams. Closing them stops the
-   * relay.
+   * Starts a relay in the agent's container to forward connections to the node. Resolves to the
+   * relay's standard streams. Closing them stops the relay.
    */
   relay(): Promise<Duplex>;
-  /** Closes the connection to the agent. If a replacement agent is being started, waits for that startup to finish before resolving. */
+  /**
+   * Closes the connection to the agent. If a replacement agent is being started, waits for that
+   * startup to finish before resolving.
+   */
   close(): Promise<void>;
 }
 
@@ -40,7 +43,8 @@ export const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]
   outbound: [],
   listening: [],
   time: null,
-  // Default replies to disk requests, used only for containers whose system calls are not intercepted. Nothing is known about their disks.
+  // Default replies to disk requests, used only for containers whose system calls are not
+  // intercepted. Nothing is known about their disks.
   disk: null,
   stopDisk: null,
   flipBit: null,

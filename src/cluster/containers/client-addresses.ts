@@ -28,7 +28,9 @@ export interface ClientAddresses {
   close(): void;
 }
 
-/** Decides how clients reach the nodes. `portOf` returns the port that a node's program listens on. */
+/**
+ * Decides how clients reach the nodes. `portOf` returns the port that a node's program listens on.
+ */
 export async function clientAddresses(
   requestedKind: ClientAddressKind,
   nodes: readonly ClientTarget[],
@@ -76,10 +78,13 @@ const probeTimeoutMs = 1000;
 const pingTimeoutMs = 10_000;
 const probeIntervalMs = 20;
 
-/** Whether packets from this machine reach the node. The node's agent must confirm receipt, because another machine may have the same address. */
+/**
+ * Whether packets from this machine reach the node. The node's agent must confirm receipt, because
+ * another machine may have the same address.
+ */
 async function isReachable({ address, link }: ClientTarget): Promise<boolean> {
-  // Agents record probes by round number. Pick one far above those that the agents use among themselves, so that their probes are not mistaken for
-  // this one.
+  // Agents record probes by round number. Pick one far above those that the agents use among
+  // themselves, so that their probes are not mistaken for this one.
   const round = randomInt(2 ** 32, 2 ** 47);
   const socket = createSocket('udp4').on('error', () => undefined);
   try {
@@ -94,8 +99,9 @@ async function isReachable({ address, link }: ClientTarget): Promise<boolean> {
 }
 
 /**
- * Forwards connections from a local port to a node. It accepts every connection, and resets it if the node then refuses. A client therefore sees
- * "connection refused" only if its request was certainly not delivered.
+ * Forwards connections from a local port to a node. It accepts every connection, and resets it if
+ * the node then refuses. A client therefore sees "connection refused" only if its request was
+ * certainly not delivered.
  */
 class PortForwarder {
   readonly #node: ClientTarget;
@@ -158,8 +164,8 @@ class PortForwarder {
   }
 
   /**
-   * Starts the relay, a process in the agent's container that carries all forwarded connections over one HTTP/2 session. If the relay exits, the next
-   * connection starts a new one.
+   * Starts the relay, a process in the agent's container that carries all forwarded connections
+   * over one HTTP/2 session. If the relay exits, the next connection starts a new one.
    */
   async #startRelay(): Promise<ClientHttp2Session> {
     try {

@@ -43,7 +43,9 @@ import { type ExitHandling, PodSet } from './pod-set.ts';
 import { waitUntilReady } from './readiness.ts';
 import { armWatchdog, type GuardedCluster, type Watchdog } from './watchdog-link.ts';
 
-/** Names a host that is not a node. Returns null for an address that a node may have had earlier. */
+/**
+ * Names a host that is not a node. Returns null for an address that a node may have had earlier.
+ */
 export type NameOfAddress = (address: string) => string | null;
 
 export interface ContainerOptions {
@@ -53,14 +55,20 @@ export interface ContainerOptions {
   readonly system: SystemDefinition;
   /** The values of the system's own options, including defaults. */
   readonly systemOptions?: ClusterInfo['options'];
-  /** The environment from which variables such as RAFT_CHAOS_BASE_IMAGE are read. Defaults to `process.env`. */
+  /**
+   * The environment from which variables such as RAFT_CHAOS_BASE_IMAGE are read. Defaults to
+   * `process.env`.
+   */
   readonly environment?: NodeJS.ProcessEnv;
 }
 
 /** The timeout for requests to nodes during cluster startup. */
 const startupRequestTimeoutMs = 2000;
 
-/** A cluster of nodes in containers. A subclass provides the pods (`pod.ts`), and the faults that only its platform has. */
+/**
+ * A cluster of nodes in containers. A subclass provides the pods (`pod.ts`), and the faults that
+ * only its platform has.
+ */
 export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly backend = 'docker';
   readonly system: SystemDefinition;
@@ -144,7 +152,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   async start(): Promise<ClusterMetadata> {
     assert(this.#restorePriority === null, 'a cluster must be started only once');
     this.podSet.throwIfStopped();
-    // Raise this process's priority, because it runs the clients. If it were starved of CPU, the nodes would appear slow.
+    // Raise this process's priority, because it runs the clients. If it were starved of CPU, the
+    // nodes would appear slow.
     this.#restorePriority = raisePriority();
     const metadata = await this.startPods();
     const { pods } = this.podSet;
@@ -170,10 +179,12 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
 
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
     assert(this.nodes.includes(node), () => `${node} must be a node of this cluster`);
-    // If the node is dead, fail with `connection-refused` without connecting, so the client knows that its request was not delivered. A forwarded
-    // port would accept the connection and then reset it, which leaves the outcome unknown.
+    // If the node is dead, fail with `connection-refused` without connecting, so the client knows
+    // that its request was not delivered. A forwarded port would accept the connection and then
+    // reset it, which leaves the outcome unknown.
     const pod = this.podSet.pod(node);
-    // A powered-off node is the exception. It stays silent instead of refusing connections, so send the request and let it time out.
+    // A powered-off node is the exception. It stays silent instead of refusing connections, so send
+    // the request and let it time out.
     const isReachable = pod?.lifecycle.alive === true || pod?.process.isPowerOff === true;
     if (isReachable && this.#clientAddresses !== null) {
       runOutsideDrivers(() => this.#client.call(this.clientAddress(node), request, timeoutMs, done));
@@ -259,8 +270,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     if (this.podSet.mayHaveResources) {
       await this.removePods();
     }
-    // The watchdog is a separate process that removes the cluster once this process exits. Dismiss it only after everything has been removed, so that
-    // it tries again if the removal above fails.
+    // The watchdog is a separate process that removes the cluster once this process exits. Dismiss
+    // it only after everything has been removed, so that it tries again if the removal above fails.
     await this.dismissWatchdog();
   }
 

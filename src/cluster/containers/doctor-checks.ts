@@ -13,7 +13,10 @@ export interface DoctorCheck {
 /** Returns an empty list of results, and a function that adds to it. */
 export function doctorChecks() {
   const checks: DoctorCheck[] = [];
-  /** Runs one check and records the result, which `describe` formats. Resolves to null if the check fails. */
+  /**
+   * Runs one check and records the result, which `describe` formats. Resolves to null if the check
+   * fails.
+   */
   const check = async <T>(checkName: string, run: () => Promise<T>, describe: (value: T) => string = String) => {
     try {
       const value = await run();

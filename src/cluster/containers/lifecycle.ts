@@ -13,8 +13,8 @@ export class Lifecycle {
   /** The most recent exit code. */
   exitCode: number | null = null;
   /**
-   * Signals sent to the current process from outside the harness, for example with `docker kill`. Maps each signal number to when it was last sent,
-   * as Unix time in seconds.
+   * Signals sent to the current process from outside the harness, for example with `docker kill`.
+   * Maps each signal number to when it was last sent, as Unix time in seconds.
    */
   readonly signals = new Map<number, number>();
   removed = false;
@@ -22,9 +22,15 @@ export class Lifecycle {
   isPermanentlyDown = false;
   /** Whether the harness has asked the process to exit. If so, any exit code is acceptable. */
   exitRequested = false;
-  /** The harness's SIGKILL request for the current process, or null if there is none. Resolves to whether the signal reached a process. */
+  /**
+   * The harness's SIGKILL request for the current process, or null if there is none. Resolves to
+   * whether the signal reached a process.
+   */
   kill: Promise<boolean> | null = null;
-  /** Resolves once the cause of the last exit is known. A restart must wait for it, because it resets the node's output and disk counters. */
+  /**
+   * Resolves once the cause of the last exit is known. A restart must wait for it, because it
+   * resets the node's output and disk counters.
+   */
   exitClassified: Promise<void> = Promise.resolve();
   readonly #waiters = new Set<() => void>();
   #closeError: ChaosError | null = null;
@@ -40,8 +46,8 @@ export class Lifecycle {
   }
 
   /**
-   * Waits until `predicate` returns true, checking after each event. Rejects with `engine-timeout` on timeout. Also rejects if the event
-   * subscription is closed or lost.
+   * Waits until `predicate` returns true, checking after each event. Rejects with `engine-timeout`
+   * on timeout. Also rejects if the event subscription is closed or lost.
    */
   waitUntil(predicate: (lifecycle: Lifecycle) => boolean, description: string): Promise<void> {
     const reached = new Promise<void>((resolve, reject) => {
@@ -62,7 +68,10 @@ export class Lifecycle {
     return withLoadScaledTimeout(eventTimeoutMs, reached, () => new ChaosError('engine-timeout', message));
   }
 
-  /** Rechecks the pending waits. Must be called after each event. Pass `closeError` if the event stream has ended. */
+  /**
+   * Rechecks the pending waits. Must be called after each event. Pass `closeError` if the event
+   * stream has ended.
+   */
   notifyWaiters(closeError: ChaosError | null = null): void {
     this.#closeError ??= closeError;
     for (const check of this.#waiters) {
@@ -76,8 +85,14 @@ export interface NodeExit {
   readonly lifecycle: Lifecycle;
   readonly exitCode: number | null;
   readonly exitRequested: boolean;
-  /** The harness's SIGKILL request for the process, or null if there was none. Resolves to whether the signal reached a process. */
+  /**
+   * The harness's SIGKILL request for the process, or null if there was none. Resolves to whether
+   * the signal reached a process.
+   */
   readonly kill: Lifecycle['kill'];
-  /** Whether the process was terminated from outside the harness, for example with `docker kill` or `docker stop`. */
+  /**
+   * Whether the process was terminated from outside the harness, for example with `docker kill` or
+   * `docker stop`.
+   */
   readonly signalled: boolean;
 }

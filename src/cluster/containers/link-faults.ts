@@ -12,15 +12,17 @@ import { CutLinkTable } from '../cut-table.ts';
 import { emptyEchoStats } from '../echoes.ts';
 import type { Pod } from './pod.ts';
 
-/** How long agents wait for probe packets, in milliseconds. Packets that arrive later count as lost. */
+/**
+ * How long agents wait for probe packets, in milliseconds. Packets that arrive later count as lost.
+ */
 const probeWaitMs = 300;
 
 /** A node and its agent. */
 type AttachedNode = Pick<Pod, 'node' | 'networks' | 'addresses' | 'link'>;
 
 /**
- * Cuts and degrades the links between nodes through their agents. The agents also provide evidence that the faults are active, using packet counters
- * and probe packets.
+ * Cuts and degrades the links between nodes through their agents. The agents also provide evidence
+ * that the faults are active, using packet counters and probe packets.
  */
 export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   readonly #nodes: readonly AttachedNode[];
@@ -61,16 +63,17 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   }
 
   /**
-   * Sends the current faults to all agents, for example after an agent is replaced or an address changes. Each agent gets the complete list for its
-   * node, which replaces the previous list. Lists arrive in call order, so one successful call makes up for any earlier call that failed.
+   * Sends the current faults to all agents, for example after an agent is replaced or an address
+   * changes. Each agent gets the complete list for its node, which replaces the previous list.
+   * Lists arrive in call order, so one successful call makes up for any earlier call that failed.
    */
   async apply(): Promise<void> {
     await Promise.all(this.#nodes.map(({ node, link }) => link.request('links', this.linkFaultsFor(node))));
   }
 
   /**
-   * Returns the current faults on a node's links. On a cut link, the agents at both ends drop packets. On a slow link, only the receiver's agent
-   * delays them.
+   * Returns the current faults on a node's links. On a cut link, the agents at both ends drop
+   * packets. On a slow link, only the receiver's agent delays them.
    */
   linkFaultsFor(name: string): NodeLinkFaults {
     const node = this.#nodeByName(name);
@@ -112,7 +115,8 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
       sender.link.request('traffic', {}),
       receiver.link.request('traffic', {}),
     ]);
-    // Two nodes may share several networks, but in practice use only one. Return the counters for the network that carried the most packets.
+    // Two nodes may share several networks, but in practice use only one. Return the counters for
+    // the network that carried the most packets.
     const received = sharedAddresses(receiver, sender).map((address) => byReceiver[address] ?? noTraffic);
     const sent = sharedAddresses(sender, receiver).map((address) => bySender[address]?.duplicated ?? 0);
     const busiest = received.reduce((max, current) => (current.sent > max.sent ? current : max), noTraffic);
@@ -152,8 +156,8 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         return node.link.request('probe', { round, peers, waitMs: probeWaitMs });
       }),
     );
-    // Wait until all agents have sent their probes before asking which ones each has received. Otherwise an agent that is slow to send could appear to
-    // be cut off.
+    // Wait until all agents have sent their probes before asking which ones each has received.
+    // Otherwise an agent that is slow to send could appear to be cut off.
     const deliveringLinks = await Promise.all(
       this.#nodes.map(async ({ node, link }) => {
         const senders = await link.request('probeSenders', { round });

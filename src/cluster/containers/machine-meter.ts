@@ -6,7 +6,10 @@ import type { AgentLink } from './agent-link.ts';
 
 type Pressure = NonNullable<MachineLoadValue['pressurePercent']>;
 
-/** Measures machine load using data from this process, the agents and the kernel. The measurements are independent of the program under test. */
+/**
+ * Measures machine load using data from this process, the agents and the kernel. The measurements
+ * are independent of the program under test.
+ */
 export class AgentMeter implements MachineMeter {
   readonly #links: ReadonlyMap<string, AgentLink>;
   readonly #lagMonitor = startLagMonitor();
@@ -53,11 +56,17 @@ export class AgentMeter implements MachineMeter {
 
 interface PressureTotals {
   readonly atMs: number;
-  /** For each resource, the total time since boot during which at least one process was stalled on it, in milliseconds. */
+  /**
+   * For each resource, the total time since boot during which at least one process was stalled on
+   * it, in milliseconds.
+   */
   readonly waitedMs: Pressure;
 }
 
-/** Reads the kernel's pressure counters from `/proc/pressure`. Returns null if they are unavailable, as on kernels before Linux 4.20. */
+/**
+ * Reads the kernel's pressure counters from `/proc/pressure`. Returns null if they are unavailable,
+ * as on kernels before Linux 4.20.
+ */
 function readPressure(): PressureTotals | null {
   const waitedMs = (resource: keyof Pressure): number => {
     const total = /^some .*total=(\d+)/.exec(readFileSync(`/proc/pressure/${resource}`, 'utf8'))?.[1];

@@ -6,7 +6,10 @@ import { withWriteError } from './untar.ts';
 export const dataDirectory = '/data';
 const traceName = 'trace.jsonl';
 
-/** Writes `stdout.log`, `stderr.log` and their `.origins.jsonl` files. Each frame of output begins with a timestamp. */
+/**
+ * Writes `stdout.log`, `stderr.log` and their `.origins.jsonl` files. Each frame of output begins
+ * with a timestamp.
+ */
 export async function writeLogs(
   directory: string,
   output: Readonly<Record<'stdout' | 'stderr', readonly Buffer[]>>,
@@ -22,19 +25,20 @@ export async function writeLogs(
 }
 
 /**
- * Copies the trace to `trace.jsonl`, and the data files whose paths match `keep` to `data/`. `extract` unpacks an archive of a path in the container,
- * whose entries are relative to that path's parent. It does nothing if the path does not exist.
+ * Copies the trace to `trace.jsonl`, and the data files whose paths match `keep` to `data/`.
+ * `extract` unpacks an archive of a path in the container, whose entries are relative to that
+ * path's parent. It does nothing if the path does not exist.
  */
 export async function copyData(
   directory: string,
   keep: RegExp,
   extract: (path: string, destinationOf: (entry: string) => string | null) => Promise<void>,
 ): Promise<void> {
-  // Copy the trace first and on its own. The archive of the whole data directory is cut short if any file shrinks while it is being read, which
-  // could lose the trace.
+  // Copy the trace first and on its own. The archive of the whole data directory is cut short if
+  // any file shrinks while it is being read, which could lose the trace.
   await extract(`${dataDirectory}/${traceName}`, (path) => (path === traceName ? join(directory, traceName) : null));
-  // A `keep` pattern of `^$` matches no path, so there is nothing more to copy. Return early to avoid reading a database that may be gigabytes in
-  // size.
+  // A `keep` pattern of `^$` matches no path, so there is nothing more to copy. Return early to
+  // avoid reading a database that may be gigabytes in size.
   if (keep.source === '^$') {
     return;
   }
@@ -43,7 +47,8 @@ export async function copyData(
     if (relativePath === traceName || relativePath.startsWith('..') || relativePath.startsWith('/')) {
       return null;
     }
-    // Use `search` rather than `test`, which resumes from the previous match if the regex has the `g` flag.
+    // Use `search` rather than `test`, which resumes from the previous match if the regex has the
+    // `g` flag.
     if (relativePath.search(keep) < 0) {
       return null;
     }
@@ -51,7 +56,10 @@ export async function copyData(
   });
 }
 
-/** Separates the timestamps from the output. A long line spans several frames, each with a timestamp, and gets the time of the first. */
+/**
+ * Separates the timestamps from the output. A long line spans several frames, each with a
+ * timestamp, and gets the time of the first.
+ */
 function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Buffer; 'origins.jsonl': string } {
   const chunks: Buffer[] = [];
   let origins = '';

@@ -2,7 +2,9 @@ import type { ClusterInfo, NodeDescriptor, SystemDefinition } from '../../system
 import { resolveNodeField } from '../../system/node-config.ts';
 import { programEnvironment } from '../../system/program.ts';
 
-/** The command, environment and files for a node's container, as specified by the system definition. */
+/**
+ * The command, environment and files for a node's container, as specified by the system definition.
+ */
 export interface PlannedContainer {
   /** The command to run, or undefined to use the image's default. */
   readonly command: readonly string[] | undefined;

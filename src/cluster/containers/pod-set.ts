@@ -8,7 +8,10 @@ import type { AgentLink } from './agent-link.ts';
 import { killedExitCode, type NodeExit } from './lifecycle.ts';
 import type { Pod } from './pod.ts';
 
-/** The response to an unexpected exit. It is no crash if the harness has caused it indirectly, for example with a disk fault. */
+/**
+ * The response to an unexpected exit. It is no crash if the harness has caused it indirectly, for
+ * example with a disk fault.
+ */
 export type ExitHandling = 'crash' | 'ignore' | 'restart';
 
 interface PodSetOptions {
@@ -18,7 +21,10 @@ interface PodSetOptions {
   readonly exitHandling: (node: string) => Promise<ExitHandling>;
 }
 
-/** Tracks a cluster's nodes and their agents, including any left by a partially failed start. Also reports node crashes. */
+/**
+ * Tracks a cluster's nodes and their agents, including any left by a partially failed start. Also
+ * reports node crashes.
+ */
 export class PodSet<P extends Pod> {
   readonly links = new Map<string, AgentLink>();
   readonly crashListeners: ((crash: NodeCrash) => void)[] = [];
@@ -70,7 +76,10 @@ export class PodSet<P extends Pod> {
     return creation;
   }
 
-  /** Stops creating containers and waits for any creations in progress, so that `stop` can find everything it must remove. */
+  /**
+   * Stops creating containers and waits for any creations in progress, so that `stop` can find
+   * everything it must remove.
+   */
   async release(): Promise<void> {
     this.#isStopped = true;
     await this.#creation?.catch(() => undefined);
@@ -79,7 +88,10 @@ export class PodSet<P extends Pod> {
     await Promise.all([...this.links.values()].map((link) => link.close()));
   }
 
-  /** Must be called for every node start. Cancels a pending restart of the node, which would otherwise undo a later exit. */
+  /**
+   * Must be called for every node start. Cancels a pending restart of the node, which would
+   * otherwise undo a later exit.
+   */
   handleStart(node: string): void {
     this.#lastExits.delete(node);
   }
@@ -90,7 +102,10 @@ export class PodSet<P extends Pod> {
     }
   }
 
-  /** Must be called for every node exit, in order. Resolves once the exit has been classified, which is before any restart. */
+  /**
+   * Must be called for every node exit, in order. Resolves once the exit has been classified, which
+   * is before any restart.
+   */
   async handleExit(exit: NodeExit): Promise<void> {
     if (!this.#isReportingCrashes) {
       return;
@@ -104,13 +119,16 @@ export class PodSet<P extends Pod> {
     await Promise.allSettled([classified]);
   }
 
-  /** Reports a node's exit if it is a crash. If the node is to be restarted, resolves to its count of consecutive restarts, and otherwise to null. */
+  /**
+   * Reports a node's exit if it is a crash. If the node is to be restarted, resolves to its count
+   * of consecutive restarts, and otherwise to null.
+   */
   async #report({ node, exitCode, exitRequested, kill, signalled, lifecycle }: NodeExit): Promise<number | null> {
     if (exitRequested) {
       return null;
     }
-    // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the process exited on its own before the signal arrived,
-    // so it may have crashed.
+    // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the
+    // process exited on its own before the signal arrived, so it may have crashed.
     if (exitCode === killedExitCode && (await kill?.catch(() => true))) {
       return null;
     }
@@ -139,7 +157,8 @@ export class PodSet<P extends Pod> {
     if (!this.#isReportingCrashes || this.#lastExits.get(exit.node) !== exit) {
       return;
     }
-    // Ignore a failed restart. The recovery phase at the end of the run will notice that the node is missing.
+    // Ignore a failed restart. The recovery phase at the end of the run will notice that the node
+    // is missing.
     const process = this.#pods.get(exit.node)?.process;
     await process?.restartCrashed?.().catch(() => undefined);
   }

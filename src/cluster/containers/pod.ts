@@ -4,7 +4,10 @@ import type { NodeObservation, PauseMethod } from '../cluster.ts';
 import type { AgentLink } from './agent-link.ts';
 import type { Lifecycle } from './lifecycle.ts';
 
-/** A node in a container, with an agent in its network namespace. This is the port that Docker, docker-compose and Kubernetes implement. */
+/**
+ * A node in a container, with an agent in its network namespace. This is the port that Docker,
+ * docker-compose and Kubernetes implement.
+ */
 export interface Pod {
   readonly node: string;
   /** The address at which clients reach the node. */
@@ -27,13 +30,19 @@ export interface PodProcess {
   kill(): Promise<void>;
   terminate(): Promise<void>;
   restart(): Promise<void>;
-  /** Restarts the node as a supervisor would, unless a fault is keeping it down. Absent if the platform does that itself. */
+  /**
+   * Restarts the node as a supervisor would, unless a fault is keeping it down. Absent if the
+   * platform does that itself.
+   */
   restartCrashed?(): Promise<void>;
   observe(): Promise<NodeObservation>;
   lastOutput(pattern?: RegExp): Promise<string>;
   /** Explains an exit without output, if the harness's own entrypoint failed. */
   launcherFailure?(): Promise<string | null>;
-  /** Returns the cause of the last exit if the kernel or the platform killed the process, and otherwise null. */
+  /**
+   * Returns the cause of the last exit if the kernel or the platform killed the process, and
+   * otherwise null.
+   */
   killCause(): Promise<ExitCause | null>;
   collect(directory: string, options: CollectOptions): Promise<void>;
 }
@@ -47,12 +56,15 @@ export interface CollectOptions {
   readonly originMs: number;
 }
 
-/** A placeholder for the address of a node that has none. No packets are sent from it or delivered to it. */
+/**
+ * A placeholder for the address of a node that has none. No packets are sent from it or delivered
+ * to it.
+ */
 export const noAddress = '255.255.255.255';
 
 /**
- * The timeout for a test connection to the node's client port, in milliseconds. Connections within a pod complete immediately unless the listen
- * backlog is full.
+ * The timeout for a test connection to the node's client port, in milliseconds. Connections within
+ * a pod complete immediately unless the listen backlog is full.
  */
 export const connectTimeoutMs = 500;
 

@@ -23,8 +23,9 @@ const logIntervalMs = 10_000;
 const timeoutRemedy = 'Check the output of the nodes, and the conditions and timeouts in `ready` of the system.';
 
 /**
- * Waits for every node to be ready, and then for the cluster as a whole. If a node exits or the wait times out, rejects with `node-not-up` or
- * `cluster-not-ready`. The error includes the nodes' last output.
+ * Waits for every node to be ready, and then for the cluster as a whole. If a node exits or the
+ * wait times out, rejects with `node-not-up` or `cluster-not-ready`. The error includes the nodes'
+ * last output.
  */
 export async function waitUntilReady({ system, plan, nodes, throwIfStopped, log }: ReadinessRequest): Promise<void> {
   const { ready = {} } = system;
@@ -72,8 +73,9 @@ interface ReadinessWait {
 }
 
 /**
- * Retries `attempt` until it succeeds or times out. The timeout applies even if an attempt hangs, as database drivers sometimes do. It is extended on
- * an overloaded machine. There is no extension if the node is listening on the wrong port, because waiting longer would not help.
+ * Retries `attempt` until it succeeds or times out. The timeout applies even if an attempt hangs,
+ * as database drivers sometimes do. It is extended on an overloaded machine. There is no extension
+ * if the node is listening on the wrong port, because waiting longer would not help.
  */
 async function retryUntilReady({
   attempt,
@@ -126,13 +128,19 @@ async function retryUntilReady({
   }
 }
 
-/** Formats a timeout for an error message, adding the extra time waited if that is at least a second. */
+/**
+ * Formats a timeout for an error message, adding the extra time waited if that is at least a
+ * second.
+ */
 function describeWait(timeoutMs: number, waitedMs: number): string {
   const extraS = Math.floor((waitedMs - timeoutMs) / 1000);
   return `${timeoutMs / 1000} s${extraS > 0 ? ` and ${extraS} s more on this busy machine` : ''}`;
 }
 
-/** Describes how a node exited. Returns null if it is running, or if a supervisor may still restart it. */
+/**
+ * Describes how a node exited. Returns null if it is running, or if a supervisor may still restart
+ * it.
+ */
 function describeNodeExit({ node, lifecycle }: Pod, { restart }: SystemDefinition): string | null {
   const hasExited =
     lifecycle.startCount > 0 && !lifecycle.alive && (restart === undefined || lifecycle.isPermanentlyDown);
@@ -164,8 +172,9 @@ async function notReadyError(
 class WrongPortError extends Error {}
 
 /**
- * Rejects unless the node accepts connections on its client port. The test connection is made from inside the pod, because a forwarded port on the
- * host accepts connections even before the node is listening.
+ * Rejects unless the node accepts connections on its client port. The test connection is made from
+ * inside the pod, because a forwarded port on the host accepts connections even before the node is
+ * listening.
  */
 async function checkListening({ process, link }: Pod, port: number): Promise<void> {
   const { connection } = await process.observe();
@@ -175,7 +184,8 @@ async function checkListening({ process, link }: Pod, port: number): Promise<voi
   const listening = await link.request('listening', {});
   const ports = [...new Set(listening.map((address) => address.port))];
   const hosts = listening.filter((address) => address.port === port).map(({ host }) => host);
-  // The program may have begun to listen since the connection was tried, or be too busy to accept it.
+  // The program may have begun to listen since the connection was tried, or be too busy to accept
+  // it.
   if (hosts.some((host) => !host.startsWith('127.'))) {
     throw new Error(`port ${port} is not accepting connections yet`);
   }

@@ -3,18 +3,21 @@ import { dirname } from 'node:path';
 import { writeError } from '../../base/errors.ts';
 
 /**
- * Extracts the regular files from a tar stream. `mapPath` maps each archive path, which may be malicious, to a path on disk, or to null to skip the
- * file. Rejects with a ChaosError if a file cannot be written.
+ * Extracts the regular files from a tar stream. `mapPath` maps each archive path, which may be
+ * malicious, to a path on disk, or to null to skip the file. Rejects with a ChaosError if a file
+ * cannot be written.
  *
- * If a node truncates a file while it is being copied, the engine's stream ends in the middle of that file. This function keeps all the bytes
- * received up to then. The `tar-stream` package is not used because it would drop the last ones.
+ * If a node truncates a file while it is being copied, the engine's stream ends in the middle of
+ * that file. This function keeps all the bytes received up to then. The `tar-stream` package is not
+ * used because it would drop the last ones.
  */
 export async function untar(archive: AsyncIterable<Buffer>, mapPath: (path: string) => string | null): Promise<void> {
   const chunks = archive[Symbol.asyncIterator]();
   try {
     await extract(byteReader(chunks), mapPath);
   } finally {
-    // Close the stream explicitly. Padding may follow the end-of-archive marker, and unread bytes would keep the connection open.
+    // Close the stream explicitly. Padding may follow the end-of-archive marker, and unread bytes
+    // would keep the connection open.
     await chunks.return?.();
   }
 }
@@ -90,7 +93,9 @@ function byteReader(chunks: AsyncIterator<Buffer>): ByteReader {
   };
 }
 
-/** Awaits a filesystem operation. On failure, throws an error that includes the path and a remedy. */
+/**
+ * Awaits a filesystem operation. On failure, throws an error that includes the path and a remedy.
+ */
 export async function withWriteError<T>(path: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
@@ -135,7 +140,10 @@ async function create(path: string): Promise<OutputFile> {
   };
 }
 
-/** Reads the file size from a tar header. The size is stored in octal or, for files of 8 GiB or more, in binary with the high bit set. */
+/**
+ * Reads the file size from a tar header. The size is stored in octal or, for files of 8 GiB or
+ * more, in binary with the high bit set.
+ */
 function parseSize(header: Buffer): number {
   if ((header[124]! & 0x80) !== 0) {
     return Number(header.readBigUInt64BE(128));
@@ -151,8 +159,8 @@ function parsePath(header: Buffer): string {
 }
 
 /**
- * Returns the `path` value from a pax extended header, or null if there is none. The header consists of `LENGTH KEY=VALUE\n` records, where LENGTH
- * covers the whole record.
+ * Returns the `path` value from a pax extended header, or null if there is none. The header
+ * consists of `LENGTH KEY=VALUE\n` records, where LENGTH covers the whole record.
  */
 function paxPath(content: Buffer): string | null {
   for (let offset = 0; offset < content.length; ) {

@@ -5,7 +5,10 @@ import { ChaosError } from '../../base/errors.ts';
 import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
 
-/** The controller's connection to its watchdog, which removes the cluster if this process exits without calling `dismiss`. */
+/**
+ * The controller's connection to its watchdog, which removes the cluster if this process exits
+ * without calling `dismiss`.
+ */
 export interface Watchdog {
   /** Stops the watchdog. Must be called after everything has been removed. */
   dismiss(): Promise<void>;
@@ -29,7 +32,8 @@ const exitTimeoutMs = 2_000;
 /** Starts the watchdog and waits until it is ready. Rejects with `no-watchdog`. */
 export async function armWatchdog(cluster: GuardedCluster): Promise<Watchdog> {
   const path = join(builtFolder, program);
-  // Spawn the watchdog detached, so that it does not receive Ctrl-C or other signals sent to the controller's process group.
+  // Spawn the watchdog detached, so that it does not receive Ctrl-C or other signals sent to the
+  // controller's process group.
   const child = spawn(process.execPath, [path, JSON.stringify(cluster)], {
     detached: true,
     stdio: ['pipe', 'pipe', 'pipe'],

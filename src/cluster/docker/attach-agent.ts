@@ -3,7 +3,8 @@ import type Docker from 'dockerode';
 import { type AgentLink, connectAgent, relayCommand } from '../containers/agent-link.ts';
 
 /**
- * Attaches to the agent in a container. Must be called before the container starts, because the engine forwards only output produced after attaching.
+ * Attaches to the agent in a container. Must be called before the container starts, because the
+ * engine forwards only output produced after attaching.
  */
 export async function attachAgent(docker: Docker, containerId: string, node: string): Promise<AgentLink> {
   const container = docker.getContainer(containerId);

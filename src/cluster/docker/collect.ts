@@ -7,7 +7,10 @@ import { untar } from '../containers/untar.ts';
 import { lastLines, lastMatch, rustPanic } from '../last-lines.ts';
 import { engineMessage, nullIfNotFound } from './engine.ts';
 
-/** Copies a node's output and files to `directory`, even if the node is dead. `containers` lists its containers, oldest first. Each upgrade adds one. */
+/**
+ * Copies a node's output and files to `directory`, even if the node is dead. `containers` lists its
+ * containers, oldest first. Each upgrade adds one.
+ */
 export async function collectNode(
   containers: readonly Docker.Container[],
   directory: string,
@@ -45,14 +48,18 @@ export async function hasDataDirectory(container: Docker.Container): Promise<boo
   return response !== null;
 }
 
-/** Returns a tar archive of the container's data directory, or null if there is no such directory. */
+/**
+ * Returns a tar archive of the container's data directory, or null if there is no such directory.
+ */
 export async function getDataArchive(container: Docker.Container): Promise<NodeJS.ReadableStream | null> {
   return nullIfNotFound(container.getArchive({ path: dataDirectory }));
 }
 
 /**
- * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For a restarted container, only output since the
- * restart is included. If one of its last 5,000 lines since then matches `pattern`, returns the last such line instead, up to 80 characters after the match.
+ * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For
+ * a restarted container, only output since the restart is included. If one of its last 5,000 lines
+ * since then matches `pattern`, returns the last such line instead, up to 80 characters after the
+ * match.
  */
 export async function lastOutput(container: Docker.Container, pattern?: RegExp): Promise<string> {
   const { State } = await container.inspect();
@@ -60,7 +67,8 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
     const { stdout, stderr } = await readLogs(container, options);
     return Buffer.concat([...stdout, ...stderr]).toString('utf8');
   };
-  // Subtract a second, because the engine records the start time only after the program is already running.
+  // Subtract a second, because the engine records the start time only after the program is already
+  // running.
   const startS = Date.parse(State.StartedAt) / 1000 - 1;
   const match = pattern && lastMatch(await readText({ tail: 5000, since: startS }), pattern);
   if (match) {
@@ -76,7 +84,8 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
 }
 
 /**
- * Reports whether the container was OOM-killed, and if so, whether it hit its own memory limit or the machine ran out. Null if it was not OOM-killed.
+ * Reports whether the container was OOM-killed, and if so, whether it hit its own memory limit or
+ * the machine ran out. Null if it was not OOM-killed.
  */
 export async function oomCause(container: Docker.Container): Promise<'memory-limit' | 'machine-memory' | null> {
   const { State, HostConfig } = await container.inspect();
@@ -92,8 +101,8 @@ async function readLogs(
 ): Promise<Output> {
   const log = await container.logs({ stdout: true, stderr: true, follow: false, ...options });
   const streams: Output = { stdout: [], stderr: [] };
-  // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for stdout, 2 for stderr), three unused bytes, a
-  // four-byte length, and the text.
+  // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for
+  // stdout, 2 for stderr), three unused bytes, a four-byte length, and the text.
   for (let offset = 0; offset + 8 <= log.length; ) {
     const end = offset + 8 + log.readUInt32BE(offset + 4);
     (log[offset] === 2 ? streams.stderr : streams.stdout).push(log.subarray(offset + 8, end));

@@ -2,7 +2,10 @@ import type Docker from 'dockerode';
 import type { NameOfAddress } from '../containers/container-cluster.ts';
 import { overlaps, subnetOfAddress } from './network.ts';
 
-/** Names a container by its docker-compose service or its own name, and any other host by its address. */
+/**
+ * Names a container by its docker-compose service or its own name, and any other host by its
+ * address.
+ */
 export async function containerNames(docker: Docker): Promise<NameOfAddress> {
   const containers = (await docker.listContainers()).flatMap(({ Names, Labels, NetworkSettings }) =>
     Object.values(NetworkSettings.Networks).map(({ IPAddress, IPPrefixLen }) => ({
@@ -14,7 +17,8 @@ export async function containerNames(docker: Docker): Promise<NameOfAddress> {
   return (host) => {
     const container = containers.find(({ address }) => address === host);
     const hostRange = subnetOfAddress(`${host}/32`);
-    // Ignore an address that is in a container subnet but belongs to no container. It was probably a node's address before that node restarted.
+    // Ignore an address that is in a container subnet but belongs to no container. It was probably
+    // a node's address before that node restarted.
     const isStaleAddress =
       container === undefined && containers.some(({ subnet }) => subnet && hostRange && overlaps(subnet, hostRange));
     return isStaleAddress ? null : (container?.name ?? host);

@@ -32,11 +32,14 @@ import { trustingStubs } from './stubs.ts';
 import { type ContainerSettings, settingsOf } from './testcontainer.ts';
 
 /**
- * A running node: two containers that share network and PID namespaces. The agent's container owns the namespaces and injects faults, so the node's
- * container needs no extra capabilities or tools.
+ * A running node: two containers that share network and PID namespaces. The agent's container owns
+ * the namespaces and injects faults, so the node's container needs no extra capabilities or tools.
  */
 export interface DockerPod extends Pod {
-  /** Replaces the node's container with one created from the upgrade image. Resolves to that image's name and ID. */
+  /**
+   * Replaces the node's container with one created from the upgrade image. Resolves to that image's
+   * name and ID.
+   */
   readonly upgrade: () => Promise<string>;
   readonly process: NodeProcess;
 }
@@ -63,9 +66,10 @@ interface PodsRequest {
 }
 
 /**
- * Creates the network, then the pods of the system's dependencies, and then all other pods in parallel. Reports each agent to `onAgentStarted` and each pod
- * to `onPodCreated` as it is created, even if another one fails. On failure, waits for all creations in progress before rejecting, so that the cleanup finds
- * everything.
+ * Creates the network, then the pods of the system's dependencies, and then all other pods in
+ * parallel. Reports each agent to `onAgentStarted` and each pod to `onPodCreated` as it is created,
+ * even if another one fails. On failure, waits for all creations in progress before rejecting, so
+ * that the cleanup finds everything.
  */
 export async function createPods(engine: Engine, request: PodsRequest): Promise<ClusterNetwork> {
   const { runId, nodes, system, labels, throwIfStopped } = request;
@@ -203,7 +207,8 @@ export function startAgent(
     HostConfig: {
       ...cgroup,
       NetworkMode: options.networkId,
-      // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not used, because a fault could cut off the DNS server.
+      // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not
+      // used, because a fault could cut off the DNS server.
       ExtraHosts: options.nodes.map(({ name, host }) => `${name}:${host}`),
       ...(options.servesNames && { Dns: [nameServerAddress], DnsSearch: ['.'] }),
     },
@@ -211,7 +216,10 @@ export function startAgent(
   });
 }
 
-/** Starts an agent in the namespaces of the existing container `attachedTo`. With `usesSidecar`, it injects disk faults through the sidecar. */
+/**
+ * Starts an agent in the namespaces of the existing container `attachedTo`. With `usesSidecar`, it
+ * injects disk faults through the sidecar.
+ */
 export async function startAttachedAgent(
   docker: Docker,
   options: CommonOptions & { readonly attachedTo: string; readonly usesSidecar: boolean },
@@ -238,8 +246,8 @@ async function startAgentContainer(
       Labels: { ...createOptions.Labels, ...labels, [labelNames.node]: node, [labelNames.role]: 'agent' },
       OpenStdin: true,
       StdinOnce: true,
-      // Grant the agent only the two capabilities it needs. `Privileged` would be simpler, but an engine that itself runs in a container cannot grant
-      // it.
+      // Grant the agent only the two capabilities it needs. `Privileged` would be simpler, but an
+      // engine that itself runs in a container cannot grant it.
       HostConfig: { ...createOptions.HostConfig, AutoRemove: true, CapAdd: ['NET_ADMIN', 'NET_RAW', 'SYS_PTRACE'] },
     });
     const link = await attachAgent(docker, container.id, node);
@@ -268,7 +276,10 @@ interface NodeOptions extends PlannedContainer {
   readonly data?: NodeJS.ReadableStream | null;
 }
 
-/** Creates and starts the node's container. Resolves once the container is running, without waiting for the node to respond. */
+/**
+ * Creates and starts the node's container. Resolves once the container is running, without waiting
+ * for the node to respond.
+ */
 export async function startNodeContainer({ docker, cgroup }: Engine, options: NodeOptions): Promise<Docker.Container> {
   const { node, agentId, command, files, settings, intercepted, intervalMs } = options;
   const { host, archives } = settings;
@@ -287,8 +298,8 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
         ...host,
         NetworkMode: `container:${agentId}`,
         PidMode: `container:${agentId}`,
-        // Force the `json-file` log driver. The harness reads the node's output through the engine, and the engine's default driver may not support
-        // that.
+        // Force the `json-file` log driver. The harness reads the node's output through the engine,
+        // and the engine's default driver may not support that.
         LogConfig: { Type: 'json-file', Config: {} },
       },
     });
@@ -333,6 +344,7 @@ function createArchive(
     archive.entry({ name: toArchivePath(path), mode: isProgram ? 0o755 : 0o644 }, content);
   }
   archive.finalize();
-  // The cast is safe: the archive is a readable stream, but its type comes from a different package.
+  // The cast is safe: the archive is a readable stream, but its type comes from a different
+  // package.
   return archive as unknown as NodeJS.ReadableStream;
 }

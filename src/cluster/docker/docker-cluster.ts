@@ -20,13 +20,22 @@ import { collectMetadata, detachedNode } from './metadata.ts';
 import { type NodeWatch, watchNodes } from './node-watch.ts';
 
 export interface DockerOptions extends ContainerOptions {
-  /** Whether to enable disk and power faults. Off by default, because supporting them slows the nodes down. */
+  /**
+   * Whether to enable disk and power faults. Off by default, because supporting them slows the
+   * nodes down.
+   */
   readonly diskFaultsEnabled?: boolean;
-  /** Whether to enable clock faults. Off by default, because intercepting system calls slows the nodes down. */
+  /**
+   * Whether to enable clock faults. Off by default, because intercepting system calls slows the
+   * nodes down.
+   */
   readonly clockFaultsEnabled?: boolean;
 }
 
-/** A cluster of Docker containers. If the system is a docker-compose project, its existing containers are the nodes. */
+/**
+ * A cluster of Docker containers. If the system is a docker-compose project, its existing
+ * containers are the nodes.
+ */
 export class DockerCluster extends ContainerCluster<DockerPod> {
   readonly hosts = [this.nodes];
   readonly pauseMethods: Cluster['pauseMethods'];
@@ -46,10 +55,11 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     this.disks = diskFaultsEnabled ? new AgentDiskFaults((node) => this.#getLink(node)) : null;
     this.power = this.disks && this.#powerFaults(this.disks);
     this.clocks = clockFaultsEnabled ? new AgentClockFaults((node) => this.getPod(node)) : null;
-    // docker-compose nodes cannot be paused with signals. The signals would go through the engine, which would disable the container's restart
-    // policy.
+    // docker-compose nodes cannot be paused with signals. The signals would go through the engine,
+    // which would disable the container's restart policy.
     this.pauseMethods = isComposeProject(system.image) ? ['freezer'] : ['freezer', 'signal'];
-    // Detaching leaves the nodes running after the run. It is not offered for docker-compose nodes, whose containers keep running anyway.
+    // Detaching leaves the nodes running after the run. It is not offered for docker-compose nodes,
+    // whose containers keep running anyway.
     this.detach = isComposeProject(system.image) ? null : () => this.#detach();
   }
 
@@ -110,7 +120,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const services = isComposeProject(image) ? await findServices(docker, image.compose, this.nodes) : null;
     this.#services = services;
     this.podSet.throwIfStopped();
-    // An `image` function may block this thread for minutes, which would use up the watchdog's time to start.
+    // An `image` function may block this thread for minutes, which would use up the watchdog's time
+    // to start.
     await this.armWatchdog({ kind: 'docker', services: services?.map(({ id }) => id) ?? [] });
     const images = await podImages(docker, this.options);
     if (services !== null && this.disks !== null) {
@@ -136,8 +147,9 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
   }
 
   protected async exitHandling(node: string): Promise<ExitHandling> {
-    // An agent's exit kills its node, which is then no crash. In containers that the harness did not create, the agent always exits with the node, so
-    // a missing agent does not rule out a crash there.
+    // An agent's exit kills its node, which is then no crash. In containers that the harness did
+    // not create, the agent always exits with the node, so a missing agent does not rule out a
+    // crash there.
     const pingAgent = async () => this.#getLink(node).request('state', {});
     if (this.#services === null && !(await succeeds(pingAgent()))) {
       return 'ignore';

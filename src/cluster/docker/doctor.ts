@@ -19,9 +19,9 @@ import type { InterceptedSyscalls } from './launcher.ts';
 import { type ClusterNetwork, createNetwork } from './network.ts';
 
 /**
- * Exercises everything a run needs: the engine, the images, the network, the agent's packet filter, and connectivity from this machine to a
- * container. Cleans up afterwards. Checks that depend on a failed check are skipped. Never rejects. Takes up to 30 seconds if images have to be
- * built.
+ * Exercises everything a run needs: the engine, the images, the network, the agent's packet filter,
+ * and connectivity from this machine to a container. Cleans up afterwards. Checks that depend on a
+ * failed check are skipped. Never rejects. Takes up to 30 seconds if images have to be built.
  */
 export async function dockerDoctor(options: DockerOptions): Promise<readonly DoctorCheck[]> {
   const { checks, check } = doctorChecks();
@@ -107,7 +107,10 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
   return checks;
 }
 
-/** Blocks the agent's packets to itself, sends some, and checks that the kernel counts them as dropped. */
+/**
+ * Blocks the agent's packets to itself, sends some, and checks that the kernel counts them as
+ * dropped.
+ */
 async function checkPartition(link: AgentLink, address: string): Promise<string> {
   await link.request('links', { ...noLinkFaults, outbound: [address] });
   await link.request('probe', { round: 1, peers: [address], waitMs: 100 });
@@ -147,13 +150,19 @@ const testJumpMs = 3_600_000;
 
 const wakeupMs = 10_000;
 
-/** A program that waits until its clock has jumped, and then sleeps with an absolute timeout at most a second away. */
+/**
+ * A program that waits until its clock has jumped, and then sleeps with an absolute timeout at most
+ * a second away.
+ */
 function waitAfterJumpScript(): string {
   const jumpedS = Math.round((Date.now() + testJumpMs / 2) / 1000);
   return `$| = 1; select undef, undef, undef, 0.01 until time > ${jumpedS}; clock_nanosleep(0, (time + 1) * 1e9, 1); print "waited\\n"; sleep`;
 }
 
-/** Shifts the node's wall clock, and checks that its program sees the change and that absolute timeouts still expire. */
+/**
+ * Shifts the node's wall clock, and checks that its program sees the change and that absolute
+ * timeouts still expire.
+ */
 async function checkClockJump(link: AgentLink, container: Docker.Container): Promise<string> {
   await link.request('clocks', { since: unshiftedClocks, change: { jumpMs: testJumpMs } });
   const time = await link.request('time', {});
@@ -186,7 +195,10 @@ for (1, 2) {
 sleep`;
 const expectedDiskCalls = 3;
 
-/** Cuts power to a program that has written twice and synced once, and checks that one write is lost. */
+/**
+ * Cuts power to a program that has written twice and synced once, and checks that one write is
+ * lost.
+ */
 async function checkPowerCut(link: AgentLink): Promise<string> {
   const deadline = loadScaledDeadline(writeTimeoutMs);
   while ((await link.request('diskReport', {})).counters.operations < expectedDiskCalls && !deadline.isExpired()) {
@@ -209,8 +221,9 @@ async function checkPowerCut(link: AgentLink): Promise<string> {
 const resetTimeoutMs = 10_000;
 
 /**
- * Checks that clients can reach a container. If they have to use port forwarding, connects to a port on which nothing listens in the container. The
- * forwarder passes the container's refusal on as a reset, so a reset counts as success and a timeout as failure.
+ * Checks that clients can reach a container. If they have to use port forwarding, connects to a
+ * port on which nothing listens in the container. The forwarder passes the container's refusal on
+ * as a reset, so a reset counts as success and a timeout as failure.
  */
 async function checkClientAccess(node: ClientTarget): Promise<string> {
   const addresses = await clientAddresses('auto', [node], () => 1);

@@ -16,7 +16,10 @@ export interface Engine {
   readonly kernel: string;
   /** The engine's address, in DOCKER_HOST format. */
   readonly address: string;
-  /** The setting that selects the parent cgroup for the run's containers. Empty to use the engine's default. */
+  /**
+   * The setting that selects the parent cgroup for the run's containers. Empty to use the engine's
+   * default.
+   */
   readonly cgroup: { readonly CgroupParent?: string };
 }
 
@@ -26,8 +29,9 @@ interface EngineInfo {
 }
 
 /**
- * Chooses the parent cgroup for a run's containers. Without systemd, the engine puts all containers under one cgroup, so together they get only the
- * CPU share of one ordinary process. To give each container its own share, they are placed directly under the root cgroup instead. Rootless engines
+ * Chooses the parent cgroup for a run's containers. Without systemd, the engine puts all containers
+ * under one cgroup, so together they get only the CPU share of one ordinary process. To give each
+ * container its own share, they are placed directly under the root cgroup instead. Rootless engines
  * keep their default.
  */
 function chooseCgroup({ CgroupDriver, SecurityOptions }: EngineInfo): Engine['cgroup'] {
@@ -36,8 +40,9 @@ function chooseCgroup({ CgroupDriver, SecurityOptions }: EngineInfo): Engine['cg
 }
 
 /**
- * Connects to the engine at DOCKER_HOST or one of the standard sockets, and waits for it to respond. Rejects with
- * `no-engine`, or with `unsupported-engine` if the engine does not run Linux containers.
+ * Connects to the engine at DOCKER_HOST or one of the standard sockets, and waits for it to
+ * respond. Rejects with `no-engine`, or with `unsupported-engine` if the engine does not run Linux
+ * containers.
  */
 export async function connectEngine(): Promise<Engine> {
   const address = engineAddress();
@@ -79,8 +84,9 @@ export function nullIfNotFound<T>(request: Promise<T>): Promise<T | null> {
 }
 
 /**
- * Waits for the engine to finish a pull, import or build. The engine reports failures in its progress stream, not in the HTTP status. On failure,
- * rejects with the reported error and the last lines of output.
+ * Waits for the engine to finish a pull, import or build. The engine reports failures in its
+ * progress stream, not in the HTTP status. On failure, rejects with the reported error and the last
+ * lines of output.
  */
 export function followProgress(docker: Docker, progress: NodeJS.ReadableStream): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -90,8 +96,9 @@ export function followProgress(docker: Docker, progress: NodeJS.ReadableStream):
         return resolve();
       }
       const output = stripVTControlCharacters(lines.map((line) => line.stream ?? '').join(''));
-      // A build stops at the step that fails, so keep only the last step's output. Keep several lines of it, because in a shell pipeline the real
-      // error may be followed by output from later programs.
+      // A build stops at the step that fails, so keep only the last step's output. Keep several
+      // lines of it, because in a shell pipeline the real error may be followed by output from
+      // later programs.
       const [lastStep = ''] = output.split(/^Step \d+\/\d+ : /m).slice(-1);
       const tail = lastStep.trim().split(/\s*\n/).slice(-8).join('; ');
       reject(new Error(tail === '' ? error : `${error} (${tail})`));
@@ -99,14 +106,19 @@ export function followProgress(docker: Docker, progress: NodeJS.ReadableStream):
   });
 }
 
-/** Configures testcontainers so that it does not run an extra image to discover the host's address. */
+/**
+ * Configures testcontainers so that it does not run an extra image to discover the host's address.
+ */
 export function prepareTestcontainers(): void {
   process.env['TESTCONTAINERS_HOST_OVERRIDE'] ??= 'localhost';
 }
 
 const engineTimeoutMs = 5_000;
 
-/** Finds the engine's address. Also stores it in DOCKER_HOST, so that dockerode and testcontainers use the same engine. */
+/**
+ * Finds the engine's address. Also stores it in DOCKER_HOST, so that dockerode and testcontainers
+ * use the same engine.
+ */
 function engineAddress(): string {
   const configured = process.env['DOCKER_HOST'];
   if (configured !== undefined && configured !== '') {
@@ -157,9 +169,15 @@ export const labelNames = {
   /** Creation time, in ISO 8601 format. */
   created: 'raft-chaos.created',
   owner: 'raft-chaos.owner',
-  /** The ID of the container that an agent is attached to. Set only if the harness did not create that container. */
+  /**
+   * The ID of the container that an agent is attached to. Set only if the harness did not create
+   * that container.
+   */
   attachedTo: 'raft-chaos.attached-to',
-  /** Marks a docker-compose service whose system calls are intercepted. The value identifies the versions of the entrypoint wrapper and the sidecar. */
+  /**
+   * Marks a docker-compose service whose system calls are intercepted. The value identifies the
+   * versions of the entrypoint wrapper and the sidecar.
+   */
   launcher: 'raft-chaos.launcher',
 } as const;
 
@@ -174,7 +192,10 @@ export function clusterLabels(runId: string, clusterId: string): Labels {
   };
 }
 
-/** Identifies the process that created a cluster. A PID alone is not enough, because PIDs are reused across reboots and containers. */
+/**
+ * Identifies the process that created a cluster. A PID alone is not enough, because PIDs are reused
+ * across reboots and containers.
+ */
 interface Owner {
   readonly host: string;
   readonly pid: number;
@@ -184,7 +205,10 @@ interface Owner {
   readonly startedTicks: string;
 }
 
-/** Whether the process that created a cluster is still running. Returns `unknown` if it is on another host or in another container. */
+/**
+ * Whether the process that created a cluster is still running. Returns `unknown` if it is on
+ * another host or in another container.
+ */
 export function ownerState(label: string | undefined): 'alive' | 'dead' | 'unknown' {
   const owner = parseOwner(label);
   const current = thisProcess();
@@ -217,7 +241,10 @@ function thisProcess(): Owner {
   };
 }
 
-/** Returns a process's start time in clock ticks since boot, or an empty string if the process does not exist or is a zombie. */
+/**
+ * Returns a process's start time in clock ticks since boot, or an empty string if the process does
+ * not exist or is a zombie.
+ */
 function readStartTicks(pid: number): string {
   const stat = parseStat(readOrEmpty(`/proc/${pid}/stat`));
   return stat === null || stat.state === 'Z' || stat.state === 'X' ? '' : stat.startedTicks;

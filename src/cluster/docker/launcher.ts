@@ -12,16 +12,25 @@ import {
 import { nodeImageFolder } from './images/images.ts';
 
 /**
- * The path of the launcher in the node's container. The launcher is a small executable that sets up the interception of system calls and then runs
- * the node's program. The agent recognizes the node's process by this path.
+ * The path of the launcher in the node's container. The launcher is a small executable that sets up
+ * the interception of system calls and then runs the node's program. The agent recognizes the
+ * node's process by this path.
  */
 export const launcherPath = '/raft-chaos-launch';
 
-/** Which kinds of system calls are intercepted in a node. Interception slows them down. If neither is set, the node's program is started directly. */
+/**
+ * Which kinds of system calls are intercepted in a node. Interception slows them down. If neither
+ * is set, the node's program is started directly.
+ */
 export interface InterceptedSyscalls {
-  /** Disk calls, so that the agent can make the disk slow, full or faulty, and undo unsynced writes. */
+  /**
+   * Disk calls, so that the agent can make the disk slow, full or faulty, and undo unsynced writes.
+   */
   readonly disks: boolean;
-  /** Waits with absolute timeouts, so that the agent can convert each timeout from the skewed clock to the real one. */
+  /**
+   * Waits with absolute timeouts, so that the agent can convert each timeout from the skewed clock
+   * to the real one.
+   */
   readonly clocks: boolean;
 }
 
@@ -30,8 +39,9 @@ export function needsLauncher({ disks, clocks }: InterceptedSyscalls): boolean {
 }
 
 /**
- * Rewrites a container's settings so that its original entrypoint and arguments run under the launcher. Also returns the launcher, keyed by its path
- * in the container. Rejects with `cannot-launch` if there is no launcher for the image's architecture or no program to run.
+ * Rewrites a container's settings so that its original entrypoint and arguments run under the
+ * launcher. Also returns the launcher, keyed by its path in the container. Rejects with
+ * `cannot-launch` if there is no launcher for the image's architecture or no program to run.
  */
 export async function withLauncher(
   docker: Docker,
@@ -44,7 +54,8 @@ export async function withLauncher(
     docker.version(),
   ]);
   const processor = processors.find((candidate) => architectureIds[candidate].docker === Architecture);
-  // An image for another architecture runs in an emulator, whose system calls are not those of the program.
+  // An image for another architecture runs in an emulator, whose system calls are not those of the
+  // program.
   if (processor === undefined || Architecture !== Arch) {
     throw cannotLaunchError(`${create.Image} is built for ${Architecture}, and the Docker engine runs on ${Arch}`);
   }
@@ -85,7 +96,10 @@ export async function withSchedule(
   };
 }
 
-/** Describes an exit code of the wrapper that intercepts system calls, which prints no errors itself. Returns null for other exits. */
+/**
+ * Describes an exit code of the wrapper that intercepts system calls, which prints no errors
+ * itself. Returns null for other exits.
+ */
 export async function launcherFailure(container: Docker.Container): Promise<string | null> {
   const { Path, Args, State } = await container.inspect();
   if (Path !== launcherPath || State.Running) {
@@ -113,7 +127,10 @@ const architectureIds: Readonly<Record<Processor, { readonly docker: string; rea
   arm64: { docker: 'arm64', seccomp: 0xc00000b7 },
 };
 
-/** Returns the launcher executable. It consists of the machine code followed by a seccomp filter, which selects the system calls to intercept. */
+/**
+ * Returns the launcher executable. It consists of the machine code followed by a seccomp filter,
+ * which selects the system calls to intercept.
+ */
 export async function launcherFile(processor: Processor, intercepted: InterceptedSyscalls): Promise<Buffer> {
   const code = await readFile(join(nodeImageFolder, 'machine-code', `launch-${processor}.bin`));
   const instructions = buildSeccompFilter(processor, intercepted);
@@ -128,7 +145,10 @@ const pageBytes = 4096;
 
 /** Names of system calls, as in `node-image/system-calls.txt`. */
 const syscalls = {
-  /** Intercepted so that the agent can hold back the node's program until fault injection is ready, and skew the clocks of each new program. */
+  /**
+   * Intercepted so that the agent can hold back the node's program until fault injection is ready,
+   * and skew the clocks of each new program.
+   */
   exec: ['execve', 'execveat'],
   /** Calls that write to a file descriptor. */
   writes: ['write', 'pwrite64', 'writev', 'pwritev', 'pwritev2'],
@@ -136,13 +156,19 @@ const syscalls = {
     ...['fsync', 'fdatasync', 'truncate', 'ftruncate', 'rename', 'unlink', 'sync'],
     ...['unlinkat', 'renameat', 'fallocate', 'syncfs', 'renameat2', 'msync', 'copy_file_range'],
   ],
-  /** Asynchronous I/O, which cannot be intercepted. These calls fail with ENOSYS, so programs fall back to the calls above. */
+  /**
+   * Asynchronous I/O, which cannot be intercepted. These calls fail with ENOSYS, so programs fall
+   * back to the calls above.
+   */
   asyncIo: ['io_setup', 'io_uring_setup'],
   /** Calls whose timeout is absolute if the lowest bit of their second argument is set. */
   timers: ['clock_nanosleep', 'timerfd_settime', 'timer_settime'],
 };
 
-/** Marks a wait system call whose timeout `node-image/lib/Agent/Clock.pm` has already corrected. Stored in the upper half of the sixth argument. */
+/**
+ * Marks a wait system call whose timeout `node-image/lib/Agent/Clock.pm` has already corrected.
+ * Stored in the upper half of the sixth argument.
+ */
 const correctedMarker = 0x72616674;
 
 /** Builds the seccomp filter as classic BPF. */
@@ -163,12 +189,14 @@ function buildSeccompFilter(processor: Processor, { disks, clocks }: Intercepted
   const syscallNumbers = readSyscallNumbers(nodeImageFolder, processor);
   const matchSyscalls = (names: readonly string[], ...then: readonly Buffer[]): Buffer[] =>
     names.flatMap((name) => syscallNumbers.get(name) ?? []).flatMap((number) => when(isEqual, number, ...then));
-  // The filter's input, `struct seccomp_data`, holds the system call number, the architecture, the instruction pointer and the arguments.
+  // The filter's input, `struct seccomp_data`, holds the system call number, the architecture, the
+  // instruction pointer and the arguments.
   const lowerHalf = (argument: number): Buffer => instruction(load, 16 + 8 * argument);
   const upperHalf = (argument: number): Buffer => instruction(load, 20 + 8 * argument);
   const allowIfCorrected = [upperHalf(5), ...when(isEqual, correctedMarker, allow)];
   const diskCalls = [
-    // Intercept a write only if its file descriptor is greater than 2, so that disk faults never affect stdin, stdout or stderr.
+    // Intercept a write only if its file descriptor is greater than 2, so that disk faults never
+    // affect stdin, stdout or stderr.
     ...matchSyscalls(syscalls.writes, lowerHalf(0), ...when(isGreater, 2, notify), allow),
     ...matchSyscalls(syscalls.otherDiskCalls, notify),
     ...matchSyscalls(syscalls.asyncIo, failWithEnosys),
@@ -201,7 +229,10 @@ function buildSeccompFilter(processor: Processor, { disks, clocks }: Intercepted
   return [instruction(load, 4), ...when(isEqual, architectureIds[processor].seccomp, ...nativeCalls), allow];
 }
 
-/** Encodes a BPF instruction: a 2-byte opcode, how many instructions to skip if a test holds and if it fails, and a 4-byte operand. */
+/**
+ * Encodes a BPF instruction: a 2-byte opcode, how many instructions to skip if a test holds and if
+ * it fails, and a 4-byte operand.
+ */
 function instruction(operation: number, operand: number, skippedIfFalse = 0): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeUInt16LE(operation);

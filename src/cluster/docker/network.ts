@@ -20,8 +20,9 @@ interface NetworkOptions {
 }
 
 /**
- * Creates the cluster's network. The harness picks the subnet itself, because an engine's default address pools hold only about thirty networks.
- * Rejects with `bad-subnet` (a UsageError), `subnet-in-use`, or `no-network` if the engine refuses for any other reason.
+ * Creates the cluster's network. The harness picks the subnet itself, because an engine's default
+ * address pools hold only about thirty networks. Rejects with `bad-subnet` (a UsageError),
+ * `subnet-in-use`, or `no-network` if the engine refuses for any other reason.
  */
 export async function createNetwork(docker: Docker, options: NetworkOptions): Promise<ClusterNetwork> {
   if (options.subnet !== null) {
@@ -45,7 +46,10 @@ export async function createNetwork(docker: Docker, options: NetworkOptions): Pr
 
 const searchRange: Subnet = { first: 10 * 2 ** 24 + 222 * 2 ** 16, size: 2 ** 16 };
 
-/** Yields every subnet in the search range, starting at a random one so that concurrent runs rarely collide. */
+/**
+ * Yields every subnet in the search range, starting at a random one so that concurrent runs rarely
+ * collide.
+ */
 function* candidates(size: number): Generator<Subnet> {
   const count = searchRange.size / size;
   const start = randomInt(count);
@@ -55,8 +59,9 @@ function* candidates(size: number): Generator<Subnet> {
 }
 
 /**
- * Tries to create the network in this subnet. Returns null if the subnet overlaps another Docker network or one of the host's interfaces. The host's
- * interfaces are checked here, because the engine does not check them.
+ * Tries to create the network in this subnet. Returns null if the subnet overlaps another Docker
+ * network or one of the host's interfaces. The host's interfaces are checked here, because the
+ * engine does not check them.
  */
 async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet): Promise<ClusterNetwork | null> {
   if (hostInterfaceIn(subnet) !== null) {
@@ -132,7 +137,10 @@ export interface Subnet {
   readonly size: number;
 }
 
-/** The number of reserved addresses in a subnet: the network address, the gateway (the host) and the broadcast address. */
+/**
+ * The number of reserved addresses in a subnet: the network address, the gateway (the host) and the
+ * broadcast address.
+ */
 const reservedAddresses = 3;
 
 /** The size of the smallest subnet with room for `nodeCount` nodes, at least 16 (a /28). */
@@ -174,7 +182,10 @@ export function formatSubnet(subnet: Subnet): string {
   return `${formatIpv4(subnet.first)}/${32 - Math.log2(subnet.size)}`;
 }
 
-/** The address with this index in the subnet: 0 is the network address, 1 the gateway, 2 the first node. */
+/**
+ * The address with this index in the subnet: 0 is the network address, 1 the gateway, 2 the first
+ * node.
+ */
 export function addressAt(subnet: Subnet, index: number): string {
   return formatIpv4(subnet.first + index);
 }

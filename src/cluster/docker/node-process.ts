@@ -61,7 +61,10 @@ export class NodeProcess implements PodProcess {
     return this.#enqueue(() => this.#kill());
   }
 
-  /** Simulates a power cut: kills the node and undoes its unsynced writes. All of its traffic is dropped until it restarts. Resolves to the spared files. */
+  /**
+   * Simulates a power cut: kills the node and undoes its unsynced writes. All of its traffic is
+   * dropped until it restarts. Resolves to the spared files.
+   */
   async cutPower(files: PowerCutFiles = 'data'): Promise<readonly string[]> {
     await this.#enqueue(async () => {
       if (this.#isPowerOff) {
@@ -79,7 +82,10 @@ export class NodeProcess implements PodProcess {
     return this.#isPowerOff;
   }
 
-  /** Stops the node like `docker stop`: sends the image's stop signal, then SIGKILL if the node takes too long to exit. */
+  /**
+   * Stops the node like `docker stop`: sends the image's stop signal, then SIGKILL if the node
+   * takes too long to exit.
+   */
   terminate(): Promise<void> {
     return this.#enqueue(async () => {
       // A paused process cannot handle the stop signal, so kill it instead.
@@ -108,7 +114,10 @@ export class NodeProcess implements PodProcess {
     });
   }
 
-  /** Kills the node and replaces its container with one created and started by `start`. The old container is kept. */
+  /**
+   * Kills the node and replaces its container with one created and started by `start`. The old
+   * container is kept.
+   */
   replace(start: (previous: Docker.Container) => Promise<Docker.Container>): Promise<Docker.Container> {
     return this.#enqueue(async () => {
       await this.#kill();
@@ -125,8 +134,9 @@ export class NodeProcess implements PodProcess {
   }
 
   /**
-   * Runs `work`, an agent request that needs all of the node's threads to be stopped. The agent normally stops them itself. It cannot do so in a
-   * container that the harness did not create, so such a container is frozen through the engine until `work` finishes.
+   * Runs `work`, an agent request that needs all of the node's threads to be stopped. The agent
+   * normally stops them itself. It cannot do so in a container that the harness did not create, so
+   * such a container is frozen through the engine until `work` finishes.
    */
   whileStopped<T>(work: () => Promise<T>): Promise<T> {
     return this.#enqueue(async () => {
@@ -176,8 +186,8 @@ export class NodeProcess implements PodProcess {
     }
     this.#lifecycle.kill = this.#control.signal('SIGKILL').then((signalledCount) => signalledCount > 0);
     await this.#lifecycle.kill;
-    // Under cgroup v1, a frozen process does not die until it is thawed, so thaw it now. With SIGKILL pending, it dies without running any more of
-    // its code.
+    // Under cgroup v1, a frozen process does not die until it is thawed, so thaw it now. With
+    // SIGKILL pending, it dies without running any more of its code.
     if (this.#paused.has('freezer')) {
       await this.#changeState('unpause');
     }
@@ -188,7 +198,8 @@ export class NodeProcess implements PodProcess {
     if (!this.#lifecycle.alive) {
       return;
     }
-    // Thaw before sending SIGCONT. The agent waits until it sees the signal take effect, and it cannot see that in a frozen process.
+    // Thaw before sending SIGCONT. The agent waits until it sees the signal take effect, and it
+    // cannot see that in a frozen process.
     if (this.#paused.has('freezer')) {
       await this.#changeState('unpause');
     }
@@ -204,7 +215,8 @@ export class NodeProcess implements PodProcess {
       if ((await this.#control.inspect()).process !== null) {
         return;
       }
-      // The process is gone, but the engine has not reported its exit yet. Wait for that report before starting the container again.
+      // The process is gone, but the engine has not reported its exit yet. Wait for that report
+      // before starting the container again.
       await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
     }
     await this.#lifecycle.exitClassified;
@@ -236,18 +248,22 @@ export class NodeProcess implements PodProcess {
 
 export interface ProcessControl {
   /**
-   * Whether the node can be stopped only with the cgroup freezer. True in containers that the harness did not create. There, the node's main process
-   * is PID 1 and ignores SIGSTOP from the agent.
+   * Whether the node can be stopped only with the cgroup freezer. True in containers that the
+   * harness did not create. There, the node's main process is PID 1 and ignores SIGSTOP from the
+   * agent.
    */
   readonly needsFreezer: boolean;
   /**
-   * Sends a signal to all of the node's processes, and resolves to how many were signalled. For SIGSTOP and SIGCONT, waits until the signal has taken
-   * effect.
+   * Sends a signal to all of the node's processes, and resolves to how many were signalled. For
+   * SIGSTOP and SIGCONT, waits until the signal has taken effect.
    */
   signal(signal: NodeSignal): Promise<number>;
   /** Asks the node's agent to perform one step of a simulated power cut. */
   power(params: AgentCalls['power']['params']): Promise<readonly string[]>;
-  /** Returns the state of the node's main process, and the result of a test connection to its client port. */
+  /**
+   * Returns the state of the node's main process, and the result of a test connection to its client
+   * port.
+   */
   inspect(): Promise<NodeInspection>;
 }
 

@@ -76,12 +76,16 @@ export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise
 }
 
 /**
- * The signals that usually terminate a program: SIGINT, SIGQUIT, SIGKILL and SIGTERM. If a node exits soon after an operator sends one of these, the
- * exit is attributed to that signal whatever the exit code, because a signal handler may choose its own code. An exit is attributed to any other
- * signal only if the exit code is 128 plus the signal number.
+ * The signals that usually terminate a program: SIGINT, SIGQUIT, SIGKILL and SIGTERM. If a node
+ * exits soon after an operator sends one of these, the exit is attributed to that signal whatever
+ * the exit code, because a signal handler may choose its own code. An exit is attributed to any
+ * other signal only if the exit code is 128 plus the signal number.
  */
 const stopSignals = [2, 3, 9, 15];
-/** If a node exits within this many seconds of receiving SIGINT, SIGQUIT, SIGKILL or SIGTERM, the signal counts as the cause. */
+/**
+ * If a node exits within this many seconds of receiving SIGINT, SIGQUIT, SIGKILL or SIGTERM, the
+ * signal counts as the cause.
+ */
 const exitWindowS = 30;
 
 interface EngineEvent {

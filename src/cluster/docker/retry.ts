@@ -1,7 +1,10 @@
 import type Docker from 'dockerode';
 import { terminationGraceMs } from '../cluster.ts';
 
-/** The requests that change a container's state, each with the test for whether the container is in the new state. */
+/**
+ * The requests that change a container's state, each with the test for whether the container is in
+ * the new state.
+ */
 const isInNewState = {
   start: ({ Running }) => Running,
   stop: ({ Running }) => !Running,
@@ -19,11 +22,13 @@ export function changeState(container: Docker.Container, change: StateChange): P
 }
 
 /**
- * Sends an engine request by calling `request`. If it fails, calls `isDone` to check whether the desired state has been reached anyway, and retries if
- * not. The check is needed because engines also reject requests for something already done, with error messages that vary.
+ * Sends an engine request by calling `request`. If it fails, calls `isDone` to check whether the
+ * desired state has been reached anyway, and retries if not. The check is needed because engines
+ * also reject requests for something already done, with error messages that vary.
  *
- * Some requests succeed only on retry. Under cgroup v1, a container cannot be frozen while one of its processes is forking ("unable to freeze"), and
- * runc expects the caller to try again (opencontainers/runc, pull request 4388).
+ * Some requests succeed only on retry. Under cgroup v1, a container cannot be frozen while one of
+ * its processes is forking ("unable to freeze"), and runc expects the caller to try again
+ * (opencontainers/runc, pull request 4388).
  *
  * Rejects with the last error from `request` if all attempts fail.
  */

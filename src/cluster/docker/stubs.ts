@@ -5,10 +5,16 @@ import type { PlannedContainer } from '../containers/planned-container.ts';
 
 const certificateFile = '/etc/raft-chaos/stubs.pem';
 
-/** The variables that name trusted certificates for Node.js, for OpenSSL and Go, and for Python's requests. */
+/**
+ * The variables that name trusted certificates for Node.js, for OpenSSL and Go, and for Python's
+ * requests.
+ */
 const trustVariables = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'REQUESTS_CA_BUNDLE'];
 
-/** Makes a container trust the system's stubs. If the definition names one of its own `files` for that, their certificates are appended to it. */
+/**
+ * Makes a container trust the system's stubs. If the definition names one of its own `files` for
+ * that, their certificates are appended to it.
+ */
 export function trustingStubs(container: PlannedContainer, system: SystemDefinition): PlannedContainer {
   const certificates = stubsOf(system).map((host) => stubCertificate(host).cert);
   if (certificates.length === 0) {

@@ -12,12 +12,13 @@ export interface ContainerSettings {
 }
 
 /**
- * Extracts the settings from a `testcontainers` container object. The harness creates the container itself, because testcontainers cannot share a PID
- * namespace. Modules such as `RedisContainer` finalize their settings only in `start`. So this calls `start`, which also pulls the image, and aborts
- * it in the lifecycle callback `beforeContainerCreated`.
+ * Extracts the settings from a `testcontainers` container object. The harness creates the container
+ * itself, because testcontainers cannot share a PID namespace. Modules such as `RedisContainer`
+ * finalize their settings only in `start`. So this calls `start`, which also pulls the image, and
+ * aborts it in the lifecycle callback `beforeContainerCreated`.
  *
- * testcontainers has no getters, so members in brackets are not public. The compiler checks their names, and `test/cluster/testcontainer.docker.test.ts`
- * checks their behavior.
+ * testcontainers has no getters, so members in brackets are not public. The compiler checks their
+ * names, and `test/cluster/testcontainer.docker.test.ts` checks their behavior.
  */
 export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {
   if (typeof container['createArchiveToCopyToContainer'] !== 'function') {

@@ -16,10 +16,16 @@ import { type PodTracker, statusTimeoutMs } from './pod-tracker.ts';
 const restartTimeoutMs = 360_000;
 /** CoreDNS caches a record for up to 30 s. */
 const dnsTimeoutMs = 35_000;
-/** The exit codes of a process that the kubelet has stopped: after it handled SIGTERM, by SIGTERM, and by SIGKILL. */
+/**
+ * The exit codes of a process that the kubelet has stopped: after it handled SIGTERM, by SIGTERM,
+ * and by SIGKILL.
+ */
 const stoppedExitCodes = [0, 143, killedExitCode];
 
-/** A node's process in a Kubernetes pod. The harness can end it, but the kubelet decides when it starts again. */
+/**
+ * A node's process in a Kubernetes pod. The harness can end it, but the kubelet decides when it
+ * starts again.
+ */
 export class ContainerProcess implements PodProcess {
   readonly isPowerOff = false;
   readonly #pod: PodTracker;
@@ -72,12 +78,18 @@ export class ContainerProcess implements PodProcess {
     });
   }
 
-  /** Deletes the pod with its own grace period. A forced deletion could leave two processes with one identity. */
+  /**
+   * Deletes the pod with its own grace period. A forced deletion could leave two processes with one
+   * identity.
+   */
   delete(): Promise<void> {
     return this.#enqueue(() => this.#delete());
   }
 
-  /** Waits until Kubernetes has restarted the node. Other calls do not wait for that, because it may depend on another node being resumed. */
+  /**
+   * Waits until Kubernetes has restarted the node. Other calls do not wait for that, because it may
+   * depend on another node being resumed.
+   */
   async restart(): Promise<void> {
     const pod = this.#pod;
     const { lifecycle, options } = pod;
@@ -93,7 +105,8 @@ export class ContainerProcess implements PodProcess {
     }
     await this.#require(hasStarted, restartTimeoutMs, 'start');
     await this.#awaitAgents();
-    // Until its name follows it, the other nodes cannot reach a new pod. That time belongs to the fault.
+    // Until its name follows it, the other nodes cannot reach a new pod. That time belongs to the
+    // fault.
     if (this.#publishedAddress !== null && this.#publishedAddress !== pod.address) {
       await this.#awaitDns(dnsTimeoutMs);
     }
@@ -105,7 +118,8 @@ export class ContainerProcess implements PodProcess {
 
   async lastOutput(pattern?: RegExp): Promise<string> {
     const { logs, lifecycle, lastTermination } = this.#pod;
-    // The process may restart while the output is fetched. Kubernetes rounds the time of the exit down to seconds.
+    // The process may restart while the output is fetched. Kubernetes rounds the time of the exit
+    // down to seconds.
     const endMs = lifecycle.alive ? Infinity : Date.parse(lastTermination?.finishedAt ?? '') + 1000 || Infinity;
     await logs.fetch().catch(() => undefined);
     const lines = logs.lines.slice(-20_000).filter((line) => Date.parse(line.slice(0, line.indexOf(' '))) < endMs);
@@ -113,7 +127,10 @@ export class ContainerProcess implements PodProcess {
     return (pattern && lastMatch(text, pattern)) ?? lastLines(text);
   }
 
-  /** Only events say that a probe has failed, and the kubelet drops those of a pod that has many. So a probe is suspected by the exit code. */
+  /**
+   * Only events say that a probe has failed, and the kubelet drops those of a pod that has many. So
+   * a probe is suspected by the exit code.
+   */
   async killCause(): Promise<ExitCause | null> {
     const { reason, containerID, exitCode = -1 } = this.#pod.lastTermination ?? {};
     const { resources, livenessProbe, startupProbe } = this.#pod.options.container;
@@ -184,7 +201,10 @@ export class ContainerProcess implements PodProcess {
     return this.#pod.requestOf('process', 'signal', { signal });
   }
 
-  /** Returns a function that says whether the current process has exited, even if the next one runs by then. */
+  /**
+   * Returns a function that says whether the current process has exited, even if the next one runs
+   * by then.
+   */
   #exitPredicate(): () => boolean {
     const { lifecycle } = this.#pod;
     const { startCount } = lifecycle;

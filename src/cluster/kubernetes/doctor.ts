@@ -6,8 +6,9 @@ import { KubernetesCluster, type KubernetesOptions } from './kubernetes-cluster.
 import { type RoleName, requireRights } from './rights.ts';
 
 /**
- * Checks the rights and the images, and starts agents in the system's pods or in one built-in node. Only that shows whether the pod security level
- * allows them and the cluster can pull their image. Injects no fault. Rejects only for a malformed target.
+ * Checks the rights and the images, and starts agents in the system's pods or in one built-in node.
+ * Only that shows whether the pod security level allows them and the cluster can pull their image.
+ * Injects no fault. Rejects only for a malformed target.
  */
 export async function kubernetesDoctor(options: KubernetesOptions): Promise<readonly DoctorCheck[]> {
   const { system, target } = options;

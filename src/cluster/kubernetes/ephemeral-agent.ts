@@ -16,12 +16,18 @@ export interface AgentContext {
   readonly agentImage: string;
 }
 
-/** A `network` agent lives as long as its pod, and reads its data volumes. A `process` agent dies with the container that it targets. */
+/**
+ * A `network` agent lives as long as its pod, and reads its data volumes. A `process` agent dies
+ * with the container that it targets.
+ */
 export type AgentRole =
   | { readonly kind: 'network'; readonly mounts: readonly VolumeMount[] }
   | { readonly kind: 'process'; readonly target: string };
 
-/** An agent that has heard nothing for this long undoes its faults and exits. A broken connection does not always close its stdin. */
+/**
+ * An agent that has heard nothing for this long undoes its faults and exits. A broken connection
+ * does not always close its stdin.
+ */
 export const idleTimeoutMs = 30_000;
 const heartbeatIntervalMs = 3000;
 /** Includes pulling the image. */
@@ -64,7 +70,10 @@ export class EphemeralAgent {
     return ['exec', this.#pod.name, `--container=${this.#name}`, ...flags, '--', ...command];
   }
 
-  /** Makes the agent undo its faults and exit. One that is still starting does so as soon as it runs. */
+  /**
+   * Makes the agent undo its faults and exit. One that is still starting does so as soon as it
+   * runs.
+   */
   async close(): Promise<void> {
     const { link } = this;
     this.#isClosed = true;
@@ -72,7 +81,10 @@ export class EphemeralAgent {
     await link?.close();
   }
 
-  /** The kubelet never retries an ephemeral container, for example one whose target was dead at that moment. So each attempt adds a new one. */
+  /**
+   * The kubelet never retries an ephemeral container, for example one whose target was dead at that
+   * moment. So each attempt adds a new one.
+   */
   async #start(role: AgentRole): Promise<void> {
     for (let attempt = 1; !this.#isClosed; attempt++) {
       try {

@@ -14,7 +14,10 @@ export interface ClusterImages {
 
 const pushTimeoutMs = 900_000;
 
-/** Builds the images with the local Docker engine, and pushes them to RAFT_CHAOS_REGISTRY if that is set. RAFT_CHAOS_AGENT_IMAGE replaces the agent's. */
+/**
+ * Builds the images with the local Docker engine, and pushes them to RAFT_CHAOS_REGISTRY if that is
+ * set. RAFT_CHAOS_AGENT_IMAGE replaces the agent's.
+ */
 export async function clusterImages(options: ImageOptions): Promise<ClusterImages> {
   const { RAFT_CHAOS_AGENT_IMAGE: agentImage, RAFT_CHAOS_REGISTRY: registry } = options.environment;
   if (agentImage && isKubernetesPods(options.system.image)) {
@@ -45,7 +48,10 @@ async function push(reference: string, registry: string, log: (line: string) => 
   }
 }
 
-/** The image of a container. A local name is never pulled, because a public registry might have a stranger's image of that name. */
+/**
+ * The image of a container. A local name is never pulled, because a public registry might have a
+ * stranger's image of that name.
+ */
 export function imageSettings(image: string): object {
   return { image, imagePullPolicy: image.includes('/') ? 'IfNotPresent' : 'Never' };
 }

@@ -10,12 +10,18 @@ interface CallOptions {
   readonly timeoutMs?: number;
 }
 
-/** Calls `kubectl`, which knows every way to log in to a cluster. Each call names the context, because the current one may be production. */
+/**
+ * Calls `kubectl`, which knows every way to log in to a cluster. Each call names the context,
+ * because the current one may be production.
+ */
 export class Kubectl {
   readonly context: string;
   readonly namespace: string;
 
-  /** Throws a UsageError unless `target` is `CONTEXT/NAMESPACE`. The context may contain slashes, as those of EKS do. */
+  /**
+   * Throws a UsageError unless `target` is `CONTEXT/NAMESPACE`. The context may contain slashes, as
+   * those of EKS do.
+   */
   constructor(target: string) {
     const [, context, namespace] = /^(\S.*)\/([a-z\d][a-z\d-]*)$/.exec(target) ?? [];
     if (context === undefined || namespace === undefined) {
@@ -27,7 +33,10 @@ export class Kubectl {
     this.namespace = namespace;
   }
 
-  /** Resolves to the output of a call. Rejects with `no-kubectl`, `kubectl-failed` or `kubectl-timeout`. */
+  /**
+   * Resolves to the output of a call. Rejects with `no-kubectl`, `kubectl-failed` or
+   * `kubectl-timeout`.
+   */
   run(args: readonly string[], options?: CallOptions): Promise<string> {
     return this.read(args, async (output) => (await buffer(output)).toString(), options);
   }
@@ -61,7 +70,8 @@ export class Kubectl {
       });
     });
     child.stdin.end(input);
-    // A consumer may stop early, as at the padding of an archive. kubectl would fail if it could not write the rest.
+    // A consumer may stop early, as at the padding of an archive. kubectl would fail if it could
+    // not write the rest.
     const consumed = consume(child.stdout.iterator({ destroyOnReturn: false })).finally(() => child.stdout.resume());
     const timeoutError = () => new ChaosError('kubectl-timeout', `${call} timed out`, { remedy });
     try {
@@ -75,7 +85,8 @@ export class Kubectl {
   /** Starts a call without a timeout. The caller must limit its own waits, and use `endCall`. */
   spawn(args: readonly string[]): ChildProcessWithoutNullStreams {
     const child = spawn('kubectl', [`--context=${this.context}`, `--namespace=${this.namespace}`, ...args], {
-      // After one slow write, kubectl's WebSocket stops sending but stays open. The older protocol has no such limit.
+      // After one slow write, kubectl's WebSocket stops sending but stays open. The older protocol
+      // has no such limit.
       env: { ...process.env, KUBECTL_REMOTE_COMMAND_WEBSOCKETS: 'false' },
       // Ctrl-C must not reach kubectl: an interrupted run still heals its faults.
       detached: true,
@@ -93,7 +104,10 @@ export function endCall(child: ChildProcessWithoutNullStreams): void {
   }
 }
 
-/** Removes the lines that kubectl logs for each retry, such as `E1227 08:00:00.000000 ...`, unless there are no others. */
+/**
+ * Removes the lines that kubectl logs for each retry, such as `E1227 08:00:00.000000 ...`, unless
+ * there are no others.
+ */
 function withoutLogLines(stderr: string): string {
   return stderr.replace(/^.*\b\w+\.go:\d+\].*$/gm, '').trim() || stderr.trim();
 }

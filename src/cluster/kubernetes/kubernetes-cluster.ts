@@ -20,7 +20,10 @@ import { createStatefulSet, podOfNode, removeStatefulSet } from './stateful-set.
 export interface KubernetesOptions extends ContainerOptions {
   /** CONTEXT/NAMESPACE. */
   readonly target: string;
-  /** Whether pods may be deleted. Off by default, because it needs more rights, and pods that come back. */
+  /**
+   * Whether pods may be deleted. Off by default, because it needs more rights, and pods that come
+   * back.
+   */
   readonly podFaultsEnabled?: boolean;
 }
 
@@ -31,7 +34,10 @@ interface KubernetesPod extends Pod {
 /** Includes scheduling, provisioning a volume and pulling the image. */
 const podTimeoutMs = 180_000;
 
-/** A cluster of Kubernetes pods: those that the system names, or else a new StatefulSet of built-in nodes. */
+/**
+ * A cluster of Kubernetes pods: those that the system names, or else a new StatefulSet of built-in
+ * nodes.
+ */
 export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   readonly pauseMethods = ['signal'] as const;
   readonly restartsNodes = true;

@@ -1,11 +1,17 @@
 import { serialQueue } from '../agent/promises.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** Gathers a container's output during a run. Kubernetes keeps only the latest part, of two starts, and none of a deleted pod. It merges stdout and stderr. */
+/**
+ * Gathers a container's output during a run. Kubernetes keeps only the latest part, of two starts,
+ * and none of a deleted pod. It merges stdout and stderr.
+ */
 export class PodLogs {
   readonly #kubectl: Kubectl;
   readonly #args: readonly string[];
-  /** Each line begins with its time in nanoseconds, so lines that are fetched twice are equal, and others are not. */
+  /**
+   * Each line begins with its time in nanoseconds, so lines that are fetched twice are equal, and
+   * others are not.
+   */
   readonly #lines = new Set<string>();
   readonly #enqueue = serialQueue();
   readonly #startTime: string;
@@ -31,7 +37,10 @@ export class PodLogs {
     });
   }
 
-  /** Fetches the output of a process that has exited, whether or not the next one has started. Never rejects. */
+  /**
+   * Fetches the output of a process that has exited, whether or not the next one has started. Never
+   * rejects.
+   */
   async fetchAfterExit(): Promise<void> {
     const fetchPrevious = () => this.#read(['--previous', `--since-time=${this.#startTime}`]);
     await Promise.allSettled([this.fetch(), this.#enqueue(fetchPrevious)]);

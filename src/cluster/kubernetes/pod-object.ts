@@ -67,7 +67,10 @@ export interface Termination {
 const sharedNamespaces = ['hostNetwork', 'hostPID', 'shareProcessNamespace'] as const;
 type SharedNamespace = (typeof sharedNamespaces)[number];
 
-/** Returns the container with this name, or by default the one that kubectl would choose. Throws a UsageError if faults cannot be confined to it. */
+/**
+ * Returns the container with this name, or by default the one that kubectl would choose. Throws a
+ * UsageError if faults cannot be confined to it.
+ */
 export function targetContainer({ metadata, spec, status }: PodObject, requested: string | undefined): Container {
   const refuse = (problem: string, remedy: string) =>
     new UsageError('bad-system', `the pod ${metadata.name} ${problem}`, { remedy });
@@ -90,7 +93,10 @@ export function targetContainer({ metadata, spec, status }: PodObject, requested
   return container;
 }
 
-/** Whether a controller may create a pod of the same name if this one is deleted. StatefulSets and most operators do. */
+/**
+ * Whether a controller may create a pod of the same name if this one is deleted. StatefulSets and
+ * most operators do.
+ */
 export function keepsName({ metadata }: PodObject): boolean {
   const renaming = ['ReplicaSet', 'ReplicationController', 'DaemonSet', 'Job', 'Node'];
   return metadata.ownerReferences?.some(({ kind }) => !renaming.includes(kind)) === true;

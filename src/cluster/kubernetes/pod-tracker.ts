@@ -32,7 +32,10 @@ export const statusTimeoutMs = 30_000;
 /** Output is fetched before the kubelet can rotate it away. */
 const logIntervalMs = 20_000;
 
-/** Follows the pods of one name: turns their states into the starts and exits of a node, keeps agents in them, and routes requests to those. */
+/**
+ * Follows the pods of one name: turns their states into the starts and exits of a node, keeps
+ * agents in them, and routes requests to those.
+ */
 export class PodTracker implements AgentLink {
   readonly options: TrackerOptions;
   readonly lifecycle = new Lifecycle();
@@ -78,7 +81,10 @@ export class PodTracker implements AgentLink {
     );
   }
 
-  /** Does not wait for an agent that is starting, so that one new pod does not delay the faults of all links. */
+  /**
+   * Does not wait for an agent that is starting, so that one new pod does not delay the faults of
+   * all links.
+   */
   async request<Op extends AgentOperation>(
     op: Op,
     params: AgentCalls[Op]['params'],
@@ -94,7 +100,10 @@ export class PodTracker implements AgentLink {
     throw this.#noAgentError();
   }
 
-  /** Waits for the agent to start. Resolves to undefined if its container or pod is gone, or goes away before the response. */
+  /**
+   * Waits for the agent to start. Resolves to undefined if its container or pod is gone, or goes
+   * away before the response.
+   */
   async requestOf<Op extends AgentOperation>(kind: AgentRole['kind'], op: Op, params: AgentCalls[Op]['params']) {
     const agent = this.agents.get(kind);
     await agent?.started;
@@ -115,7 +124,8 @@ export class PodTracker implements AgentLink {
     try {
       return await agent?.link?.request(op, params);
     } catch (error) {
-      // An agent dies before the kubelet reports the reason. Measurements of the load cannot wait for that.
+      // An agent dies before the kubelet reports the reason. Measurements of the load cannot wait
+      // for that.
       const mayHaveDied =
         op !== 'load' &&
         ['agent-lost', 'agent-timeout', 'no-ptrace', 'command-failed'].includes(errorCode(error) ?? '');
@@ -205,7 +215,8 @@ export class PodTracker implements AgentLink {
     const kill = termination?.reason === 'OOMKilled' ? null : lifecycle.kill;
     const exitRequested = lifecycle.exitRequested || this.#running.uid === this.deletedUid;
     const exitCode = termination?.exitCode ?? (kill === null ? null : killedExitCode);
-    // The runtime reports these reasons if its machine has restarted, or if it could not start the process.
+    // The runtime reports these reasons if its machine has restarted, or if it could not start the
+    // process.
     const isLost = termination === undefined || /Unknown|StartError/.test(termination.reason ?? '');
     this.#exitedIds.add(this.#running.containerId);
     this.#running = null;

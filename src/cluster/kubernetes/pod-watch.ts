@@ -6,7 +6,10 @@ import { tryParseJson } from '../../base/value-checks.ts';
 import { endCall, type Kubectl } from './kubectl.ts';
 import type { PodObject } from './pod-object.ts';
 
-/** The API server ends each watch after this time. So a broken connection is noticed, and kubectl does not outlive a killed controller for long. */
+/**
+ * The API server ends each watch after this time. So a broken connection is noticed, and kubectl
+ * does not outlive a killed controller for long.
+ */
 const watchTimeoutS = 20;
 /** The retries outlast a restart of the API server of 30 s. */
 const maxFailures = 6;
@@ -34,7 +37,10 @@ export class PodWatch {
     void this.#follow(await this.#list());
   }
 
-  /** Resolves to whether `isReached` became true in time. Rejects if the watch is closed or has lost the API server. */
+  /**
+   * Resolves to whether `isReached` became true in time. Rejects if the watch is closed or has lost
+   * the API server.
+   */
   async until(isReached: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
     for (const deadline = loadScaledDeadline(timeoutMs); ; await sleep(50)) {
       this.throwIfClosed();

@@ -15,7 +15,10 @@ interface Role {
 
 const roleFile = join(packageFolder, 'kubernetes', 'role.yaml');
 
-/** Rejects with `no-rights`, and lists all that are missing, unless the user has the rights of these Roles. Rights to the named `pods` are enough. */
+/**
+ * Rejects with `no-rights`, and lists all that are missing, unless the user has the rights of these
+ * Roles. Rights to the named `pods` are enough.
+ */
 export async function requireRights(
   kubectl: Kubectl,
   names: readonly RoleName[],

@@ -16,7 +16,10 @@ export function podOfNode(clusterId: string, node: string): { readonly pod: stri
   return { pod, host: `${pod}.${setName(clusterId)}` };
 }
 
-/** Creates the StatefulSet of the built-in nodes, with a headless Service for their names. Needs Kubernetes 1.28 and a default storage class. */
+/**
+ * Creates the StatefulSet of the built-in nodes, with a headless Service for their names. Needs
+ * Kubernetes 1.28 and a default storage class.
+ */
 export async function createStatefulSet(
   kubectl: Kubectl,
   system: SystemDefinition,
@@ -72,7 +75,10 @@ export async function createStatefulSet(
   await kubectl.run(['create', '--filename=-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
 }
 
-/** Deletes what `createStatefulSet` has created, and resolves to the names. It waits for the volume claims, which outlast their pods. */
+/**
+ * Deletes what `createStatefulSet` has created, and resolves to the names. It waits for the volume
+ * claims, which outlast their pods.
+ */
 export async function removeStatefulSet(kubectl: Kubectl, clusterId: string): Promise<readonly string[]> {
   const selector = `--selector=${labelNames.cluster}=${clusterId}`;
   const args = [

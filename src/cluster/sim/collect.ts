@@ -3,11 +3,13 @@ import { dirname, join, posix } from 'node:path';
 import type { SimNode } from './sim-node.ts';
 
 /**
- * Writes a node's output and trace to `directory/<node>/`, and the files in `/data` that match `keepPattern` to `data/` below it. This is the only part of a
- * simulation that writes real files.
+ * Writes a node's output and trace to `directory/<node>/`, and the files in `/data` that match
+ * `keepPattern` to `data/` below it. This is the only part of a simulation that writes real files.
  *
- * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` has the history time of its line n and, if known, the line of the user's
- * code that printed it: `{"time":1200000,"source":"src/db.ts:12"}`. `crashes.json` has a `CrashOrigin` for each of the node's crashes.
+ * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` has the history
+ * time of its line n and, if known, the line of the user's code that printed it:
+ * `{"time":1200000,"source":"src/db.ts:12"}`. `crashes.json` has a `CrashOrigin` for each of the
+ * node's crashes.
  */
 export function collectSimNode(
   node: SimNode,

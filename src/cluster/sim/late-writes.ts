@@ -6,8 +6,9 @@ import type { DatabaseFaults, LateWriteCounts } from '../cluster.ts';
 const maxDelayMs = 300;
 
 /**
- * The part of each operation timeout in which writes may wait. A database cannot tell which statements belong to one operation, and their delays also
- * add up behind locks and connection pools. All of that ends when no write waits, so this bounds the total delay of any operation.
+ * The part of each operation timeout in which writes may wait. A database cannot tell which
+ * statements belong to one operation, and their delays also add up behind locks and connection
+ * pools. All of that ends when no write waits, so this bounds the total delay of any operation.
  */
 const delayingRatio = 0.45;
 

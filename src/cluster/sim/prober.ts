@@ -11,8 +11,9 @@ const probeTimeoutMs = 300;
 const headerBytes = 8;
 
 /**
- * Starts a probe server on a node's machine. The server accepts test connections and echoes messages, so that links can be tested even while the node
- * is dead. A simulated process exit closes every listener on the machine, so call this again after each exit.
+ * Starts a probe server on a node's machine. The server accepts test connections and echoes
+ * messages, so that links can be tested even while the node is dead. A simulated process exit
+ * closes every listener on the machine, so call this again after each exit.
  */
 export function startProbeServer(node: string, network: Network): void {
   network.listen(
@@ -58,7 +59,10 @@ export function tryConnect(
   });
 }
 
-/** Sends `count` numbered test messages of `messageBytes` bytes each to node `to`, and measures the echoes. */
+/**
+ * Sends `count` numbered test messages of `messageBytes` bytes each to node `to`, and measures the
+ * echoes.
+ */
 export function sendEchoProbes(
   clock: Clock,
   network: Network,

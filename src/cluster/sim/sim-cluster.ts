@@ -53,19 +53,24 @@ import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
 
 const clientHost = 'clients';
 /**
- * The simulated host from which the harness sends status requests. It is separate from the clients' host, so that these requests do not change the
- * random latencies that clients get.
+ * The simulated host from which the harness sends status requests. It is separate from the clients'
+ * host, so that these requests do not change the random latencies that clients get.
  *
- * Its own latencies are derived from the current time, in 5 ms slots, rather than drawn from a random sequence. The time that a fault spends on
- * status requests therefore does not depend on how many were sent before.
+ * Its own latencies are derived from the current time, in 5 ms slots, rather than drawn from a
+ * random sequence. The time that a fault spends on status requests therefore does not depend on how
+ * many were sent before.
  */
 const observerHost = 'observer';
 const readyPollMs = 50;
-/** How long programs run on after a start with obstacles, to reach those in their first background work. */
+/**
+ * How long programs run on after a start with obstacles, to reach those in their first background
+ * work.
+ */
 const obstacleSearchMs = 1000;
 /**
- * Spare addresses for the fault that moves a node to a new address. The node's old address becomes a spare in turn. There are only two, so that a
- * node soon ends up with another node's former address.
+ * Spare addresses for the fault that moves a node to a new address. The node's old address becomes
+ * a spare in turn. There are only two, so that a node soon ends up with another node's former
+ * address.
  */
 const spareAddresses = ['spare-1', 'spare-2'];
 
@@ -84,16 +89,22 @@ export interface SimOptions extends ClusterOptions {
   readonly traced: boolean;
   /** Whether the harness checks the protocol rules after every step that a node takes. */
   readonly watched: boolean;
-  /** The scenario timeout, in simulated milliseconds. A scenario that exceeds it is rejected with `virtual-timeout`. */
+  /**
+   * The scenario timeout, in simulated milliseconds. A scenario that exceeds it is rejected with
+   * `virtual-timeout`.
+   */
   readonly timeoutMs: number;
-  /** The clients' shortest operation timeout, which limits late writes. By default there is none. */
+  /**
+   * The clients' shortest operation timeout, which limits late writes. By default there is none.
+   */
   readonly opTimeoutMs?: number;
   /** The cluster's random number generator. Derived from the seed by default. */
   readonly random?: ReseedableRandom;
 }
 
 /**
- * An in-memory simulated cluster. It runs the same program as the containers, but in virtual time, and its behaviour is fully determined by the seed.
+ * An in-memory simulated cluster. It runs the same program as the containers, but in virtual time,
+ * and its behaviour is fully determined by the seed.
  */
 export class SimCluster implements Cluster {
   readonly backend = 'sim';
@@ -341,7 +352,10 @@ export class SimCluster implements Cluster {
     });
   }
 
-  /** Restarts a dead node without waiting for it to be ready. A failed start is reported like any other exit. */
+  /**
+   * Restarts a dead node without waiting for it to be ready. A failed start is reported like any
+   * other exit.
+   */
   async restart(name: string): Promise<void> {
     const node = this.#node(name);
     if (node.state === 'dead') {
@@ -361,7 +375,8 @@ export class SimCluster implements Cluster {
     const observer = this.#world.network.host(observerHost);
     const { port } = this.clientAddress(name);
     const probeResult = await tryConnect(this.clock, observer, this.#addressOf(name), port);
-    // The test connection uses the `Network` interface and cannot reach ports opened through `Sockets`, as by Node.js programs. Check those directly.
+    // The test connection uses the `Network` interface and cannot reach ports opened through
+    // `Sockets`, as by Node.js programs. Check those directly.
     const connection =
       probeResult === 'refused' && this.#world.network.isListening(name, port) ? 'accepted' : probeResult;
     return {
@@ -431,8 +446,9 @@ export class SimCluster implements Cluster {
   }
 
   /**
-   * The names of the noteworthy states that the nodes have reached so far. A swarm uses them to favour options that lead to rare states. They come
-   * from the protocol observer and, unless tracing is on, from the node programs themselves.
+   * The names of the noteworthy states that the nodes have reached so far. A swarm uses them to
+   * favour options that lead to rare states. They come from the protocol observer and, unless
+   * tracing is on, from the node programs themselves.
    */
   reachedStates(): readonly string[] {
     const watched = this.#monitor?.reachedStates([...this.#nodes.values()].map(({ host }) => host.disk)) ?? [];
@@ -488,7 +504,10 @@ export class SimCluster implements Cluster {
     }
   }
 
-  /** Starts the dependencies, then the nodes and workers. An obstacle does not stop that, so that the error lists those of all programs. */
+  /**
+   * Starts the dependencies, then the nodes and workers. An obstacle does not stop that, so that
+   * the error lists those of all programs.
+   */
   async #startPrograms(): Promise<void> {
     const obstacles = this.#obstacles;
     const start = (names: readonly string[]): Promise<void> =>
@@ -509,18 +528,20 @@ export class SimCluster implements Cluster {
   }
 
   /**
-   * Starts these nodes and waits until they are ready. A node is ready once the system's `simulate` function has resolved for it and its `ready.node`
-   * check has passed.
+   * Starts these nodes and waits until they are ready. A node is ready once the system's `simulate`
+   * function has resolved for it and its `ready.node` check has passed.
    */
   async #startNodes(names: readonly string[]): Promise<void> {
     const timeoutMsOf = (name: string) => programOf(this.system, name).ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
-    // Wait slightly longer than a Node.js program's own startup timeout, whose error is more useful: it names the ports that the program listens on.
+    // Wait slightly longer than a Node.js program's own startup timeout, whose error is more
+    // useful: it names the ports that the program listens on.
     const starts = names.map((name) => startNode(this.#node(name), this.clock, timeoutMsOf(name) + readyPollMs));
     await (names.some((name) => this.#options.nodes.includes(name)) ? awaitStarts(starts) : Promise.all(starts));
     await Promise.all(
       names.map(async (name) => {
         const isReady = programOf(this.system, name).ready?.node;
-        // Skip the readiness check for the built-in Raft node (it has no `simulateClients`), because it is ready once its `simulate` function resolves.
+        // Skip the readiness check for the built-in Raft node (it has no `simulateClients`),
+        // because it is ready once its `simulate` function resolves.
         if (isReady === undefined || this.#options.system.simulateClients === undefined) {
           return;
         }
@@ -530,7 +551,9 @@ export class SimCluster implements Cluster {
     );
   }
 
-  /** Retries `check`, a readiness check from the system definition, until it succeeds or times out. */
+  /**
+   * Retries `check`, a readiness check from the system definition, until it succeeds or times out.
+   */
   async #poll(subject: string, timeoutMs: number, check: () => Promise<unknown>): Promise<void> {
     let lastError: unknown;
     const isReady = await pollUntil(this.clock, readyPollMs, deadlineAfter(this.clock, timeoutMs), () =>
@@ -577,7 +600,8 @@ export class SimCluster implements Cluster {
   }
 
   async #move(name: string): Promise<void> {
-    // Peers can only authenticate a member that has never connected by its configured address, so a new member keeps it.
+    // Peers can only authenticate a member that has never connected by its configured address, so a
+    // new member keeps it.
     const disks = new Map([...this.#nodes].map(([other, { host }]) => [other, host.disk]));
     const isNew = this.#node(name).startCount <= 1 && this.system.observer?.isKnownToPeers?.(name, disks) === false;
     await this.kill(name);
@@ -631,7 +655,8 @@ export class SimCluster implements Cluster {
   }
 
   #onFaultsChanged(): void {
-    // During cluster startup, a node that has not been started yet is down, but does not count as faulty.
+    // During cluster startup, a node that has not been started yet is down, but does not count as
+    // faulty.
     const nodes = [...this.#nodes.values()].filter((node) => node.isFaulty && (node.startCount > 0 || this.#isStarted));
     this.#monitor?.onFaultsChanged?.({ nodes: nodes.map(({ name }) => name), links: this.#links.faultyLinks() });
   }
@@ -643,7 +668,10 @@ export class SimCluster implements Cluster {
     });
   }
 
-  /** Calls the listeners in a separate simulation event, so that an error in a listener is not attributed to the node. */
+  /**
+   * Calls the listeners in a separate simulation event, so that an error in a listener is not
+   * attributed to the node.
+   */
   #notify<T>(listeners: readonly ((event: T) => void)[], event: T): void {
     this.#world.clock.schedule(0, () => {
       for (const listener of listeners) {
@@ -661,7 +689,10 @@ export class SimCluster implements Cluster {
     }
   }
 
-  /** Returns the node's name if it runs a Node.js program, which resolves names by DNS. Otherwise returns its address on the simulated network. */
+  /**
+   * Returns the node's name if it runs a Node.js program, which resolves names by DNS. Otherwise
+   * returns its address on the simulated network.
+   */
   #hostOf(name: string): string {
     return this.system.program === undefined ? this.#addressOf(name) : name;
   }
@@ -696,7 +727,10 @@ async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promis
   });
 }
 
-/** Describes why the simulated process of the clients has ended: a call of `process.exit`, or an error that nothing caught. */
+/**
+ * Describes why the simulated process of the clients has ended: a call of `process.exit`, or an
+ * error that nothing caught.
+ */
 function toClientError(cause: Error, log: string): ChaosError {
   const location = parseStack(cause.stack ?? '').find(isUserCode);
   const locationSuffix = location === undefined ? '' : ` at ${location}`;

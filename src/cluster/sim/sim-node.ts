@@ -17,7 +17,10 @@ const traceFile = '/data/trace.jsonl';
 
 /** A simulated node's program and its parameters. */
 export interface SimulatedProgram {
-  /** The node's name, as seen by its program and its peers. A copy of the node on another machine has the same name. */
+  /**
+   * The node's name, as seen by its program and its peers. A copy of the node on another machine
+   * has the same name.
+   */
   readonly node: string;
   readonly system: SystemDefinition & Pick<Dependency, 'intervalMs'>;
   readonly plan: () => ClusterInfo;
@@ -32,7 +35,10 @@ export interface SimulatedProgram {
 }
 
 export interface Observers {
-  /** Returns the true time in nanoseconds for trace timestamps, since the node's own clock may be skewed. Null if tracing is off. */
+  /**
+   * Returns the true time in nanoseconds for trace timestamps, since the node's own clock may be
+   * skewed. Null if tracing is off.
+   */
   readonly traceTime: (() => number) | null;
   readonly monitor: ClusterMonitor | null;
   readonly onRareState: ((state: string) => void) | null;
@@ -40,7 +46,10 @@ export interface Observers {
   /** Called when `SimNode.isFaulty` may have changed. */
   readonly onFaultsChanged: () => void;
   readonly obstacles: Obstacles;
-  /** Called if the program uses something that the simulator does not support. Returns true if the node should start again, to find more obstacles. */
+  /**
+   * Called if the program uses something that the simulator does not support. Returns true if the
+   * node should start again, to find more obstacles.
+   */
   readonly onUnsupported: (error: Error) => boolean;
 }
 
@@ -48,7 +57,9 @@ export interface Observers {
 export class SimNode {
   readonly name: string;
   readonly host: MemoryHost;
-  /** The network interface for the machine's probe server. It is independent of the node's process. */
+  /**
+   * The network interface for the machine's probe server. It is independent of the node's process.
+   */
   readonly prober: Network;
   state: NodeObservation['state'] = 'dead';
   /** How the node's last process ended, for example `power off`. */
@@ -77,11 +88,19 @@ export class SimNode {
   #clock: Clock | null = null;
   /** The program's graceful shutdown handler, or null if it has none. */
   #shutdownHandler: (() => Promise<unknown>) | null = null;
-  /** Callbacks to run when the process exits. Empty unless the program has been asked to terminate. */
+  /**
+   * Callbacks to run when the process exits. Empty unless the program has been asked to terminate.
+   */
   #exitListeners: (() => void)[] = [];
-  /** A value that survives the node's restarts and is disposed of when the run ends. Null if the program has not created one. */
+  /**
+   * A value that survives the node's restarts and is disposed of when the run ends. Null if the
+   * program has not created one.
+   */
   #runResource: { readonly value: unknown; discard(): void } | null = null;
-  /** The pending automatic restart after the node's process has failed, or null. Resolves once the program is responding again. */
+  /**
+   * The pending automatic restart after the node's process has failed, or null. Resolves once the
+   * program is responding again.
+   */
   #pendingRestart: Promise<void> | null = null;
   readonly #supervisor = new Supervisor();
   readonly #program: SimulatedProgram;
@@ -105,7 +124,10 @@ export class SimNode {
     startProbeServer(this.name, prober);
   }
 
-  /** Whether a fault affects the node now. A jump of the wall clock does not count, because it changes no timer. */
+  /**
+   * Whether a fault affects the node now. A jump of the wall clock does not count, because it
+   * changes no timer.
+   */
   get isFaulty(): boolean {
     const hasDiskFault = this.impairments.size + this.flippedBits.size > 0;
     return this.state !== 'running' || this.#exitListeners.length > 0 || hasDiskFault || this.#clockRate !== 1;
@@ -122,8 +144,8 @@ export class SimNode {
   }
 
   /**
-   * Starts the program and resolves once it is responding. If startup fails, reports the exit through `onCrash`, and rejects unless a supervisor
-   * gets the program up.
+   * Starts the program and resolves once it is responding. If startup fails, reports the exit
+   * through `onCrash`, and rejects unless a supervisor gets the program up.
    */
   async start(): Promise<void> {
     const { requestServer, requestClient, ...ports } = this.host.start((error) => {
@@ -200,7 +222,10 @@ export class SimNode {
     }
   }
 
-  /** The trace so far. A program's own file is saved before each exit, because power cuts spare the trace, as in Docker. */
+  /**
+   * The trace so far. A program's own file is saved before each exit, because power cuts spare the
+   * trace, as in Docker.
+   */
   wholeTrace(): string {
     if (this.state === 'dead' || this.#program.system.observer?.traceFile === undefined) {
       return this.trace;
@@ -281,15 +306,17 @@ export class SimNode {
   }
 
   /**
-   * Handles the program exiting with an error. Reports a crash, unless an injected disk fault caused the error. If such a fault caused it but has
-   * already been healed, restarts the node, because nothing else would.
+   * Handles the program exiting with an error. Reports a crash, unless an injected disk fault
+   * caused the error. If such a fault caused it but has already been healed, restarts the node,
+   * because nothing else would.
    */
   exitWithError(error: Error, origin: CrashOrigin = {}): void {
     if (this.state === 'dead') {
       return;
     }
-    // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
-    // the simulation with a usage error. The same goes for a simulated database that cannot be used on this machine.
+    // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support.
+    // That is not a bug in the system under test, so end the simulation with a usage error. The
+    // same goes for a simulated database that cannot be used on this machine.
     const isUnsupported =
       error instanceof UsageError || error instanceof AbortedError || errorCode(error) === 'ERR_NOT_SIMULATED';
     if (isUnsupported && this.#observers.onUnsupported(error)) {
@@ -297,8 +324,9 @@ export class SimNode {
       this.#restartAfter(0);
       return;
     }
-    // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
-    // `simulate`), an error is a crash even during shutdown, unless the node has given up waiting for a disk that a fault has slowed.
+    // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash.
+    // For a node written for the simulator (with `simulate`), an error is a crash even during
+    // shutdown, unless the node has given up waiting for a disk that a fault has slowed.
     const isDiskTimeout = this.damage?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
     const mayFail = this.#program.system.program !== undefined || isDiskTimeout;
     const isShuttingDown = this.#exitListeners.length > 0 && mayFail;
@@ -318,7 +346,10 @@ export class SimNode {
     }
   }
 
-  /** Starts a process that stands for cron, and runs the job again when it is due. Faults kill and pause it like the job itself. */
+  /**
+   * Starts a process that stands for cron, and runs the job again when it is due. Faults kill and
+   * pause it like the job itself.
+   */
   #scheduleJob(intervalMs: number): void {
     const elapsedMs = (this.host.readClock().nowNs - this.#startNs) / 1e6;
     this.#clock = this.host.start().clock;
@@ -333,7 +364,10 @@ export class SimNode {
     });
   }
 
-  /** Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts, or null if the node stays down. */
+  /**
+   * Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts,
+   * or null if the node stays down.
+   */
   #scheduleRestart(exitCode: number): number | null {
     const { clock, isSupervised } = this.#program;
     if (!isSupervised || exitCode === 0) {

@@ -13,7 +13,10 @@ import {
   transactionChecker,
 } from './named-checkers.ts';
 
-/** Checks a history, which need not belong to a stored run. Transactions are streamed to their checker to save memory. */
+/**
+ * Checks a history, which need not belong to a stored run. Transactions are streamed to their
+ * checker to save memory.
+ */
 export function checkHistory(history: Iterable<Operation>, request: CheckerOptions): Results {
   try {
     if (request.partial !== true) {
@@ -46,7 +49,10 @@ function runChecker(history: Iterable<Operation>, request: CheckerOptions): Resu
   return withOriginHint(analyzeHistory(operations, selectCheckers(operations, request)), request, operations);
 }
 
-/** Finds the first anomaly about a value that was never written, and appends a hint about where that value may have come from. */
+/**
+ * Finds the first anomaly about a value that was never written, and appends a hint about where that
+ * value may have come from.
+ */
 function withOriginHint(
   results: Results,
   { initial, partial }: CheckerOptions,
@@ -67,8 +73,9 @@ function withOriginHint(
 const unwrittenValueKinds: readonly string[] = ['thin-air-read', 'garbage-read', 'unexpected', 'out-of-bounds'];
 
 /**
- * Yields the leading part of a history that consists only of nemesis operations and transactions without a `key`. Every operation taken from `source`
- * is also appended to `consumed`, including the first one that does not qualify, so that the caller can still process the whole history.
+ * Yields the leading part of a history that consists only of nemesis operations and transactions
+ * without a `key`. Every operation taken from `source` is also appended to `consumed`, including
+ * the first one that does not qualify, so that the caller can still process the whole history.
  */
 function* leadingTransactions(source: Iterator<Operation>, consumed: Operation[]): Generator<Operation> {
   for (let step = source.next(); !step.done; step = source.next()) {
@@ -87,8 +94,9 @@ function* concat(consumed: readonly Operation[], rest: Iterator<Operation>): Gen
 }
 
 /**
- * Passes a history through, but throws a UsageError at the first client operation that has a `key`. A history with keys must be split and checked per
- * key. That is no longer possible here: the first transactions had no key, so they are already being streamed to a single checker.
+ * Passes a history through, but throws a UsageError at the first client operation that has a `key`.
+ * A history with keys must be split and checked per key. That is no longer possible here: the first
+ * transactions had no key, so they are already being streamed to a single checker.
  */
 function* rejectKeys(history: Iterable<Operation>): Generator<Operation> {
   for (const operation of history) {

@@ -1,12 +1,18 @@
 import { crashPatterns, type NodeLog, type NodeLogsValue, searchLogs } from '../../checker/health/log-patterns.ts';
 import { isSupervised, type SystemDefinition } from '../../system/definition.ts';
 
-/** The kinds of log lines that are a legitimate reaction to a disk fault, such as PostgreSQL's `PANIC: could not write to log file`. */
+/**
+ * The kinds of log lines that are a legitimate reaction to a disk fault, such as PostgreSQL's
+ * `PANIC: could not write to log file`.
+ */
 const diskFaultReactions = ['crash', 'assertion', 'corruption'];
 /** An invalid memory access is always a bug, even during a disk fault. */
 const invalidAccess = /SIGSEGV|segmentation fault|signal:? 11\b/i;
 
-/** Searches the nodes' output for signs of crashes, and for the system's failure patterns. `damagedNodes` are the nodes that had a disk fault. */
+/**
+ * Searches the nodes' output for signs of crashes, and for the system's failure patterns.
+ * `damagedNodes` are the nodes that had a disk fault.
+ */
 export function searchNodeLogs(
   logs: Iterable<NodeLog>,
   {
@@ -18,8 +24,9 @@ export function searchNodeLogs(
   isSimulated = false,
 ): NodeLogsValue {
   const systemPatterns = failurePatterns.map((pattern) => ({ kind: 'failing-line', pattern }));
-  // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a failure. A simulation prints such lines itself,
-  // also for exits that a fault explains, and records every other crash anyway.
+  // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a
+  // failure. A simulation prints such lines itself, also for exits that a fault explains, and
+  // records every other crash anyway.
   const genericPatterns = crashPatterns.filter(
     ({ kind }) => (system.restart === undefined && !isSimulated) || kind !== 'crash',
   );

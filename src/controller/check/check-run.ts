@@ -33,8 +33,9 @@ import type { ResourceLimits } from './search-limits.ts';
 export const stoppedOpName = 'stopped';
 
 /**
- * Checks a run: whether the workload's history is correct, whether the cluster made progress and recovered, and whether the run tested enough to be
- * meaningful. `limits` bounds the time and memory of a checker's search.
+ * Checks a run: whether the workload's history is correct, whether the cluster made progress and
+ * recovered, and whether the run tested enough to be meaningful. `limits` bounds the time and
+ * memory of a checker's search.
  */
 export function checkRun(
   options: RunSpec,
@@ -59,13 +60,15 @@ export function checkRun(
     // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
     crashes: aroundFinalRestart((operations) => checkCrashes(operations, crashOrigins), true),
     progress: (operations: readonly Operation[]) => {
-      // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start gets the recovery timeout.
+      // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start
+      // gets the recovery timeout.
       const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
       const progress = unlessKilledExternally(
         checkProgress(operations, progressTimeoutMs(options), machine, startMs),
         history,
       );
-      // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.
+      // A normal run must also complete enough operations to be meaningful. A scripted run is
+      // exempt, because a script is short by design.
       return options.script === null
         ? requireMinSuccesses(progress, requestedLoad(options, operations, machine))
         : progress;
@@ -84,11 +87,12 @@ export function checkRun(
     ...options.nemeses.map(({ name }) => name).filter((name) => !isModule(name)),
     ...results.faults.map(({ nemesis }) => nemesis),
   ];
-  // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by design.
+  // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by
+  // design.
   const coverageNotes =
     options.script === null ? coverageWarnings(nemeses, machinesOf(options), results.faults, history) : [];
-  // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about this in the summary, because it is easy to
-  // overlook in the details.
+  // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about
+  // this in the summary, because it is easy to overlook in the details.
   const hasEffect = (kind: string): boolean =>
     results.faults.some(({ nemesis, effective }) => nemesis === kind && effective);
   const ineffectiveKinds = [...new Set(results.faults.map(({ nemesis }) => nemesis))].filter(
@@ -113,12 +117,18 @@ export function checkRun(
   };
 }
 
-/** Whether the run must perform final checks. A shrunk run that ends before the final reads has no final state. */
+/**
+ * Whether the run must perform final checks. A shrunk run that ends before the final reads has no
+ * final state.
+ */
 function hasFinalChecks({ system, script }: RunSpec): boolean {
   return system.hasFinalChecks === true && script?.ending.kind !== 'cut-off' && script?.ending.kind !== 'recovery';
 }
 
-/** How long a healthy majority may go without making progress after a fault. Longer than any run if the system states no limit. */
+/**
+ * How long a healthy majority may go without making progress after a fault. Longer than any run if
+ * the system states no limit.
+ */
 function progressTimeoutMs({ system: { failoverMs, timing } }: RunSpec): number {
   return failoverMs ?? (timing === null ? 1e9 : Math.max(defaultMaxOutageMs, 5 * timing.electionTimeoutMs[1]));
 }
@@ -129,7 +139,10 @@ function stoppedResult({ timeLimitMs }: RunSpec, { time = 0 }: Operation): Check
   return { valid: 'unknown', reason, anomalies: [] };
 }
 
-/** Returns the requested load: its duration and its rate in operations per second. The duration is shorter if the run was interrupted. */
+/**
+ * Returns the requested load: its duration and its rate in operations per second. The duration is
+ * shorter if the run was interrupted.
+ */
 function requestedLoad(
   { timeLimitMs, rate }: RunSpec,
   history: readonly Operation[],
@@ -137,7 +150,8 @@ function requestedLoad(
 ): RequestedLoad {
   const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
   const endNs = end?.time ?? 0;
-  // If the run completed too few operations, blame the machine only if overload cost more than a quarter of the run's time.
+  // If the run completed too few operations, blame the machine only if overload cost more than a
+  // quarter of the run's time.
   return {
     seconds: Math.min(timeLimitMs / 1e3, endNs / 1e9),
     rate,
@@ -145,7 +159,10 @@ function requestedLoad(
   };
 }
 
-/** Returns the checker for the nodes' logs, or no checker if logs were not recorded, as in a simulation without a failing line. */
+/**
+ * Returns the checker for the nodes' logs, or no checker if logs were not recorded, as in a
+ * simulation without a failing line.
+ */
 function logCheckers(history: readonly Operation[]): Readonly<Record<string, () => CheckerResult>> {
   const operation = history.findLast(
     ({ process, f, type }) => process === 'nemesis' && f === 'node-logs' && type === 'info',
@@ -154,8 +171,9 @@ function logCheckers(history: readonly Operation[]): Readonly<Record<string, () 
 }
 
 /**
- * Checks that the requested faults happened. A run without them proves nothing, even if it has no anomalies. If a number of faults was requested,
- * each must have happened, and at the requested moment.
+ * Checks that the requested faults happened. A run without them proves nothing, even if it has no
+ * anomalies. If a number of faults was requested, each must have happened, and at the requested
+ * moment.
  */
 function checkFaultsInjected(options: RunSpec, history: readonly Operation[]): CheckerResult {
   const count = extractFaults(history).length;

@@ -5,12 +5,15 @@ import { type RecordOperation, recordNemesisOp } from '../clients.ts';
 import { traceObserverOf } from '../spec/definitions.ts';
 import { MergedTraces, type TracedRun, type TraceSource } from '../store/merged-traces.ts';
 
-/** A trace whose times are all further than this from the start of the run is on another clock, or in another unit. */
+/**
+ * A trace whose times are all further than this from the start of the run is on another clock, or
+ * in another unit.
+ */
 const maxDistanceNs = 3600e9;
 
 /**
- * Checks the traces that the nodes wrote during a run, and records any rule violations in the history, so that the run can be checked from the history
- * alone.
+ * Checks the traces that the nodes wrote during a run, and records any rule violations in the
+ * history, so that the run can be checked from the history alone.
  */
 export async function recordRuleViolations(
   record: RecordOperation,
@@ -55,7 +58,8 @@ export async function recordRuleViolations(
   const value: CheckedTraces = { nodes, lines, incomplete: [...monitor.incompleteNodes].sort(), ...coverage };
   const violations = [...found.values()].filter(({ rule }) => missing === undefined || missing.get(rule)?.length === 0);
   record({ type: 'info', process: 'nemesis', f: 'node-traces', value });
-  // Two leaders in one term result from a second vote, even if the nodes' clocks put the vote later.
+  // Two leaders in one term result from a second vote, even if the nodes' clocks put the vote
+  // later.
   const [first] = violations;
   const isCause = ({ rule, term }: RuleViolation): boolean =>
     first?.rule === 'election-safety' && rule === 'one-vote' && term === first.term;

@@ -73,8 +73,8 @@ const unsupportedByModel: Readonly<Record<string, readonly OptionName[]>> = {
 };
 
 /**
- * Throws a UsageError for any option that the checker does not support, because ignoring it could produce a wrong verdict. `model` is the
- * linearizability checker's model.
+ * Throws a UsageError for any option that the checker does not support, because ignoring it could
+ * produce a wrong verdict. `model` is the linearizability checker's model.
  */
 function rejectUnsupportedOptions(checker: string, request: CheckerOptions, model?: string): void {
   const supported = supportedOptions[checker] ?? [];
@@ -129,7 +129,10 @@ export const checkerNames: readonly NamedChecker[] = [
   ...transactionCheckers,
 ];
 
-/** How each history format interprets ambiguous results, such as a read that returns nil. The user's options take precedence. */
+/**
+ * How each history format interprets ambiguous results, such as a read that returns nil. The user's
+ * options take precedence.
+ */
 export const formatSemantics: Readonly<Record<HistoryFormat, Semantics>> = {
   jsonl: defaultSemantics,
   edn: { nilRead: 'unknown', failedCas: 'never-happened' },
@@ -139,7 +142,10 @@ export const formatSemantics: Readonly<Record<HistoryFormat, Semantics>> = {
   csv: defaultSemantics,
 };
 
-/** Returns the requested checker or model name, or undefined if neither was given. Throws a UsageError if the two conflict. */
+/**
+ * Returns the requested checker or model name, or undefined if neither was given. Throws a
+ * UsageError if the two conflict.
+ */
 export function requestedCheckerName({ checker, model }: CheckerOptions): string | undefined {
   if (checker !== undefined && model !== undefined && checker !== linearizability) {
     throw new UsageError('bad-option', `--checker ${checker} does not use a model, but --model ${model} was given`, {
@@ -160,8 +166,9 @@ interface Candidate {
 }
 
 /**
- * Chooses the checker for a history. Some names, such as `set`, refer to both a dedicated checker and a linearizability model. The dedicated checker
- * is normally preferred, unless only the model supports all of the history's operations. Throws a UsageError if no checker matches.
+ * Chooses the checker for a history. Some names, such as `set`, refer to both a dedicated checker
+ * and a linearizability model. The dedicated checker is normally preferred, unless only the model
+ * supports all of the history's operations. Throws a UsageError if no checker matches.
  */
 export function selectCheckers(
   history: readonly Operation[],
@@ -174,7 +181,8 @@ export function selectCheckers(
     throw unknownCheckerError(name ?? '', request.model === undefined ? 'checker' : 'model');
   }
   const functions = [...functionsOf(history)];
-  // If no candidate supports every operation, fall back to the first, whose error will name an unsupported operation.
+  // If no candidate supports every operation, fall back to the first, whose error will name an
+  // unsupported operation.
   const selected =
     candidates.find((checker) => functions.every((f) => checker.functions?.includes(f) ?? true)) ?? first;
   rejectUnsupportedOptions(selected.name, request, selected.model);
@@ -198,8 +206,8 @@ function candidatesNamed(name: string, history: readonly Operation[], request: C
   const dedicatedCheckers = [...transactionCandidates, totalOrder, ...invariants].filter(
     (entry) => entry.name === name,
   );
-  // A name such as `queue` is both a dedicated checker and an alias for a linearizability model. Prefer the model if the name was given with
-  // `--model`, and the checker otherwise.
+  // A name such as `queue` is both a dedicated checker and an alias for a linearizability model.
+  // Prefer the model if the name was given with `--model`, and the checker otherwise.
   const isAlias = models.some(({ aliases }) => aliases?.includes(name));
   return model !== undefined && isAlias
     ? [...modelCandidates, ...dedicatedCheckers]
@@ -222,8 +230,9 @@ function modelCandidate(model: SequentialModel): Candidate {
 }
 
 /**
- * Determines how to interpret ambiguous results in a history, such as a read that returns nil. The user's options take precedence over the model's
- * conventions, which take precedence over the format's.
+ * Determines how to interpret ambiguous results in a history, such as a read that returns nil. The
+ * user's options take precedence over the model's conventions, which take precedence over the
+ * format's.
  */
 export function semanticsOf(request: CheckerOptions, modelDefaults: Partial<Semantics> = {}): Semantics {
   const defaults: Semantics = { ...formatSemantics[request.format], ...modelDefaults };
@@ -259,12 +268,18 @@ function logChecker({ logs: nodeLogs, logPatterns }: CheckerOptions): Checker {
   });
 }
 
-/** Loads the transaction checkers lazily, because they make up a third of all checker code. Uses `require` because checking is synchronous. */
+/**
+ * Loads the transaction checkers lazily, because they make up a third of all checker code. Uses
+ * `require` because checking is synchronous.
+ */
 function loadElle(): typeof import('../../checker/elle/check.ts') {
   return createRequire(import.meta.url)('../../checker/elle/check.js');
 }
 
-/** Returns the named transaction checker, or undefined if there is none. Throws a UsageError for unsupported options. */
+/**
+ * Returns the named transaction checker, or undefined if there is none. Throws a UsageError for
+ * unsupported options.
+ */
 export function transactionChecker(name: string, request: CheckerOptions): StreamChecker | undefined {
   if (!transactionCheckers.some((checker) => checker.name === name)) {
     return undefined;
@@ -283,9 +298,9 @@ export function transactionChecker(name: string, request: CheckerOptions): Strea
 }
 
 /**
- * Returns a workload's checkers, configured with the resource limits and the consistency model that the system guarantees. By default, the
- * strongest model is assumed. If a checker cannot handle the history and throws a UsageError, its verdict becomes "unknown" and the other checkers
- * still run.
+ * Returns a workload's checkers, configured with the resource limits and the consistency model that
+ * the system guarantees. By default, the strongest model is assumed. If a checker cannot handle the
+ * history and throws a UsageError, its verdict becomes "unknown" and the other checkers still run.
  */
 export function workloadCheckers(
   { checkers, guarantees }: Workload,
@@ -332,8 +347,9 @@ function inferChecker(history: readonly Operation[]): Candidate {
 }
 
 /**
- * Infers the checker for a transactional history from its writes: `append` selects `list-append`, and `w` selects `rw-register`. Transactions that
- * use `read` and `write` instead of `r` and `w` go to the linearizability checker.
+ * Infers the checker for a transactional history from its writes: `append` selects `list-append`,
+ * and `w` selects `rw-register`. Transactions that use `read` and `write` instead of `r` and `w` go
+ * to the linearizability checker.
  */
 function inferTransactionChecker(history: readonly Operation[]): Candidate {
   const name = inferFromWrites(history);
@@ -346,7 +362,10 @@ function inferTransactionChecker(history: readonly Operation[]): Candidate {
   return transactionCandidates.find((checker) => checker.name === (name ?? 'list-append'))!;
 }
 
-/** Picks the checker for these transactions based on their first write. Undefined if there are no writes. */
+/**
+ * Picks the checker for these transactions based on their first write. Undefined if there are no
+ * writes.
+ */
 export function inferFromWrites(transactions: Iterable<Operation>): 'list-append' | 'rw-register' | undefined {
   for (const { process, value } of transactions) {
     if (process === 'nemesis') {
@@ -377,15 +396,16 @@ function inferModel(history: readonly Operation[]): SequentialModel {
 }
 
 /**
- * Creates the error for a history that no checker supports. The message either names the unknown operation, or says that no single checker supports
- * this combination of operations.
+ * Creates the error for a history that no checker supports. The message either names the unknown
+ * operation, or says that no single checker supports this combination of operations.
  */
 function unsupportedHistoryError(history: readonly Operation[]): UsageError {
   const functions = [...functionsOf(history)];
   const checkers = [totalOrder, ...invariants, ...models];
   const known = checkers.flatMap((checker) => checker.functions ?? []);
-  // Suggest how to rename the history's operations so that some checker would support them. If the history has keys, it probably comes from a
-  // key-value store, so try the register and key-value models first.
+  // Suggest how to rename the history's operations so that some checker would support them. If the
+  // history has keys, it probably comes from a key-value store, so try the register and key-value
+  // models first.
   const byLikelihood = history.some(({ key }) => key !== undefined) ? checkers : checkers.toReversed();
   const renaming = byLikelihood
     .map((checker) => suggestRenaming(functions, checker.functions ?? []))

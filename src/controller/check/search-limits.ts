@@ -2,7 +2,10 @@ import { freemem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import type { Budget } from '../../checker/budget.ts';
 
-/** Time and memory limits for a checker's search. The memory limit defaults to three quarters of free memory. */
+/**
+ * Time and memory limits for a checker's search. The memory limit defaults to three quarters of
+ * free memory.
+ */
 export interface ResourceLimits {
   readonly memoryBytes?: number;
   readonly timeMs?: number;

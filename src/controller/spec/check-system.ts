@@ -19,8 +19,9 @@ interface RunContext {
 }
 
 /**
- * Throws a UsageError if a definition names a nemesis, workload or consistency model that does not exist. It checks all of them, not only
- * those of this run, so that every run of a swarm accepts or rejects the same definitions.
+ * Throws a UsageError if a definition names a nemesis, workload or consistency model that does not
+ * exist. It checks all of them, not only those of this run, so that every run of a swarm accepts or
+ * rejects the same definitions.
  */
 export function checkSystem(system: SystemDefinition, run: RunContext): void {
   const checkField = (name: string, check: () => void): void => {
@@ -109,7 +110,10 @@ function checkClaims(
     : badSystem(`the workload ${name} has no model ${model}`, available);
 }
 
-/** Rejects a likely misspelling of a known workload. Any other name may belong to a user-defined workload that this run does not load. */
+/**
+ * Rejects a likely misspelling of a known workload. Any other name may belong to a user-defined
+ * workload that this run does not load.
+ */
 function rejectTypo(name: string, known: readonly string[]): void {
   const nearest = known.includes(name) ? null : closestMatch(name, known);
   if (nearest === null) {

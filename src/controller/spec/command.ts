@@ -29,7 +29,10 @@ export function optionsOfSpec(spec: RunSpec, values = valuesOfSpec(spec)): RunOp
 
 const noConfig = ' --config none';
 
-/** The command that repeats a run, by default with all its options. If a test has defined some of the run's code inline, this is a call for that test. */
+/**
+ * The command that repeats a run, by default with all its options. If a test has defined some of
+ * the run's code inline, this is a call for that test.
+ */
 export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), ignoresConfig = false): string {
   if (hasInlineCode(spec)) {
     return `runChaos(${inspect(optionsOfSpec(spec, values), { breakLength: Infinity, compact: true })})`;
@@ -38,8 +41,9 @@ export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), ignoresCon
 }
 
 /**
- * Rebuilds a stored command, which may be untrusted, from the run's spec. The stored text only selects the options, because without the system's module
- * their defaults are unknown. If the result differs from it, the command has all options.
+ * Rebuilds a stored command, which may be untrusted, from the run's spec. The stored text only
+ * selects the options, because without the system's module their defaults are unknown. If the
+ * result differs from it, the command has all options.
  */
 export function restoreCommand(spec: RunSpec, stored: string): string {
   const words = shellSplit(stored);
@@ -79,7 +83,10 @@ export function optionsOfCommand(command: string): RunOptions {
   return options;
 }
 
-/** Returns a placeholder module path, `<name>`, for a system, workload or nemesis that was passed as an object rather than a file. */
+/**
+ * Returns a placeholder module path, `<name>`, for a system, workload or nemesis that was passed as
+ * an object rather than a file.
+ */
 export function inlineModule({ name }: { readonly name: string }): string {
   return `<${name}>`;
 }

@@ -6,7 +6,10 @@ import { stubsOf } from '../../system/stubs.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import { fitsPlatform } from './kubernetes.ts';
 
-/* Decides which faults a system gets if the user names none. Profiles, swarms and nightly runs only choose among these, and schedule them. */
+/*
+ * Decides which faults a system gets if the user names none. Profiles, swarms and nightly runs only
+ * choose among these, and schedule them.
+ */
 
 /** The nemeses that a system is expected to survive if its definition lists none. */
 const defaultTolerated = ['partition', 'kill', 'pause'];
@@ -18,7 +21,10 @@ export interface SystemConfig {
   readonly onKubernetes?: boolean;
 }
 
-/** The default nemeses for a run outside a swarm. `pause` is a default only on a single machine, where there is nothing to partition. */
+/**
+ * The default nemeses for a run outside a swarm. `pause` is a default only on a single machine,
+ * where there is nothing to partition.
+ */
 export function singleRunFaults(config: SystemConfig, backend: 'docker' | 'sim'): readonly NemesisSpec[] {
   const { system, options, nodeCount } = config;
   const machineCount = nodeCount + dependenciesOf(system).size;
@@ -30,7 +36,10 @@ export function singleRunFaults(config: SystemConfig, backend: 'docker' | 'sim')
     .filter((spec) => fitsClusterSize(spec, machineCount) && (backend === 'sim' || spec.name !== lateWrites.name));
 }
 
-/** Whether a profile may inject any fault of this kind. A `survives` entry with options, such as `kill:target=one`, covers only some of them. */
+/**
+ * Whether a profile may inject any fault of this kind. A `survives` entry with options, such as
+ * `kill:target=one`, covers only some of them.
+ */
 export function isAllowedInProfile({ system, nodeCount, onKubernetes }: SystemConfig, spec: NemesisSpec): boolean {
   const isTolerated = (system.survives ?? defaultTolerated).includes(spec.name);
   return (
@@ -38,7 +47,10 @@ export function isAllowedInProfile({ system, nodeCount, onKubernetes }: SystemCo
   );
 }
 
-/** Whether a system claims to survive a kill of all nodes. One that lists no faults may live in memory, so it claims only those that the user has `chosen`. */
+/**
+ * Whether a system claims to survive a kill of all nodes. One that lists no faults may live in
+ * memory, so it claims only those that the user has `chosen`.
+ */
 export function survivesFullRestart({ system }: SystemConfig, chosen: readonly NemesisSpec[] | undefined): boolean {
   const claimed = system.survives?.map(parseNemesis) ?? chosen ?? defaultTolerated.map(parseNemesis);
   return claimed.some(({ name, options }) => {
@@ -69,8 +81,8 @@ export function nightlyFaults({ system, options, nodeCount, onKubernetes }: Syst
 }
 
 /**
- * The faults that a swarm draws from: those that the system lists, or else all that it supports. `disk` then requires `observer.corruption`, because many
- * programs store nothing on disk.
+ * The faults that a swarm draws from: those that the system lists, or else all that it supports.
+ * `disk` then requires `observer.corruption`, because many programs store nothing on disk.
  */
 export function swarmFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
   const { administration, observer, tuning } = system;
@@ -93,8 +105,9 @@ export function swarmFaults({ system, options }: SystemConfig): readonly Nemesis
 }
 
 /**
- * The default faults for a system's dependencies, such as a database. Null if there are none, or if the system sets `survives`. Lost responses force
- * retries, which expose most bugs in such systems. Slow links make more requests overlap. `kill` is null unless a dependency is durable.
+ * The default faults for a system's dependencies, such as a database. Null if there are none, or if
+ * the system sets `survives`. Lost responses force retries, which expose most bugs in such systems.
+ * Slow links make more requests overlap. `kill` is null unless a dependency is durable.
  */
 export function dependencyFaults(system: SystemDefinition) {
   const dependencies = [...dependenciesOf(system)];

@@ -13,7 +13,10 @@ import type { RunSpec } from './run-spec.ts';
 /** The systems that `--system` knows by name. The first is the default. */
 export const builtInSystems: readonly [SystemDefinition, ...SystemDefinition[]] = [raft];
 
-/** The user-defined code that a spec refers to. It is never loaded automatically, because a stored spec may be untrusted. */
+/**
+ * The user-defined code that a spec refers to. It is never loaded automatically, because a stored
+ * spec may be untrusted.
+ */
 export interface Definitions {
   readonly system?: SystemDefinition | undefined;
   readonly workload?: Workload | undefined;
@@ -24,7 +27,10 @@ function findSystem({ system }: RunSpec, loaded?: SystemDefinition): SystemDefin
   return loaded ?? builtInSystems.find(({ name }) => system.module === null && name === system.name);
 }
 
-/** Returns the definition of a run's system. Throws a UsageError if it has not been loaded, or if another one has. */
+/**
+ * Returns the definition of a run's system. Throws a UsageError if it has not been loaded, or if
+ * another one has.
+ */
 export function systemOf(spec: RunSpec, { system: loaded }: Definitions): SystemDefinition {
   const { name, module } = spec.system;
   const system = findSystem(spec, loaded);
@@ -57,7 +63,10 @@ export function workloadOf({ workload: { name, module } }: RunSpec, { workload }
   });
 }
 
-/** Returns the observer that reads a run's traces. A simulated system without one gets an observer of the messages between its nodes. */
+/**
+ * Returns the observer that reads a run's traces. A simulated system without one gets an observer
+ * of the messages between its nodes.
+ */
 export function traceObserverOf(spec: RunSpec, loaded: SystemObserver | undefined): TraceObserver | undefined {
   const observer = loaded ?? findSystem(spec)?.observer;
   if (observer?.traceFile !== undefined) {

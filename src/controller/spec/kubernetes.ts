@@ -4,7 +4,10 @@ import { formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
 import { isKubernetesPods, type SystemDefinition, suggestBackend } from '../../system/definition.ts';
 import type { RunSpec } from './run-spec.ts';
 
-/** Whether a fault exists on Kubernetes, or else outside it. Faults of disks and clocks need a process that the harness has started. */
+/**
+ * Whether a fault exists on Kubernetes, or else outside it. Faults of disks and clocks need a
+ * process that the harness has started.
+ */
 export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = false): boolean {
   if (!onKubernetes) {
     return name !== deletePod.name;

@@ -6,7 +6,10 @@ import { withWatchdog } from '../../base/subprocess/watchdog.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
 import { isInPackage } from '../../system/program.ts';
 
-/** This package's modules, keyed by import specifier and by file. User modules receive these instances instead of loading their own copies. */
+/**
+ * This package's modules, keyed by import specifier and by file. User modules receive these
+ * instances instead of loading their own copies.
+ */
 export async function harnessModules(): Promise<ReadonlyMap<string, object>> {
   const names = ['', '/checker', '/model', '/raft', '/simulator'].map((part) => `raft-chaos${part}`);
   const entries = names.map(async (name) => {
@@ -17,8 +20,8 @@ export async function harnessModules(): Promise<ReadonlyMap<string, object>> {
 }
 
 /**
- * Loads the default export of a user's TypeScript, JavaScript or JSON module. `option` is the command-line option that specified it. Throws a
- * UsageError if the module cannot be loaded.
+ * Loads the default export of a user's TypeScript, JavaScript or JSON module. `option` is the
+ * command-line option that specified it. Throws a UsageError if the module cannot be loaded.
  */
 export async function loadModule(option: string, path: string): Promise<unknown> {
   const file = resolve(path);
@@ -30,7 +33,8 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   }
   const { createJiti } = await import('jiti');
   const { codeCacheFolder } = await import('../../simulator/nodejs/code-cache.ts');
-  // The loader's default cache folder may be shared with other users on this machine. With a cache, the compiler need not even be loaded.
+  // The loader's default cache folder may be shared with other users on this machine. With a cache,
+  // the compiler need not even be loaded.
   const fsCache = codeCacheFolder() ?? false;
   const virtualModules = Object.fromEntries(await harnessModules());
   let loaded: object;
@@ -46,8 +50,8 @@ export async function loadModule(option: string, path: string): Promise<unknown>
     const remedy = 'Fix the module, or run `npm install` if it imports a missing package.';
     throw new UsageError('bad-module', message, { remedy, cause: thrown });
   }
-  // Look for an own `default` property. If the module has no default export, the loader makes `.default` fall back to the module object itself, which
-  // would hide the mistake.
+  // Look for an own `default` property. If the module has no default export, the loader makes
+  // `.default` fall back to the module object itself, which would hide the mistake.
   const isCommonJs = /\.c[jt]s$/.test(file) && !('__esModule' in loaded);
   if (Object.hasOwn(loaded, 'default') || isCommonJs) {
     return defaultExportOf(loaded);

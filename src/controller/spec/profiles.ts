@@ -18,7 +18,10 @@ type ProfileSettings = ValuesOf<
   typeof plainOptions & Pick<typeof derivedOptions, 'concurrency' | 'readers' | 'opTimeoutMs'>
 >;
 
-/** The defaults for one run in Docker. No single run can expose every kind of bug, so consecutive seeds get different profiles. */
+/**
+ * The defaults for one run in Docker. No single run can expose every kind of bug, so consecutive
+ * seeds get different profiles.
+ */
 interface RunProfile {
   readonly name: string;
   readonly summary: string;
@@ -26,11 +29,14 @@ interface RunProfile {
   /** The options of the transaction workloads. */
   readonly transactions?: WorkloadOptions;
   /**
-   * Returns the nemeses for a run of `seconds`. A system gets only the kinds that it claims to survive. Absent if the profile has the default
-   * nemeses.
+   * Returns the nemeses for a run of `seconds`. A system gets only the kinds that it claims to
+   * survive. Absent if the profile has the default nemeses.
    */
   readonly nemeses?: (seconds: number) => readonly NemesisSpec[];
-  /** Returns the faults that follow those of `nemeses` if the system is replicated and survives partitions. */
+  /**
+   * Returns the faults that follow those of `nemeses` if the system is replicated and survives
+   * partitions.
+   */
   readonly consensusPhase?: (config: SystemConfig) => ConsensusPhase | null;
 }
 
@@ -52,7 +58,8 @@ const standardProfile: RunProfile = {
 const profiles: readonly RunProfile[] = [
   standardProfile,
   {
-    // Races between transactions need many of them. Some occur only among rows that were just inserted, so keys are replaced quickly.
+    // Races between transactions need many of them. Some occur only among rows that were just
+    // inserted, so keys are replaced quickly.
     name: 'full-speed',
     summary: 'many busy clients and short-lived keys, without faults',
     settings: {
@@ -66,15 +73,19 @@ const profiles: readonly RunProfile[] = [
     nemeses: () => [],
   },
   {
-    // A client must still be waiting when its node resumes, or nobody sees what the node does with an expired lease. But clients with a long timeout
-    // may all end up waiting for a paused leader. So the other half time out early: they write to its successor, and then to the old leader again.
+    // A client must still be waiting when its node resumes, or nobody sees what the node does with
+    // an expired lease. But clients with a long timeout may all end up waiting for a paused leader.
+    // So the other half time out early: they write to its successor, and then to the old leader
+    // again.
     name: 'pauses',
     summary:
       'the leader, or else any node, pauses for longer than a lease, and half of the clients wait for it; then replicas get diverged logs',
     settings: { timeLimitMs: 60_000, concurrency: { count: 24 }, opTimeoutMs: [2000, 15_000] },
     nemeses: (seconds) => [nemesisSpec('pause', { target: 'leader', ...repeatSchedule(seconds, 8, 6) })],
-    // These partitions need the same clients: many, so that a deposed leader collects entries, and patient, so that they see what it makes of them.
-    // If the leader is unknown, each node is cut off in turn. Otherwise there is time for four rounds, and for the last one to miss its failover.
+    // These partitions need the same clients: many, so that a deposed leader collects entries, and
+    // patient, so that they see what it makes of them. If the leader is unknown, each node is cut
+    // off in turn. Otherwise there is time for four rounds, and for the last one to miss its
+    // failover.
     consensusPhase: ({ system: { status, failoverMs = defaultFailoverMs }, nodeCount }) =>
       status === undefined
         ? {
@@ -87,7 +98,8 @@ const profiles: readonly RunProfile[] = [
           },
   },
   {
-    // Kill early, when a new cluster may not have persisted any state. Read late, because some systems lose data in a cleanup 30 s after an election.
+    // Kill early, when a new cluster may not have persisted any state. Read late, because some
+    // systems lose data in a cleanup 30 s after an election.
     name: 'crashes',
     summary: 'kills all nodes at once, starting early in the run; the cluster idles before the final reads',
     settings: { timeLimitMs: 40_000, rate: 300, quietTimeMs: 35_000 },
@@ -97,7 +109,8 @@ const profiles: readonly RunProfile[] = [
     ],
   },
   {
-    // Six partitions cover every partition shape. Each key gets many writes, so that it stays in use from before a partition until after it.
+    // Six partitions cover every partition shape. Each key gets many writes, so that it stays in
+    // use from before a partition until after it.
     name: 'partitions',
     summary: 'partitions of every shape, and long-lived keys; then each new leader is cut off at once',
     settings: { timeLimitMs: 60_000, rate: 200 },
@@ -112,10 +125,16 @@ const profiles: readonly RunProfile[] = [
   },
 ];
 
-/** The number of profiles (presets of faults and load). Consecutive seeds cycle through them, and seed 1 selects the first. */
+/**
+ * The number of profiles (presets of faults and load). Consecutive seeds cycle through them, and
+ * seed 1 selects the first.
+ */
 export const profileCount = profiles.length;
 
-/** Describes the profile of a run, such as `pauses (3 of 5): nodes pause ...`. An unknown profile has only its name. */
+/**
+ * Describes the profile of a run, such as `pauses (3 of 5): nodes pause ...`. An unknown profile
+ * has only its name.
+ */
 export function describeProfile(name: string): string {
   const index = profiles.findIndex((profile) => profile.name === name);
   return index < 0 ? name : `${name} (${index + 1} of ${profileCount}): ${profiles[index]?.summary}`;
@@ -128,8 +147,8 @@ interface ProfileOptions extends ProfileSettings {
 }
 
 /**
- * Returns the options of the seed's profile. If the system does not claim to survive any of that profile's faults, returns those of the standard
- * profile.
+ * Returns the options of the seed's profile. If the system does not claim to survive any of that
+ * profile's faults, returns those of the standard profile.
  */
 export function profileOptions(
   config: SystemConfig,
@@ -167,7 +186,10 @@ export function profileOptions(
   };
 }
 
-/** Returns the nemeses to use if neither the user nor the run's profile (a preset of faults and load) specifies any. */
+/**
+ * Returns the nemeses to use if neither the user nor the run's profile (a preset of faults and
+ * load) specifies any.
+ */
 export function defaultNemeses(config: SystemConfig, backend: 'docker' | 'sim', timeLimitMs: number) {
   const specs = singleRunFaults(config, backend);
   const hasOthers = specs.some(({ name }) => briefFaultStartS[name] === undefined);
@@ -183,15 +205,18 @@ export function defaultNemeses(config: SystemConfig, backend: 'docker' | 'sim', 
 }
 
 /**
- * When the standard profile injects faults into clocks, disks and power, in seconds. Beside other nemeses each gets one short fault, or the cluster
- * would hardly ever be healthy enough to be checked. They come at different times, because each hits the leader, and a dead node shows no effect.
+ * When the standard profile injects faults into clocks, disks and power, in seconds. Beside other
+ * nemeses each gets one short fault, or the cluster would hardly ever be healthy enough to be
+ * checked. They come at different times, because each hits the leader, and a dead node shows no
+ * effect.
  */
 const briefFaultStartS: Readonly<Partial<Record<string, number>>> = { clock: 0.2, disk: 8, power: 26 };
 
 /**
- * Adds the faults of a system's dependencies. Lost responses and lost writes need requests that reach the database, and overlapping faults let few
- * through. So lost responses are the first fault, which comes alone, unless the system states a `failoverMs`, which takes a partition to test.
- * Durable dependencies are killed right after it, except in a profile without faults.
+ * Adds the faults of a system's dependencies. Lost responses and lost writes need requests that
+ * reach the database, and overlapping faults let few through. So lost responses are the first
+ * fault, which comes alone, unless the system states a `failoverMs`, which takes a partition to
+ * test. Durable dependencies are killed right after it, except in a profile without faults.
  */
 function withDependencyFaults(
   specs: readonly NemesisSpec[],
@@ -203,7 +228,8 @@ function withDependencyFaults(
     return specs;
   }
   const { lostResponses, delay, stubErrors, kill } = faults;
-  // Times are percentages of the fault interval (`every`). The first fault ends at 75%, and the other nemeses start at 100%.
+  // Times are percentages of the fault interval (`every`). The first fault ends at 75%, and the
+  // other nemeses start at 100%.
   const percentOfPeriod = (percent: number): string =>
     `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
   return [
@@ -216,13 +242,18 @@ function withDependencyFaults(
   ];
 }
 
-/** The schedule of a repeated fault, in seconds. It is shortened to fit a run that is shorter than one period. */
+/**
+ * The schedule of a repeated fault, in seconds. It is shortened to fit a run that is shorter than
+ * one period.
+ */
 function repeatSchedule(seconds: number, every: number, duration: number) {
   const scale = Math.min(1, seconds / every);
   return { every: roundToMs(every * scale), for: roundToMs(duration * scale) };
 }
 
-/** The schedule of a single fault, in seconds. It is shortened by `scale` if that is less than 1. */
+/**
+ * The schedule of a single fault, in seconds. It is shortened by `scale` if that is less than 1.
+ */
 function oneShotSchedule(scale: number, at: number, duration: number) {
   return { at: roundToMs(at * Math.min(1, scale)), for: roundToMs(duration * Math.min(1, scale)) };
 }

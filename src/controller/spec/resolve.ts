@@ -35,17 +35,23 @@ import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
 import { chooseServers } from './servers.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
 
-/** A run's parsed options, with its system, workload and nemeses loaded. Omitted options get their defaults, or random values in a swarm. */
+/**
+ * A run's parsed options, with its system, workload and nemeses loaded. Omitted options get their
+ * defaults, or random values in a swarm.
+ */
 export interface RunRequest extends LoadedCode, ValuesOf<typeof plainOptions & typeof derivedOptions> {
   readonly backend: RunSpec['backend'];
 }
 
 /**
- * Many systems leave requests hanging while the leader is dead. If the timeout were close to the 5 seconds that a fault lasts, every client could be
- * blocked for the whole fault. No new value would be written, so stale reads could not be detected.
+ * Many systems leave requests hanging while the leader is dead. If the timeout were close to the 5
+ * seconds that a fault lasts, every client could be blocked for the whole fault. No new value would
+ * be written, so stale reads could not be detected.
  */
 const defaultOpTimeoutMs = 2000;
-/** With fewer clients, operations would rarely conflict, so transaction isolation would go untested. */
+/**
+ * With fewer clients, operations would rarely conflict, so transaction isolation would go untested.
+ */
 const minDefaultClients = 10;
 
 /** Returns a random seed among those that select the first profile (preset of faults and load). */
@@ -110,13 +116,19 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   return spec;
 }
 
-/** Whether the seed selects a profile (a preset of faults and load). True only in Docker, if neither the user nor the system has chosen the faults. */
+/**
+ * Whether the seed selects a profile (a preset of faults and load). True only in Docker, if neither
+ * the user nor the system has chosen the faults.
+ */
 export function usesProfile(request: RunRequest): boolean {
   const isChosen = request.nemeses ?? request.system.definition.tuning?.defaults ?? systemOverrides(request).bug;
   return request.backend === 'docker' && isChosen === undefined;
 }
 
-/** Returns the planted bug selected with `--bug`, if any, and the system options that are set either explicitly or by that bug's preset. */
+/**
+ * Returns the planted bug selected with `--bug`, if any, and the system options that are set either
+ * explicitly or by that bug's preset.
+ */
 export function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; overrides: SystemOptions } {
   const { system, systemOptions = {}, bug: name = systemOptions['bug'] } = request;
   const bugs = system.definition.tuning?.bugs ?? [];
@@ -158,7 +170,10 @@ function labelOf({ module, definition }: LoadedSystem): string {
   return module ?? definition.name;
 }
 
-/** Throws the UsageError `wrong-backend` if the backend supports neither the system nor one of the options. */
+/**
+ * Throws the UsageError `wrong-backend` if the backend supports neither the system nor one of the
+ * options.
+ */
 export function requireBackend(
   backend: RunSpec['backend'],
   system: SystemDefinition,
@@ -184,14 +199,20 @@ export function requireBackend(
   }
 }
 
-/** Describes the first of the system's programs that has none of the given fields. This is either the main program or a dependency. */
+/**
+ * Describes the first of the system's programs that has none of the given fields. This is either
+ * the main program or a dependency.
+ */
 function describeMissing(system: SystemDefinition, ...fields: readonly ('image' | 'program' | 'simulate')[]): string {
   const hasNone = (program: Dependency): boolean => fields.every((field) => program[field] === undefined);
   const dependency = [...dependenciesOf(system)].find(([, candidate]) => hasNone(candidate))?.[0];
   return `${hasNone(system) ? 'its module' : `its dependency ${dependency}`} has no \`${fields[0]}\``;
 }
 
-/** In Docker, killed nodes have to restart, which may take as long as their first start. Simulated nodes start instantly. */
+/**
+ * In Docker, killed nodes have to restart, which may take as long as their first start. Simulated
+ * nodes start instantly.
+ */
 function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
   return Math.max(30_000, backend === 'sim' ? 0 : (system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs));
 }
@@ -206,13 +227,15 @@ function systemSpec(
     known.filter((guarantee) => [guarantees[workload]].flat().includes(guarantee));
   const optionalGuarantees = claimed(name, optional);
   const timing = definition.tuning?.timing?.(options) ?? null;
-  // Many Node.js services rely on a single instance or database, and cannot serve clients while that is down.
+  // Many Node.js services rely on a single instance or database, and cannot serve clients while
+  // that is down.
   const { program, failoverMs = program === undefined && timing === null ? defaultFailoverMs : null } = definition;
   return {
     name: definition.name,
     module,
     options,
-    // Without a consistency model of its own, a workload uses the one declared for the workload whose client it shares, if it supports that model.
+    // Without a consistency model of its own, a workload uses the one declared for the workload
+    // whose client it shares, if it supports that model.
     guarantee: claimed(name, models)[0] ?? claimed(client, models)[0] ?? models[0] ?? null,
     ...(optionalGuarantees.length > 0 && { optionalGuarantees }),
     failoverMs,
@@ -243,7 +266,10 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
   throw new UsageError('bad-option', message, { remedy: 'Omit --nodes.' });
 }
 
-/** Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing or does not support it. */
+/**
+ * Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing
+ * or does not support it.
+ */
 export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const { backend, concurrency, kubernetes, latencyUs, recoveryTimeoutMs } = spec;
   const system = systemOf(spec, definitions);
@@ -268,7 +294,8 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
   const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
   for (const nemesis of spec.nemeses) {
-    // Create the nemesis only to validate its options. Skip this for a scripted run, whose faults have fixed targets and times.
+    // Create the nemesis only to validate its options. Skip this for a scripted run, whose faults
+    // have fixed targets and times.
     if (spec.script === null) {
       createNemesis(nemesis, context, spec.timeLimitMs);
     }
@@ -311,7 +338,10 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   system.tuning?.validate?.(spec.system.options, { ...conditions, workload: workload.name });
 }
 
-/** Throws a UsageError unless the system has a stub, and the nemesis option `nodes` names only stubs. */
+/**
+ * Throws a UsageError unless the system has a stub, and the nemesis option `nodes` names only
+ * stubs.
+ */
 function requireStubs(system: SystemDefinition, label: string, nodes: string | undefined): void {
   const stubs = stubsOf(system);
   const other = nodes?.split('+').find((node) => !stubs.includes(node));

@@ -24,7 +24,10 @@ import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
 
-/* The options of a run. The flags, the API's and the configuration's types, `test.json` and docs/reference/options.md all follow from the tables at the end. */
+/*
+ * The options of a run. The flags, the API's and the configuration's types, `test.json` and
+ * docs/reference/options.md all follow from the tables at the end.
+ */
 
 export const maxNodes = 100;
 
@@ -64,7 +67,10 @@ const workloadType: OptionType<string | Workload, WorkloadChoice> = {
   format: ({ workload, options }) => [workload, ...formatPairs(options)].join(':'),
 };
 
-/** A nemesis: a string such as `kill:target=leader`, a fault such as `{ nemesis: 'kill', target: 'leader' }`, or the result of `defineNemesis`. */
+/**
+ * A nemesis: a string such as `kill:target=leader`, a fault such as
+ * `{ nemesis: 'kill', target: 'leader' }`, or the result of `defineNemesis`.
+ */
 export type NemesisInput = string | Partial<ScheduledFault> | NemesisDefinition | InlineFault;
 
 /** A fault of a user-defined nemesis, such as `{ nemesis: fillMemory, at: 5, for: 2 }`. */
@@ -166,7 +172,10 @@ const latencyType: OptionType<
       .join(','),
 };
 
-/** The options that select the system, workload and nemeses. Each may refer to a module that has to be loaded. */
+/**
+ * The options that select the system, workload and nemeses. Each may refer to a module that has to
+ * be loaded.
+ */
 export const codeOptions = {
   system: {
     name: 'system',
@@ -266,7 +275,10 @@ export const derivedOptions = {
   },
 } as const satisfies OptionTable;
 
-/** The options that become fields of the `RunSpec` as they are. A new option needs an entry here, and the code that reads the field. */
+/**
+ * The options that become fields of the `RunSpec` as they are. A new option needs an entry here,
+ * and the code that reads the field.
+ */
 export const plainOptions = {
   timeLimitMs: {
     name: 'timeLimit',
@@ -320,5 +332,8 @@ export const plainOptions = {
 
 export const runOptions = { ...codeOptions, ...derivedOptions, ...plainOptions };
 
-/** The options of one run, named like the flags of `raft-chaos run`, such as `timeLimit: '10s'`. Numeric durations are in seconds. */
+/**
+ * The options of one run, named like the flags of `raft-chaos run`, such as `timeLimit: '10s'`.
+ * Numeric durations are in seconds.
+ */
 export type RunOptions = InputOf<typeof runOptions>;

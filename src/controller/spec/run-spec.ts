@@ -7,7 +7,10 @@ import type { WorkloadOptions } from '../../workload/workload.ts';
 import { type Script, scriptSchema } from '../script.ts';
 import { derivedOptions, type Latencies, maxNodes, plainOptions } from './run-options.ts';
 
-/** Everything that determines a run, as plain data: its options with all defaults resolved. It is stored in `test.json`. */
+/**
+ * Everything that determines a run, as plain data: its options with all defaults resolved. It is
+ * stored in `test.json`.
+ */
 export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly backend: 'docker' | 'sim';
   readonly system: SystemSpec;
@@ -15,7 +18,10 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly nodes: readonly string[];
   readonly workload: WorkloadSpec;
   readonly nemeses: readonly NemesisSpec[];
-  /** The name of the profile (a preset of faults and load) that filled in omitted options. Absent if the run had none. */
+  /**
+   * The name of the profile (a preset of faults and load) that filled in omitted options. Absent if
+   * the run had none.
+   */
   readonly profile?: string;
   readonly concurrency: number;
   readonly readers: number;
@@ -27,13 +33,22 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly bug: string | null;
   /** Null if the run is not simulated. */
   readonly latencyUs: Latencies | null;
-  /** Whether an observer checks the nodes for protocol violations after each step. Supported only in simulations. */
+  /**
+   * Whether an observer checks the nodes for protocol violations after each step. Supported only in
+   * simulations.
+   */
   readonly watched: boolean;
-  /** A fixed list of faults and operations, usually produced by shrinking. Null if the nemeses and clients choose at random. */
+  /**
+   * A fixed list of faults and operations, usually produced by shrinking. Null if the nemeses and
+   * clients choose at random.
+   */
   readonly script: Script | null;
 }
 
-/** The facts about the system under test that are needed to check a stored run without loading the system's module. */
+/**
+ * The facts about the system under test that are needed to check a stored run without loading the
+ * system's module.
+ */
 export interface SystemSpec {
   readonly name: string;
   /** The path of the module, as the user gave it. Null if the system is known by its name. */
@@ -42,20 +57,32 @@ export interface SystemSpec {
   readonly options: SystemOptions;
   /** The names of the options that differ from their defaults, or that the planted bug presets. */
   readonly overridden: readonly string[];
-  /** The consistency model that the system guarantees for the workload. Null if the workload has no models. */
+  /**
+   * The consistency model that the system guarantees for the workload. Null if the workload has no
+   * models.
+   */
   readonly guarantee: string | null;
   /** The workload's optional guarantees that the system claims. Absent if it claims none. */
   readonly optionalGuarantees?: readonly string[];
-  /** The maximum time for a healthy majority to resume serving clients after a fault. Null if the system states none. */
+  /**
+   * The maximum time for a healthy majority to resume serving clients after a fault. Null if the
+   * system states none.
+   */
   readonly failoverMs: number | null;
-  /** How long the replicas may make no progress towards convergence. Absent if the system states no limit. */
+  /**
+   * How long the replicas may make no progress towards convergence. Absent if the system states no
+   * limit.
+   */
   readonly convergenceMs?: number;
   /** Set if the system has final checks, so that a run that ends before them is not valid. */
   readonly hasFinalChecks?: true;
   readonly timing: ElectionTiming | null;
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
-  /** The kind of server that simulates each dependency, such as `{ db: 'pglite' }`. Absent if none has a choice. */
+  /**
+   * The kind of server that simulates each dependency, such as `{ db: 'pglite' }`. Absent if none
+   * has a choice.
+   */
   readonly servers?: Readonly<Record<string, string>>;
 }
 
@@ -75,7 +102,10 @@ export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>)
 const positive = v.pipe(v.number(), v.finite(), v.gtValue(0));
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const strings = v.record(v.string(), v.string());
-/** The names of nodes and bugs are restricted to safe characters, because they are used in file paths. */
+/**
+ * The names of nodes and bugs are restricted to safe characters, because they are used in file
+ * paths.
+ */
 const safeName = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
 
 const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, option]) => [

@@ -3,8 +3,9 @@ import { dependenciesOf, type SystemDefinition } from '../../system/definition.t
 import type { SystemSpec } from './run-spec.ts';
 
 /**
- * Chooses the kind of server for each dependency that a simulation can run on several. `recorded` has those of a run that is being repeated. Throws a
- * UsageError if a dependency refuses the faults or the recorded kind.
+ * Chooses the kind of server for each dependency that a simulation can run on several. `recorded`
+ * has those of a run that is being repeated. Throws a UsageError if a dependency refuses the faults
+ * or the recorded kind.
  */
 export function chooseServers(
   system: SystemDefinition,

@@ -12,12 +12,14 @@ import type { RunSpec } from './run-spec.ts';
 type Values = ValuesOf<typeof runOptions>;
 
 /**
- * The command that repeats a run, without the options that equal their defaults. `configured` has the options that the current folder's configuration
- * file gives to `run`. If they are unknown, the command ignores that file.
+ * The command that repeats a run, without the options that equal their defaults. `configured` has
+ * the options that the current folder's configuration file gives to `run`. If they are unknown, the
+ * command ignores that file.
  */
 export function shortCommandOf(spec: RunSpec, definitions: Definitions, configured?: Fields): string {
   let values = valuesOfSpec(spec);
-  // Defaults depend on other options, on the seed's profile and on the system, so only resolving tells what can be omitted.
+  // Defaults depend on other options, on the seed's profile and on the system, so only resolving
+  // tells what can be omitted.
   const tryValues = (fewer: Values): void => {
     if (resolvesTo(spec, fewer, definitions)) {
       values = fewer;

@@ -39,7 +39,10 @@ export interface LoadedCode {
   readonly userNemeses?: UserNemeses;
 }
 
-/** Loads the system, workload and nemeses that the options refer to. Throws a UsageError if a module is missing or its definition is invalid. */
+/**
+ * Loads the system, workload and nemeses that the options refer to. Throws a UsageError if a module
+ * is missing or its definition is invalid.
+ */
 export async function loadCode({ system, workload, nemeses }: ValuesOf<typeof codeOptions>): Promise<LoadedCode> {
   const loaded = await loadSystem(system);
   return {
@@ -50,7 +53,8 @@ export async function loadCode({ system, workload, nemeses }: ValuesOf<typeof co
 }
 
 export function definitionsOf({ system, workload, userNemeses }: LoadedCode): Definitions {
-  // Omit a built-in system. A stored run looks it up by name, and passing the default system here could override the right one.
+  // Omit a built-in system. A stored run looks it up by name, and passing the default system here
+  // could override the right one.
   return {
     system: system.module === null ? undefined : system.definition,
     workload: workload?.definition,
@@ -58,7 +62,10 @@ export function definitionsOf({ system, workload, userNemeses }: LoadedCode): De
   };
 }
 
-/** Looks up a system by name, or loads it from a module that contains `export default defineSystem({ ... })`. */
+/**
+ * Looks up a system by name, or loads it from a module that contains
+ * `export default defineSystem({ ... })`.
+ */
 export async function loadSystem(system: string | SystemDefinition = builtInSystems[0].name): Promise<LoadedSystem> {
   if (typeof system !== 'string') {
     return prepareSystem(system, inlineModule(system), null);
@@ -75,9 +82,10 @@ export async function loadSystem(system: string | SystemDefinition = builtInSyst
 }
 
 /**
- * Validates a system definition and prepares it for use in runs. `name` identifies the system in error messages. `file` is the module that contains
- * the definition, and relative paths in the definition are resolved against its folder. If `file` is null, they are resolved against the current
- * directory.
+ * Validates a system definition and prepares it for use in runs. `name` identifies the system in
+ * error messages. `file` is the module that contains the definition, and relative paths in the
+ * definition are resolved against its folder. If `file` is null, they are resolved against the
+ * current directory.
  */
 export async function prepareSystem(input: SystemDefinition, name: string, file: string | null): Promise<LoadedSystem> {
   const definition = defineSystem(input);
@@ -127,7 +135,10 @@ function requireProgram(file: string, module: string): string {
   });
 }
 
-/** Loads the modules among the nemeses. Each exports either one nemesis or a schedule, which is replaced by its faults. */
+/**
+ * Loads the modules among the nemeses. Each exports either one nemesis or a schedule, which is
+ * replaced by its faults.
+ */
 async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<LoadedCode, 'nemeses' | 'userNemeses'>> {
   const nemeses: NemesisSpec[] = [];
   const userNemeses = new Map<string, NemesisKind>();
@@ -164,7 +175,10 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
   return { nemeses, userNemeses };
 }
 
-/** Looks up a workload by name, or loads it from a module that contains `export default defineWorkload({ ... })`. */
+/**
+ * Looks up a workload by name, or loads it from a module that contains
+ * `export default defineWorkload({ ... })`.
+ */
 export async function loadWorkload(choice: WorkloadChoice, system?: SystemDefinition): Promise<LoadedWorkload> {
   const { workload: given, options } = choice;
   const isName = typeof given === 'string' && !isModule(given);

@@ -6,18 +6,30 @@ export interface MergedLine {
   readonly node: string;
   /** The line's timestamp, in nanoseconds since the start of the run. */
   readonly timeNs: number;
-  /** The parsed event. Null if the line could not be parsed, or if this entry marks a gap in the trace. */
+  /**
+   * The parsed event. Null if the line could not be parsed, or if this entry marks a gap in the
+   * trace.
+   */
   readonly event: TracedEvent | null;
-  /** Whether this entry marks a gap in the trace. Gaps are caused by overlong lines, an oversized trace or a disk error. */
+  /**
+   * Whether this entry marks a gap in the trace. Gaps are caused by overlong lines, an oversized
+   * trace or a disk error.
+   */
   readonly isGap: boolean;
 }
 
 export type TracedRun = { readonly options: RunSpec; readonly traceOffsetsNs: Readonly<Record<string, number>> };
-/** Returns a node's whole trace, or its lines in batches with null for a gap. Returns null if the node has no trace. */
+/**
+ * Returns a node's whole trace, or its lines in batches with null for a gap. Returns null if the
+ * node has no trace.
+ */
 export type TraceSource = (node: string) => string | LineBatches | null;
 type LineBatches = AsyncIterator<readonly string[] | null> | Iterator<readonly string[]>;
 
-/** A run's traces, merged in time order. Clocks differ slightly, so lines from different nodes may be out of order. */
+/**
+ * A run's traces, merged in time order. Clocks differ slightly, so lines from different nodes may
+ * be out of order.
+ */
 export class MergedTraces {
   readonly nodes: readonly string[];
   readonly #readers: readonly TraceReader[];

@@ -21,7 +21,8 @@ export interface OriginalRun {
 }
 
 /**
- * Reads a stored run for replay. Throws a UsageError if the folder does not contain a run, or if the run's history is missing or has been modified.
+ * Reads a stored run for replay. Throws a UsageError if the folder does not contain a run, or if
+ * the run's history is missing or has been modified.
  */
 export function readOriginal(folder: string, { workload }: Definitions = {}): OriginalRun {
   const test = readTestRecord(folder);
@@ -42,8 +43,8 @@ export function readOriginal(folder: string, { workload }: Definitions = {}): Or
 }
 
 function remedyWithoutHistory({ command, options }: TestRecord): string {
-  // A Docker run that was itself a replay has no command line that can repeat it. Its faults were recorded only in its history file, which is now
-  // missing or damaged.
+  // A Docker run that was itself a replay has no command line that can repeat it. Its faults were
+  // recorded only in its history file, which is now missing or damaged.
   const isUnrepeatable = options.backend !== 'sim' && command.startsWith('raft-chaos replay ');
   return isUnrepeatable
     ? 'The run cannot be replayed, because its faults were recorded only in this file. Restore the file.'
@@ -57,7 +58,9 @@ export interface DockerOriginal extends Pick<OriginalRun, 'test' | 'faults'> {
   readonly results: OriginalResults;
 }
 
-/** A simulated run to replay. The options fully determine the run, so the history is not required. */
+/**
+ * A simulated run to replay. The options fully determine the run, so the history is not required.
+ */
 export interface SimulatedOriginal {
   readonly test: TestRecord;
   /** The run's results. Null if the history was lost before the run was checked. */
@@ -73,7 +76,9 @@ export function readTestToReplay(path: string): TestRecord {
   return isReportPath(path) ? readEmbeddedRun(path).test : readTestRecord(path);
 }
 
-/** Reads the run whose folder or report is at `path`. Throws a UsageError if it cannot be replayed. */
+/**
+ * Reads the run whose folder or report is at `path`. Throws a UsageError if it cannot be replayed.
+ */
 export function readRunToReplay(path: string, definitions: Definitions): DockerOriginal | SimulatedOriginal {
   if (isReportPath(path)) {
     return readReportToReplay(path);
@@ -106,8 +111,8 @@ function readReportToReplay(path: string): DockerOriginal | SimulatedOriginal {
 }
 
 /**
- * Whether a replay reproduced the original run. If the original was invalid, the replay must show the same failure as the original's first anomaly.
- * Otherwise, the verdicts must match.
+ * Whether a replay reproduced the original run. If the original was invalid, the replay must show
+ * the same failure as the original's first anomaly. Otherwise, the verdicts must match.
  */
 export function isReproduced(original: OriginalResults, replayed: Results): boolean {
   const failure = failureOf(original);
@@ -144,7 +149,10 @@ export function firstDifferingLine(originalFolder: string, { folder }: StoredRun
   return index < 0 ? original.length : index + 1;
 }
 
-/** The 95% Wilson score interval for a success rate. It remains accurate for small samples and for rates near 0 or 1. */
+/**
+ * The 95% Wilson score interval for a success rate. It remains accurate for small samples and for
+ * rates near 0 or 1.
+ */
 export function wilsonInterval(successes: number, trials: number): readonly [low: number, high: number] {
   const z = 1.96;
   const rate = successes / trials;

@@ -12,13 +12,19 @@ export interface EmbeddedRun {
   readonly test: TestRecord;
   /** The verdict and the first anomaly, with which a replay is compared. */
   readonly results: Pick<Results, 'valid' | 'anomalies'>;
-  /** The faults of a Docker run. Null if the run was simulated, or if its history does not describe them fully. */
+  /**
+   * The faults of a Docker run. Null if the run was simulated, or if its history does not describe
+   * them fully.
+   */
   readonly faults: readonly PlannedFault[] | null;
   /** The step that caused the first finding. Null if it is not known. */
   readonly cause: string | null;
 }
 
-/** The start tag of the element that holds an `EmbeddedRun`. Text from a run cannot forge it, because reports escape `<`. */
+/**
+ * The start tag of the element that holds an `EmbeddedRun`. Text from a run cannot forge it,
+ * because reports escape `<`.
+ */
 export const embeddedRunTag = '<script type="application/json" id="embedded-run">';
 
 /** Whether a path that the user gave for a run names a file, and so should be its report. */
@@ -30,7 +36,10 @@ export function isReportPath(path: string): boolean {
   }
 }
 
-/** Reads the run that a report embeds. The file is untrusted: nothing else in it is interpreted. Throws a UsageError if there is no such run. */
+/**
+ * Reads the run that a report embeds. The file is untrusted: nothing else in it is interpreted.
+ * Throws a UsageError if there is no such run.
+ */
 export function readEmbeddedRun(path: string): EmbeddedRun {
   const page = readPage(path);
   const start = page.indexOf(embeddedRunTag);

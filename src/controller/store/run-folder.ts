@@ -27,7 +27,10 @@ import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { invalidFields, resultsSchema, testRecordSchema } from './schemas.ts';
 
-/** The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be checked even if the controller crashes. */
+/**
+ * The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be
+ * checked even if the controller crashes.
+ */
 export const runFiles = {
   test: 'test.json',
   history: 'history.jsonl',
@@ -49,11 +52,20 @@ export interface TestRecord {
   readonly versions: Readonly<Record<string, string>>;
   /** Facts that the backend reports, such as versions, image digests and addresses. */
   readonly cluster: Readonly<Record<string, unknown>>;
-  /** Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the corresponding time in the run's history. */
+  /**
+   * Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the
+   * corresponding time in the run's history.
+   */
   readonly traceOffsetsNs: Readonly<Record<string, number>>;
-  /** The time in the run after which its failure was all but inevitable. Only present for some runs that were produced by shrinking a failed run. */
+  /**
+   * The time in the run after which its failure was all but inevitable. Only present for some runs
+   * that were produced by shrinking a failed run.
+   */
   readonly noReturn?: PointOfNoReturn;
-  /** The run that was shrunk to this one. `report` is the path of its report relative to this run's folder, or null if it is not known. */
+  /**
+   * The run that was shrunk to this one. `report` is the path of its report relative to this run's
+   * folder, or null if it is not known.
+   */
   readonly shrunkFrom?: { readonly report: string | null; readonly size: RunSize };
   /** The environment variables that the module of a simulated system has read. */
   readonly environment?: StoredEnvironment;
@@ -64,7 +76,10 @@ export interface TestRecord {
 interface RunEnding {
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
-  /** Whether the user stopped the run early. A replay runs to completion, so it may differ from an interrupted run. */
+  /**
+   * Whether the user stopped the run early. A replay runs to completion, so it may differ from an
+   * interrupted run.
+   */
   readonly interrupted: boolean;
 }
 
@@ -74,14 +89,14 @@ export function createRunFolder(runsDirectory: string, testName: string, started
   for (let attempt = 1; ; attempt++) {
     const folder = resolve(runsDirectory, testName, attempt === 1 ? time : `${time}-${attempt}`);
     makeDirectories(dirname(folder));
-    // This call is only a safety check: it throws if the test's folder is a symbolic link. The runs directory may come from an untrusted source, and
-    // a link could redirect our writes anywhere.
+    // This call is only a safety check: it throws if the test's folder is a symbolic link. The runs
+    // directory may come from an untrusted source, and a link could redirect our writes anywhere.
     listDirectory(runsDirectory, testName);
     try {
       mkdirSync(folder);
     } catch (error) {
-      // Retry with a different name. EEXIST means that another run started in the same millisecond. ENOENT means that another run has just removed
-      // the parent folder because it was empty.
+      // Retry with a different name. EEXIST means that another run started in the same millisecond.
+      // ENOENT means that another run has just removed the parent folder because it was empty.
       if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '') && attempt < 100) {
         continue;
       }
@@ -92,7 +107,8 @@ export function createRunFolder(runsDirectory: string, testName: string, started
 }
 
 /**
- * Creates a directory and any missing parents. Avoids Node's recursive `mkdir`, which hangs if the OS keeps returning ENOENT, as it does under /proc.
+ * Creates a directory and any missing parents. Avoids Node's recursive `mkdir`, which hangs if the
+ * OS keeps returning ENOENT, as it does under /proc.
  */
 export function makeDirectories(path: string, flag = '--runs-dir'): void {
   const missing: string[] = [];
@@ -113,9 +129,13 @@ export function makeDirectories(path: string, flag = '--runs-dir'): void {
   }
 }
 
-/** Points the `latest` symlink at this run. Throws `latest-taken` if `latest` exists and is not a symlink. */
+/**
+ * Points the `latest` symlink at this run. Throws `latest-taken` if `latest` exists and is not a
+ * symlink.
+ */
 export function updateLatestLink(folder: string): void {
-  // `folder` is absolute. A relative path must not be resolved here, because a simulated program may have changed the working directory.
+  // `folder` is absolute. A relative path must not be resolved here, because a simulated program
+  // may have changed the working directory.
   const runsDirectory = dirname(dirname(folder));
   const latest = join(runsDirectory, 'latest');
   const tempLink = `${latest}.${randomUUID()}`;
@@ -136,7 +156,10 @@ export function updateLatestLink(folder: string): void {
   }
 }
 
-/** Removes a run's folder if it contains only the options, which means that the run ended before its nodes started. */
+/**
+ * Removes a run's folder if it contains only the options, which means that the run ended before its
+ * nodes started.
+ */
 export function removeIfEmpty(folder: string): boolean {
   // Another process may already have removed the run's folder.
   if (!existsSync(folder)) {
@@ -175,14 +198,19 @@ export function readTestRecord(folder: string): TestRecord {
   return withSafeCommand(readRunJson(folder, runFiles.test, testRecordSchema, remedy) as TestRecord, folder);
 }
 
-/** Rebuilds the command of the run at `path` from its options, because users paste it into a shell and the stored one may be untrusted. */
+/**
+ * Rebuilds the command of the run at `path` from its options, because users paste it into a shell
+ * and the stored one may be untrusted.
+ */
 export function withSafeCommand(test: TestRecord, path: string): TestRecord {
-  // Repeat a replayed or scripted run with `raft-chaos replay`, because its faults cannot be expressed as options.
+  // Repeat a replayed or scripted run with `raft-chaos replay`, because its faults cannot be
+  // expressed as options.
   const isReplay = test.options.script !== null || test.command.startsWith('raft-chaos replay ');
   const command = isReplay ? replayCommandOf(path, test.options) : restoreCommand(test.options, test.command);
   // The offset of a wall clock is so large that it is parsed as a bigint.
   const traceOffsetsNs = Object.fromEntries(Object.entries(test.traceOffsetsNs).map(([id, ns]) => [id, Number(ns)]));
-  // If the command is a JavaScript API call, comment it out, because it is not safe to paste into a shell.
+  // If the command is a JavaScript API call, comment it out, because it is not safe to paste into a
+  // shell.
   return { ...test, traceOffsetsNs, command: command.startsWith('raft-chaos ') ? command : `# ${command}` };
 }
 
@@ -210,7 +238,10 @@ export function replayCommandOf(folder: string, spec: RunSpec): string {
   return ['raft-chaos replay', shellQuote(folder), ...flags].join(' ');
 }
 
-/** Reads a run's results. Returns null if the run has not been checked. Throws a UsageError if the file is corrupt. */
+/**
+ * Reads a run's results. Returns null if the run has not been checked. Throws a UsageError if the
+ * file is corrupt.
+ */
 export function readResults(folder: string): Results | null {
   if (resolveFile(folder, runFiles.results) === null) {
     return null;
@@ -220,12 +251,15 @@ export function readResults(folder: string): Results | null {
 }
 
 /**
- * The maximum size of a JSON file that is read from a run's folder, in bytes. This is far more than any run produces. Parsing holds several copies of
- * the text in memory, so a huge file could exhaust it.
+ * The maximum size of a JSON file that is read from a run's folder, in bytes. This is far more than
+ * any run produces. Parsing holds several copies of the text in memory, so a huge file could
+ * exhaust it.
  */
 export const maxJsonBytes = 1 << 28;
 
-/** Reads and validates one of a run's JSON files. `remedy` says what to do if the file is invalid. */
+/**
+ * Reads and validates one of a run's JSON files. `remedy` says what to do if the file is invalid.
+ */
 function readRunJson(folder: string, name: string, schema: GenericSchema, remedy: string): unknown {
   const path = join(folder, name);
   let json: string;

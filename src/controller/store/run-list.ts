@@ -8,12 +8,15 @@ import { readResults, runFiles } from './run-folder.ts';
 /** The number of directory levels in `runs/<test>/<time>`. */
 export const runsDepth = 2;
 /**
- * The maximum directory depth under `nightly`. Runs are stored in `<id>/runs/<test>/<time>`, or one level deeper if results from several machines were
- * merged.
+ * The maximum directory depth under `nightly`. Runs are stored in `<id>/runs/<test>/<time>`, or one
+ * level deeper if results from several machines were merged.
  */
 export const nightlyDepth = 5;
 
-/** Finds the run folders under a directory, searching at most `maxDepth` deep. Returns relative, slash-separated paths, newest last. */
+/**
+ * Finds the run folders under a directory, searching at most `maxDepth` deep. Returns relative,
+ * slash-separated paths, newest last.
+ */
 export function findRuns(directory: string, maxDepth: number): readonly string[] {
   const paths: string[] = [];
   const visit = (prefix: string, depth: number): void => {
@@ -32,8 +35,9 @@ export function findRuns(directory: string, maxDepth: number): readonly string[]
 }
 
 /**
- * The verdict and summary of the run in `folder`. The verdict is null if the run has not been checked or its results are corrupt. Errors are not
- * thrown, so one bad folder cannot hide the other runs.
+ * The verdict and summary of the run in `folder`. The verdict is null if the run has not been
+ * checked or its results are corrupt. Errors are not thrown, so one bad folder cannot hide the
+ * other runs.
  */
 export function readVerdict(folder: string): { readonly valid: Validity | null; readonly summary: string } {
   try {

@@ -4,7 +4,10 @@ import { validateAnomaly, validateResult } from '../../checker/result-shape.ts';
 import { faultPlanSchema } from '../script.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
 
-/* Schemas of stored JSON files. The files may be damaged, or come from another version of this program or from another person. */
+/*
+ * Schemas of stored JSON files. The files may be damaged, or come from another version of this
+ * program or from another person.
+ */
 
 /** Lists the paths of the missing or invalid fields of a document, down to the second level. */
 export function invalidFields(schema: v.GenericSchema, document: unknown): readonly string[] {

@@ -20,7 +20,10 @@ export function readNodeLogs(folder: string): NodeLog[] {
 
 const crashOriginsSchema = v.array(v.object({ source: v.optional(v.string()), connection: v.optional(v.string()) }));
 
-/** Reads where the simulated nodes of a stored run crashed. A malformed file is ignored, because the verdict does not depend on it. */
+/**
+ * Reads where the simulated nodes of a stored run crashed. A malformed file is ignored, because the
+ * verdict does not depend on it.
+ */
 export function readCrashOrigins(folder: string): CrashOrigins {
   const readOrigins = (node: string): readonly CrashOrigin[] => {
     try {
@@ -34,7 +37,10 @@ export function readCrashOrigins(folder: string): CrashOrigins {
 }
 
 const chunkBytes = 1 << 20;
-/** The maximum length of a line, in characters. Longer lines are split, because a file may have no line breaks at all. */
+/**
+ * The maximum length of a line, in characters. Longer lines are split, because a file may have no
+ * line breaks at all.
+ */
 const maxLineChars = 1 << 24;
 
 export function* readLines(path: string): Generator<string> {

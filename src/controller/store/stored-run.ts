@@ -43,7 +43,10 @@ export interface StoredRunRequest extends Definitions {
   readonly options: RunSpec;
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly scriptedFaults?: readonly PlannedFault[];
-  /** The time in the run after which its failure is all but inevitable, if an earlier analysis of the same run has determined it. */
+  /**
+   * The time in the run after which its failure is all but inevitable, if an earlier analysis of
+   * the same run has determined it.
+   */
   readonly noReturn?: PointOfNoReturn;
   /** The run that was shrunk to this one. The path of its report is absolute here. */
   readonly shrunkFrom?: TestRecord['shrunkFrom'];
@@ -52,7 +55,10 @@ export interface StoredRunRequest extends Definitions {
   readonly isReplay?: boolean;
   readonly runsDirectory: string;
   readonly interrupt: Interrupt;
-  /** Whether to leave the nodes running if the verdict is anything other than valid. Requires backend support. */
+  /**
+   * Whether to leave the nodes running if the verdict is anything other than valid. Requires
+   * backend support.
+   */
   readonly keepCluster?: boolean;
   /** Receives one-line progress messages about slow steps. */
   readonly log: (line: string) => void;
@@ -80,15 +86,19 @@ export interface StoredRun {
   readonly test: TestRecord;
   readonly results: Results;
   readonly operations: readonly Operation[];
-  /** The system's code for inspecting nodes, for example by parsing their traces. Undefined if there is none. */
+  /**
+   * The system's code for inspecting nodes, for example by parsing their traces. Undefined if there
+   * is none.
+   */
   readonly observer: SystemObserver | undefined;
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
 }
 
 /**
- * Executes a run, writing it to a new folder as it progresses. The folder is kept if anything was recorded. The cluster is removed unless the request
- * asks to keep it. Rejects if the harness fails before there is anything to check.
+ * Executes a run, writing it to a new folder as it progresses. The folder is kept if anything was
+ * recorded. The cluster is removed unless the request asks to keep it. Rejects if the harness fails
+ * before there is anything to check.
  */
 export async function executeStoredRun(request: StoredRunRequest): Promise<StoredRun> {
   const { options, interrupt } = request;
@@ -99,7 +109,8 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
     options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.recordDriverError(error));
   const cluster = await createCluster(options, { ...request, system: instrumented }, runId, request.log);
   const recorder = new Recorder(cluster, folder, request, runId);
-  // Record an interrupt, such as Ctrl-C, in the history, so that checking the stored run again gives the same verdict.
+  // Record an interrupt, such as Ctrl-C, in the history, so that checking the stored run again
+  // gives the same verdict.
   const unsubscribe = interrupt.onRequest(() => {
     for (const type of ['invoke', 'info'] as const) {
       recorder.record({ type, process: 'nemesis', f: stoppedOpName });
@@ -126,8 +137,8 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   } catch (error) {
     failure = error;
   }
-  // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only the first error, because later ones are often
-  // consequences of it.
+  // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only
+  // the first error, because later ones are often consequences of it.
   const collectFailure = await collectNodeFiles(cluster, recorder, folder);
   // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
@@ -141,7 +152,8 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   if (operations === null) {
     throw harnessFailure ?? withFolder(interruptedError('before the cluster was up'), folder);
   }
-  // Check the history even if the harness failed. A harness error must not mask a failure in the system under test.
+  // Check the history even if the harness failed. A harness error must not mask a failure in the
+  // system under test.
   recorder.setPhase('checking');
   const wasStopped = interrupt.requested;
   const checked = checkRun(options, operations, { workload: request.workload, crashOrigins: readCrashOrigins(folder) });
@@ -168,7 +180,10 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   return lateFailure === null ? run : addLateFailure(run, asChaosError(lateFailure, 'removing the cluster'));
 }
 
-/** Adds a harness error that occurred after the run was checked to the run's results, and rewrites the results file. */
+/**
+ * Adds a harness error that occurred after the run was checked to the run's results, and rewrites
+ * the results file.
+ */
 export function addLateFailure(run: StoredRun, error: ChaosError): StoredRun {
   const results = withHarnessFailure(run.results, error);
   try {
@@ -176,7 +191,8 @@ export function addLateFailure(run: StoredRun, error: ChaosError): StoredRun {
   } catch {
     // Ignore this error, because the original failure is already being reported.
   }
-  // The options were validated earlier, so this is a harness failure even if it was thrown as a UsageError.
+  // The options were validated earlier, so this is a harness failure even if it was thrown as a
+  // UsageError.
   const failure = new ChaosError(error.code, error.message, { remedy: error.remedy, cause: error });
   return { ...run, results, failure: run.failure ?? withFolder(failure, run.folder) };
 }
@@ -207,7 +223,10 @@ async function catchError(work: Promise<unknown>): Promise<unknown> {
   );
 }
 
-/** Collects the nodes' files, even after a failure. Resolves to null on success, or to the error otherwise. */
+/**
+ * Collects the nodes' files, even after a failure. Resolves to null on success, or to the error
+ * otherwise.
+ */
 async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: string): Promise<unknown> {
   const logs = join(folder, runFiles.nodes);
   try {
@@ -352,7 +371,10 @@ class Recorder {
     this.#writer = new HistoryWriter(sink, this.#cluster.clock, originNs);
   }
 
-  /** Appends an operation to the history. Never throws: if the write fails, the run stops early and reports the error. */
+  /**
+   * Appends an operation to the history. Never throws: if the write fails, the run stops early and
+   * reports the error.
+   */
   record(operation: NewOperation): void {
     if (this.#isClosed || this.failure !== null || this.#writer === null) {
       return;
@@ -370,7 +392,10 @@ class Recorder {
     return this.#counters.damagedNodes;
   }
 
-  /** Records an error event from a database driver. The number of recorded events is capped, because a driver may emit them indefinitely. */
+  /**
+   * Records an error event from a database driver. The number of recorded events is capped, because
+   * a driver may emit them indefinitely.
+   */
   recordDriverError(value: DriverErrorValue): void {
     if (this.#isClosed || ++this.#driverErrorCount > maxDriverErrors) {
       return;
@@ -397,7 +422,10 @@ class Recorder {
     }
   }
 
-  /** Stops the run if its folder has been deleted, so the user does not have to wait until the end to find out. */
+  /**
+   * Stops the run if its folder has been deleted, so the user does not have to wait until the end
+   * to find out.
+   */
   #requireHistory(): void {
     const path = join(this.#folder, runFiles.history);
     if (this.#writer === null || this.failure !== null || existsSync(path)) {

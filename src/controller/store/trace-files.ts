@@ -2,7 +2,10 @@ import { createReadStream } from 'node:fs';
 import { resolveFile } from '../../base/real/folder-files.ts';
 import type { TraceSource } from './merged-traces.ts';
 
-/** The maximum number of bytes to read from each trace. This keeps the reading time to a few seconds. */
+/**
+ * The maximum number of bytes to read from each trace. This keeps the reading time to a few
+ * seconds.
+ */
 const maxTraceBytes = 512 * 1024 * 1024;
 const maxLineChars = 1024 * 1024;
 
@@ -13,7 +16,10 @@ export function traceFilesIn(runFolder: string): TraceSource {
   };
 }
 
-/** Reads a file's lines in batches. Yields null to mark a gap caused by an overlong line, an oversized file or a disk error. */
+/**
+ * Reads a file's lines in batches. Yields null to mark a gap caused by an overlong line, an
+ * oversized file or a disk error.
+ */
 export async function* readLineBatches(
   path: string,
   maxBytes = maxTraceBytes,
@@ -32,15 +38,17 @@ export async function* readLineBatches(
         yield null;
         return;
       }
-      // The unfinished line is too long to be a trace line. Discard what has been buffered and mark a gap. The rest of that line is yielded later as
-      // a line of its own, which will fail to parse.
+      // The unfinished line is too long to be a trace line. Discard what has been buffered and mark
+      // a gap. The rest of that line is yielded later as a line of its own, which will fail to
+      // parse.
       if (partialLine.length > maxLineChars) {
         partialLine = '';
         yield null;
       }
     }
   } catch {
-    // After a disk error, treat the rest of the trace as missing. An incomplete report is better than none.
+    // After a disk error, treat the rest of the trace as missing. An incomplete report is better
+    // than none.
     yield null;
   }
   if (partialLine !== '') {

@@ -3,8 +3,9 @@ import { type Fields, isRecord, recordOf } from '../../base/value-checks.ts';
 import { isMissing, operationTypes } from '../fields.ts';
 
 /**
- * Translates a file's vocabulary into this package's. An entry renames either a field (`client` to `process`) or a value of `f` or `type` (`success`
- * to `ok`). Mapping a field to the empty string drops it. `args.0` denotes the first element of the `args` field.
+ * Translates a file's vocabulary into this package's. An entry renames either a field (`client` to
+ * `process`) or a value of `f` or `type` (`success` to `ok`). Mapping a field to the empty string
+ * drops it. `args.0` denotes the first element of the `args` field.
  */
 export type Renaming = ReadonlyMap<string, string>;
 
@@ -28,8 +29,8 @@ const aliasPatterns = {
 type NativeField = keyof typeof aliasPatterns;
 
 /**
- * Words that other tools use for each operation type. Words such as `error` and `failed` map to `info` rather than `fail`, because the call may still
- * have taken effect.
+ * Words that other tools use for each operation type. Words such as `error` and `failed` map to
+ * `info` rather than `fail`, because the call may still have taken effect.
  */
 const typeAliases: Readonly<Record<string, RegExp>> = {
   invoke: /^(invoked|call|begin|start|request|send)$/i,
@@ -51,7 +52,10 @@ const nativeNames: ReadonlySet<string> = new Set([
   'final?',
 ]);
 
-/** Operations that take no argument other than a key. If such an operation has a value, it must be the result. */
+/**
+ * Operations that take no argument other than a key. If such an operation has a value, it must be
+ * the result.
+ */
 const readFunctions: readonly unknown[] = [
   'read',
   'get',
@@ -67,8 +71,9 @@ const noArgFunctions: readonly unknown[] = [...readFunctions, 'delete', 'del', '
 const functionsWithResult: readonly unknown[] = ['cas', 'contains', 'remove', 'increment', 'decrement'];
 
 /**
- * Detects fields that a file names differently from this package, such as `client` for `process`. Ignoring them would produce a wrong verdict. For
- * example, an unrecognized result would be read as null, and an unrecognized key would make all calls appear to use the same key.
+ * Detects fields that a file names differently from this package, such as `client` for `process`.
+ * Ignoring them would produce a wrong verdict. For example, an unrecognized result would be read as
+ * null, and an unrecognized key would make all calls appear to use the same key.
  */
 export class AliasDetector {
   renaming: Renaming = new Map();
@@ -109,7 +114,10 @@ export class AliasDetector {
     return renamed;
   }
 
-  /** Finds the unknown fields in an operation that are probably aliases for native fields. Returns a map from each alias to its native name. */
+  /**
+   * Finds the unknown fields in an operation that are probably aliases for native fields. Returns a
+   * map from each alias to its native name.
+   */
   detectAliases(fields: Fields): ReadonlyMap<string, string> {
     if (fields['result'] !== undefined) {
       this.#hasResults = true;
@@ -153,14 +161,18 @@ export class AliasDetector {
   }
 
   /**
-   * Guesses which field holds the results if no call in the file has a `result` field. The guess is the first unknown field seen on a read that had
-   * no result. Returns a map from that field's name to `result`, or an empty map if there is no guess. Call this at the end of the file.
+   * Guesses which field holds the results if no call in the file has a `result` field. The guess is
+   * the first unknown field seen on a read that had no result. Returns a map from that field's name
+   * to `result`, or an empty map if there is no guess. Call this at the end of the file.
    */
   guessResultAlias(): ReadonlyMap<string, string> {
     return new Map(this.#hasResults ? [] : [...this.#resultCandidates].slice(0, 1).map((name) => [name, 'result']));
   }
 
-  /** Notes for the user about ignored fields, and about `--rename` names that do not appear in the file. */
+  /**
+   * Notes for the user about ignored fields, and about `--rename` names that do not appear in the
+   * file.
+   */
   notes(): string[] {
     const unused = [...this.renaming.keys()].filter((name) => !this.#used.has(name));
     return [
@@ -172,7 +184,10 @@ export class AliasDetector {
 
 const noAliases: ReadonlyMap<string, string> = new Map();
 
-/** Whether an operation contains only native fields and therefore needs no renaming. This is the common case. */
+/**
+ * Whether an operation contains only native fields and therefore needs no renaming. This is the
+ * common case.
+ */
 function hasOnlyNativeFields(fields: Fields): boolean {
   for (const name in fields) {
     if (!nativeNames.has(name)) {
@@ -204,7 +219,10 @@ function valueAt(fields: Fields, name: string): unknown {
   return undefined;
 }
 
-/** Removes a field or a nested element, such as `args.0`. If this leaves the containing field empty, that field is removed too. */
+/**
+ * Removes a field or a nested element, such as `args.0`. If this leaves the containing field empty,
+ * that field is removed too.
+ */
 function omitField(fields: Fields, name: string): Fields {
   if (Object.hasOwn(fields, name)) {
     // Replace a list element with null so that the other elements keep their positions.
@@ -227,8 +245,9 @@ function omitField(fields: Fields, name: string): Fields {
 }
 
 /**
- * Finds an operation's unknown fields, and lists the standard fields that each might stand for. Nested fields are listed by path, such as
- * `request.key`. For an argument list such as `args: ["x", 3]`, `args.0` is taken to be the key and `args.1` the value.
+ * Finds an operation's unknown fields, and lists the standard fields that each might stand for.
+ * Nested fields are listed by path, such as `request.key`. For an argument list such as
+ * `args: ["x", 3]`, `args.0` is taken to be the key and `args.1` the value.
  */
 function findUnknownFields(fields: Fields): {
   readonly nativeFields: Fields;
@@ -268,8 +287,10 @@ function findUnknownFields(fields: Fields): {
 }
 
 /**
- * Whether a nested object is a wrapper around operation fields, as in `request: { key, value }`. `isValue` means that the object is in the `value`
- * field, where it could also be data that a client wrote. In that case it counts as a wrapper only if it has a key, or both a value and a result.
+ * Whether a nested object is a wrapper around operation fields, as in `request: { key, value }`.
+ * `isValue` means that the object is in the `value` field, where it could also be data that a
+ * client wrote. In that case it counts as a wrapper only if it has a key, or both a value and a
+ * result.
  */
 function isWrapper(object: Fields, isValue: boolean): boolean {
   const parts = Object.keys(object).map(candidateFields);
@@ -282,7 +303,10 @@ function isWrapper(object: Fields, isValue: boolean): boolean {
 
 const candidates = new Map<string, readonly NativeField[]>();
 
-/** The native fields that an unknown name might refer to. Tries the full name first, then its last component. */
+/**
+ * The native fields that an unknown name might refer to. Tries the full name first, then its last
+ * component.
+ */
 function candidateFields(name: string): readonly NativeField[] {
   return getOrCreate(candidates, name, () => {
     const fullNameMatch = matchFields(name);

@@ -1,7 +1,10 @@
 import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
 import { parseJson } from './json.ts';
 
-/** Parses a table whose header row contains the field names. The separator may be a comma, a semicolon or a tab. */
+/**
+ * Parses a table whose header row contains the field names. The separator may be a comma, a
+ * semicolon or a tab.
+ */
 export class CsvParser {
   readonly history: HistoryBuilder;
   #header: readonly string[] | null = null;
@@ -44,7 +47,10 @@ export class CsvParser {
     );
   }
 
-  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
+  /**
+   * Finishes parsing and returns any operations not yet drained from `history`. Call this after the
+   * last line.
+   */
   end(): ParsedHistory {
     if (this.#row !== '') {
       throw this.history.parseError('unterminated quoted cell at end of file', { line: this.#line });
@@ -56,13 +62,15 @@ export class CsvParser {
 function splitRow(row: string, separator: string): string[] {
   const cells = row.matchAll(new RegExp(`(?:"((?:[^"]|"")*)"|([^${separator}]*))(?:${separator}|$)`, 'gy'));
   const texts = Array.from(cells, ([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain);
-  // The pattern also matches an empty string after the last cell. That match is a cell only if the row ends with a separator.
+  // The pattern also matches an empty string after the last cell. That match is a cell only if the
+  // row ends with a separator.
   return row.endsWith(separator) ? texts : texts.slice(0, -1);
 }
 
 /**
- * Converts a cell to a value. An empty cell becomes null. JSON arrays and objects are parsed. Numbers are parsed only in their canonical form: `7`
- * and `1.5` become numbers, but `007` and `1.50` remain strings.
+ * Converts a cell to a value. An empty cell becomes null. JSON arrays and objects are parsed.
+ * Numbers are parsed only in their canonical form: `7` and `1.5` become numbers, but `007` and
+ * `1.50` remain strings.
  */
 function parseCell(cell: string): unknown {
   const text = cell.trim();

@@ -1,8 +1,9 @@
 import { UsageError } from '../../base/errors.ts';
 
 /**
- * Decodes a UTF-8 file into chunks of text, which may end mid-line. Invalid bytes are an error, because replacing them with U+FFFD could make two
- * different messages compare equal. An incomplete character at the very end of the file is ignored.
+ * Decodes a UTF-8 file into chunks of text, which may end mid-line. Invalid bytes are an error,
+ * because replacing them with U+FFFD could make two different messages compare equal. An incomplete
+ * character at the very end of the file is ignored.
  */
 export function* decodeChunks(path: string, source: Iterable<Uint8Array>): Generator<string> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
@@ -20,7 +21,8 @@ export function* decodeChunks(path: string, source: Iterable<Uint8Array>): Gener
   let rest: Uint8Array = new Uint8Array();
   for (const chunk of source) {
     const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
-    // Decode up to the last ASCII byte (below 0x80). This never splits a character and is twice as fast as streaming mode.
+    // Decode up to the last ASCII byte (below 0x80). This never splits a character and is twice as
+    // fast as streaming mode.
     const end = bytes.findLastIndex((byte) => byte < 0x80) + 1;
     rest = bytes.subarray(end);
     const text = decode(bytes.subarray(0, end), false);
@@ -39,7 +41,8 @@ function countNewlines(text: string): number {
 }
 
 /**
- * The maximum length of a line, in characters. Without it, a file in the wrong format that has no line breaks would be buffered whole as one line.
+ * The maximum length of a line, in characters. Without it, a file in the wrong format that has no
+ * line breaks would be buffered whole as one line.
  */
 const maxLineLength = 1 << 28;
 

@@ -3,9 +3,10 @@ import { EdnReader } from './edn.ts';
 import { EdnError } from './edn-values.ts';
 
 /**
- * Parses a Jepsen history: a vector or list of operations, or a sequence of top-level operations. Each operation is a map or record whose field names
- * are keywords or strings. `HistoryBuilder` handles missing and unusual fields. If the file ends in the middle of an operation, that operation is
- * dropped with a warning.
+ * Parses a Jepsen history: a vector or list of operations, or a sequence of top-level operations.
+ * Each operation is a map or record whose field names are keywords or strings. `HistoryBuilder`
+ * handles missing and unusual fields. If the file ends in the middle of an operation, that
+ * operation is dropped with a warning.
  */
 export class EdnHistoryParser {
   readonly history: HistoryBuilder;
@@ -24,7 +25,10 @@ export class EdnHistoryParser {
     this.#withLocation(() => this.#reader.push(text));
   }
 
-  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last chunk. */
+  /**
+   * Finishes parsing and returns any operations not yet drained from `history`. Call this after the
+   * last chunk.
+   */
   end(): ParsedHistory {
     return this.history.end(this.#withLocation(() => this.#reader.end()));
   }
@@ -38,7 +42,10 @@ export class EdnHistoryParser {
   }
 }
 
-/** Parses a JSON history, as written by elle-cli and other tools: an array of operations, or a sequence of top-level operations. */
+/**
+ * Parses a JSON history, as written by elle-cli and other tools: an array of operations, or a
+ * sequence of top-level operations.
+ */
 export class JsonHistoryParser extends EdnHistoryParser {
   constructor(file: string) {
     super(file, 'json');

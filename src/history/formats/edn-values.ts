@@ -1,8 +1,9 @@
 import { bigintReplacer } from './json.ts';
 
 /**
- * An EDN value represented as a plain JavaScript value. Keywords and symbols become strings without the colon. Lists and sets become arrays, and maps
- * and records become objects. Tags and metadata are dropped. Integers beyond 2^53 become bigints, so distinct integers remain distinct.
+ * An EDN value represented as a plain JavaScript value. Keywords and symbols become strings without
+ * the colon. Lists and sets become arrays, and maps and records become objects. Tags and metadata
+ * are dropped. Integers beyond 2^53 become bigints, so distinct integers remain distinct.
  */
 export type EdnValue =
   | null
@@ -39,7 +40,10 @@ const characters: Readonly<Record<string, string>> = {
   backspace: '\b',
 };
 
-/** The character denoted by an EDN character literal such as `\newline`. `name` excludes the backslash. */
+/**
+ * The character denoted by an EDN character literal such as `\newline`. `name` excludes the
+ * backslash.
+ */
 export function parseCharacter(name: string): string {
   const code = /^u([0-9a-fA-F]{4})$/.exec(name)?.[1];
   return code === undefined ? (characters[name] ?? name) : String.fromCharCode(Number.parseInt(code, 16));
@@ -107,14 +111,18 @@ const maxInternedNames = 10_000;
 
 /** Copies a string so that it does not retain the file chunk it was sliced from. */
 export function copyString(text: string): string {
-  // A short slice needs no copy, because JavaScript engines store it separately from the original string.
+  // A short slice needs no copy, because JavaScript engines store it separately from the original
+  // string.
   return text.length <= 12 ? text : decoder.decode(encoder.encode(text));
 }
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** The value of a tagged form. The tag is dropped, and Jepsen `independent` tuples are converted to pairs. */
+/**
+ * The value of a tagged form. The tag is dropped, and Jepsen `independent` tuples are converted to
+ * pairs.
+ */
 export function taggedValue(tag: string, form: EdnValue): EdnValue {
   if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || typeof form !== 'object' || form === null) {
     return form;

@@ -1,8 +1,9 @@
 import type { Operation } from '../operation.ts';
 
 /**
- * Writes a history for Jepsen's tools, one map per line. If every client operation has a key, the key is folded into the value as `[k v]`, as in
- * Jepsen's `independent`. Otherwise the key remains a separate field.
+ * Writes a history for Jepsen's tools, one map per line. If every client operation has a key, the
+ * key is folded into the value as `[k v]`, as in Jepsen's `independent`. Otherwise the key remains
+ * a separate field.
  */
 export function* ednLines(operations: Iterable<Operation>, isKeyed: boolean): Generator<string> {
   for (const operation of operations) {
@@ -11,8 +12,8 @@ export function* ednLines(operations: Iterable<Operation>, isKeyed: boolean): Ge
 }
 
 /**
- * Whether every client operation has a key. Only then may keys be written into the values as `[k v]`, because a parser treats such pairs as keys and
- * values only if all operations have them.
+ * Whether every client operation has a key. Only then may keys be written into the values as
+ * `[k v]`, because a parser treats such pairs as keys and values only if all operations have them.
  */
 export function isIndependent(operations: readonly Operation[]): boolean {
   const clientOps = operations.filter(({ process }) => process !== 'nemesis');
@@ -68,7 +69,9 @@ const symbols: ReadonlyMap<number, string> = new Map([
 
 type MicroOp = readonly [name: string, ...rest: readonly unknown[]];
 
-/** The names of the read and write operations within a transaction. Elle expects them as keywords. */
+/**
+ * The names of the read and write operations within a transaction. Elle expects them as keywords.
+ */
 const microOpNames: ReadonlySet<unknown> = new Set(['r', 'w', 'append']);
 
 function isTransaction(value: unknown): value is readonly MicroOp[] {
@@ -92,7 +95,10 @@ function formatKeyword(name: string): string {
   return /^[A-Za-z*!_?<>=][\w*+!?.<>=-]*$/.test(name) ? `:${name}` : JSON.stringify(name);
 }
 
-/** Formats a map key. JSON keys are always strings, so numeric keys, such as bank account numbers, are converted back to numbers. */
+/**
+ * Formats a map key. JSON keys are always strings, so numeric keys, such as bank account numbers,
+ * are converted back to numbers.
+ */
 function formatMapKey(key: string): string {
   return /^(0|-?[1-9]\d*)$/.test(key) ? key : formatKeyword(key);
 }

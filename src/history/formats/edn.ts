@@ -31,8 +31,9 @@ export function parseEdn(text: string): EdnValue {
 
 type Frame = {
   /**
-   * The kind of form being parsed. `skip` is a prefix that discards the next form (`#_` or `^`), and `tag` is a prefix that tags it. The `spread`
-   * kinds are a top-level list or vector whose elements are emitted one at a time instead of being collected.
+   * The kind of form being parsed. `skip` is a prefix that discards the next form (`#_` or `^`),
+   * and `tag` is a prefix that tags it. The `spread` kinds are a top-level list or vector whose
+   * elements are emitted one at a time instead of being collected.
    */
   readonly kind: 'list' | 'vector' | 'map' | 'set' | 'spread list' | 'spread vector' | 'skip' | 'tag';
   readonly location: EdnLocation;
@@ -47,13 +48,17 @@ const kindsByCloser: Readonly<Record<string, readonly Frame['kind'][]>> = {
   '}': ['map', 'set'],
 };
 
-/** The maximum length of a string, in characters. Without this limit, an unterminated string would swallow the rest of the file. */
+/**
+ * The maximum length of a string, in characters. Without this limit, an unterminated string would
+ * swallow the rest of the file.
+ */
 const maxStringLength = 1 << 24;
 const maxTokenLength = 1 << 12;
 
 /**
- * Parses EDN incrementally and emits each complete form. In `elements` mode, the elements of a top-level vector or list are emitted one at a time, so
- * a file that consists of one long vector needs little memory.
+ * Parses EDN incrementally and emits each complete form. In `elements` mode, the elements of a
+ * top-level vector or list are emitted one at a time, so a file that consists of one long vector
+ * needs little memory.
  *
  * Also parses JSON, which has different separator rules and fewer value types.
  */
@@ -65,7 +70,10 @@ export class EdnReader {
   #text = '';
   #offset = 0;
   #line = 1;
-  /** The offset in `#text` at which the current line starts. Negative if the line started in an earlier chunk. */
+  /**
+   * The offset in `#text` at which the current line starts. Negative if the line started in an
+   * earlier chunk.
+   */
   #lineStart = 0;
   /** The kind of the previous token. Used only for JSON, which has strict separator rules. */
   #previous: 'opening' | 'value' | 'separator' = 'opening';
@@ -80,7 +88,10 @@ export class EdnReader {
     this.#isJson = language === 'json';
   }
 
-  /** Parses the next chunk of text. Chunk boundaries may fall anywhere. Throws an EdnError on invalid input. */
+  /**
+   * Parses the next chunk of text. Chunk boundaries may fall anywhere. Throws an EdnError on
+   * invalid input.
+   */
   push(text: string): void {
     this.#lineStart -= this.#offset;
     this.#text = this.#text.slice(this.#offset) + text;
@@ -88,7 +99,10 @@ export class EdnReader {
     while (this.#readNext(false)) {}
   }
 
-  /** Returns the location of an unfinished form, or null if there is none. Call this after the last chunk. */
+  /**
+   * Returns the location of an unfinished form, or null if there is none. Call this after the last
+   * chunk.
+   */
   end(): EdnLocation | null {
     while (this.#readNext(true)) {}
     if (this.#offset < this.#text.length) {
@@ -152,8 +166,9 @@ export class EdnReader {
   }
 
   /**
-   * Consumes a JSON comma or colon. Returns false if there is none. A missing or extra separator is an error. Ignoring commas, as EDN does, would
-   * read `[1,,2]` as `[1,2]`, although the writer may have meant `[1,null,2]`.
+   * Consumes a JSON comma or colon. Returns false if there is none. A missing or extra separator is
+   * an error. Ignoring commas, as EDN does, would read `[1,,2]` as `[1,2]`, although the writer may
+   * have meant `[1,null,2]`.
    */
   #readSeparator(character: string, location: EdnLocation): boolean {
     const isSeparator = character === ',' || character === ':';
@@ -227,7 +242,8 @@ export class EdnReader {
   }
 
   #readCharacter(location: EdnLocation, isLast: boolean): boolean {
-    // The character after the backslash is part of the token even if it is normally a delimiter, as in `\(`.
+    // The character after the backslash is part of the token even if it is normally a delimiter, as
+    // in `\(`.
     const end = this.#tokenEnd(this.#offset + 2);
     if (end >= this.#text.length && !isLast) {
       return false;
@@ -370,7 +386,10 @@ const space = 0x20;
 const comma = 0x2c;
 const byteOrderMark = 0xfeff;
 
-/** A lookup table by ASCII code: 1 if the character ends a token. Non-ASCII characters never end a token. */
+/**
+ * A lookup table by ASCII code: 1 if the character ends a token. Non-ASCII characters never end a
+ * token.
+ */
 const terminators = new Uint8Array(128).fill(1, 0, space + 1);
 for (const character of '()[]{}";,') {
   terminators[character.charCodeAt(0)] = 1;

@@ -13,7 +13,8 @@ export const historyFormats = ['jsonl', 'json', 'edn', 'txt', 'porcupine', 'csv'
 export type HistoryFormat = (typeof historyFormats)[number];
 
 /**
- * Detects a file's format from its first bytes and its name. Unrecognized files are treated as `jsonl`, so that the JSONL parser reports the error.
+ * Detects a file's format from its first bytes and its name. Unrecognized files are treated as
+ * `jsonl`, so that the JSONL parser reports the error.
  */
 export function detectFormat(head: string, path: string): HistoryFormat {
   const log = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m.exec(head);
@@ -30,11 +31,13 @@ export function detectFormat(head: string, path: string): HistoryFormat {
   if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) {
     return isJsonLines(text) ? 'jsonl' : 'json';
   }
-  // Python prints dicts with single quotes, which is not valid JSON. Choose `jsonl` anyway, because that parser's error message explains the mistake.
+  // Python prints dicts with single quotes, which is not valid JSON. Choose `jsonl` anyway, because
+  // that parser's error message explains the mistake.
   if (/^\[?\s*\{\s*'/.test(text)) {
     return 'jsonl';
   }
-  // A file that ends inside its first field name is probably a truncated history written by this package.
+  // A file that ends inside its first field name is probably a truncated history written by this
+  // package.
   if (/^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/.test(text)) {
     return 'jsonl';
   }
@@ -48,7 +51,10 @@ export function detectFormat(head: string, path: string): HistoryFormat {
   return isKeyValue(firstLine) ? 'porcupine' : 'edn';
 }
 
-/** Whether a Porcupine test file is in EDN. Porcupine's other test files consist of Jepsen log lines. */
+/**
+ * Whether a Porcupine test file is in EDN. Porcupine's other test files consist of Jepsen log
+ * lines.
+ */
 export function isEdn(head: string): boolean {
   return /^\s*[[({#]/.test(head);
 }

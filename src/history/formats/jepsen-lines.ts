@@ -3,9 +3,10 @@ import { parseEdn } from './edn.ts';
 import { EdnError, type EdnValue } from './edn-values.ts';
 
 /**
- * Parses Jepsen's `history.txt`. Each line contains a tab-separated process, type, f, value and optional error. Also parses Jepsen's log, where the
- * same lines have a prefix such as `INFO [jepsen worker 0] jepsen.util: `. Other lines are skipped with a warning. In Porcupine's test logs, a
- * completion may have an error such as `:timed-out` in place of a value.
+ * Parses Jepsen's `history.txt`. Each line contains a tab-separated process, type, f, value and
+ * optional error. Also parses Jepsen's log, where the same lines have a prefix such as
+ * `INFO [jepsen worker 0] jepsen.util: `. Other lines are skipped with a warning. In Porcupine's
+ * test logs, a completion may have an error such as `:timed-out` in place of a value.
  */
 export class JepsenLinesParser {
   readonly #file: string;
@@ -44,7 +45,10 @@ export class JepsenLinesParser {
     );
   }
 
-  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
+  /**
+   * Finishes parsing and returns any operations not yet drained from `history`. Call this after the
+   * last line.
+   */
   end(): ParsedHistory {
     if (this.#count === 0) {
       throw this.history.parseError('the file contains no operations', { line: this.#line });
@@ -82,7 +86,10 @@ export class JepsenLinesParser {
   }
 }
 
-/** Parses a completion's error. Jepsen prints error strings without quotes, so anything that is not valid EDN is returned unchanged. */
+/**
+ * Parses a completion's error. Jepsen prints error strings without quotes, so anything that is not
+ * valid EDN is returned unchanged.
+ */
 function parseError(text: string): EdnValue {
   try {
     return parseEdn(text);

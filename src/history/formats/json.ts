@@ -1,4 +1,7 @@
-/** The maximum nesting depth for arrays and objects. No real history reaches it, and serializing deeper values could overflow the stack. */
+/**
+ * The maximum nesting depth for arrays and objects. No real history reaches it, and serializing
+ * deeper values could overflow the stack.
+ */
 export const maxNestingDepth = 1000;
 
 const quote = 0x22;
@@ -16,7 +19,10 @@ export class NestingDepthError extends Error {
   }
 }
 
-/** Parses JSON. Integers beyond 2^53 become bigints, so distinct integers remain distinct. Throws a SyntaxError or NestingDepthError. */
+/**
+ * Parses JSON. Integers beyond 2^53 become bigints, so distinct integers remain distinct. Throws a
+ * SyntaxError or NestingDepthError.
+ */
 export function parseJson(text: string): unknown {
   if (text.length > maxNestingDepth) {
     checkDepth(text);
@@ -33,8 +39,8 @@ export function parseJson(text: string): unknown {
 const minBigintDigits = 16;
 
 /**
- * Whether the text contains at least 16 consecutive digits. For speed, only every 16th character is checked first, since any such sequence must
- * include one of those characters.
+ * Whether the text contains at least 16 consecutive digits. For speed, only every 16th character is
+ * checked first, since any such sequence must include one of those characters.
  */
 function mayContainBigint(text: string): boolean {
   for (let offset = minBigintDigits - 1; offset < text.length; offset += minBigintDigits) {
@@ -86,7 +92,10 @@ function checkDepth(text: string): void {
   }
 }
 
-/** Whether the text has more than `count` opening brackets. Text with fewer cannot be nested too deeply, so most inputs skip the full check. */
+/**
+ * Whether the text has more than `count` opening brackets. Text with fewer cannot be nested too
+ * deeply, so most inputs skip the full check.
+ */
 function hasMoreBracketsThan(text: string, count: number): boolean {
   let found = 0;
   for (const bracket of '[{') {
@@ -101,7 +110,10 @@ function hasMoreBracketsThan(text: string, count: number): boolean {
   return found > count;
 }
 
-/** The offset of the closing quote of a string whose contents begin at `start`, or the length of the text if there is none. */
+/**
+ * The offset of the closing quote of a string whose contents begin at `start`, or the length of the
+ * text if there is none.
+ */
 export function endOfString(text: string, start: number): number {
   for (let offset = start; offset < text.length; offset++) {
     const code = text.charCodeAt(offset);
@@ -116,8 +128,9 @@ export function endOfString(text: string, start: number): number {
 }
 
 /**
- * Replaces each integer beyond 2^53 in JSON text with a string such as `"#9007199254740993"`, so that `JSON.parse` does not round it. The prefix,
- * returned as `mark`, starts no other string in the text. Returns null if there are no such integers.
+ * Replaces each integer beyond 2^53 in JSON text with a string such as `"#9007199254740993"`, so
+ * that `JSON.parse` does not round it. The prefix, returned as `mark`, starts no other string in
+ * the text. Returns null if there are no such integers.
  */
 function quoteBigints(text: string): { readonly text: string; readonly mark: string } | null {
   let mark = '#';
@@ -135,7 +148,10 @@ function quoteBigints(text: string): { readonly text: string; readonly mark: str
   return found ? { text: marked, mark } : null;
 }
 
-/** Matches integers with 16 or more digits. Also matches strings, so that their contents are skipped. */
+/**
+ * Matches integers with 16 or more digits. Also matches strings, so that their contents are
+ * skipped.
+ */
 const stringOrBigintPattern = /"(?:[^"\\]|\\.)*"|(?<![\d.eE+-])(-?\d{16,})(?![\d.eE])/g;
 
 function reviveBigint(value: unknown, mark: string): unknown {
@@ -150,7 +166,8 @@ export function formatJson(value: unknown): string {
   try {
     return JSON.stringify(value);
   } catch (thrown) {
-    // `JSON.stringify` throws a TypeError on a bigint. Trying it first is faster than scanning every value for bigints.
+    // `JSON.stringify` throws a TypeError on a bigint. Trying it first is faster than scanning
+    // every value for bigints.
     if (thrown instanceof TypeError) {
       return stringifyWithBigints(value);
     }

@@ -3,14 +3,17 @@ import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
 import { NestingDepthError, parseJson } from './json.ts';
 
 /**
- * Parses one JSON object per line, as in `history.jsonl`. Blank lines are skipped. An incomplete last line is dropped with a warning.
- * `HistoryBuilder` handles everything else.
+ * Parses one JSON object per line, as in `history.jsonl`. Blank lines are skipped. An incomplete
+ * last line is dropped with a warning. `HistoryBuilder` handles everything else.
  */
 export class JsonlParser {
   readonly #file: string;
   readonly history: HistoryBuilder;
   #line = 0;
-  /** The parse error for a line that may be truncated. It is thrown if another line follows, because only the last line may be truncated. */
+  /**
+   * The parse error for a line that may be truncated. It is thrown if another line follows, because
+   * only the last line may be truncated.
+   */
   #truncationError: UsageError | null = null;
 
   constructor(file: string) {
@@ -33,7 +36,10 @@ export class JsonlParser {
     }
   }
 
-  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
+  /**
+   * Finishes parsing and returns any operations not yet drained from `history`. Call this after the
+   * last line.
+   */
   end(): ParsedHistory {
     const { operations, warnings } = this.history.end(null);
     if (this.#truncationError === null) {
@@ -59,7 +65,8 @@ export class JsonlParser {
         throw this.history.parseError('expected JSON, found a Python dict', location, pythonRemedy);
       }
       const error = this.history.parseError(`not JSON: ${message}`, location);
-      // After a crash, the last line may be truncated or filled with NUL bytes. Anything else is an error.
+      // After a crash, the last line may be truncated or filled with NUL bytes. Anything else is an
+      // error.
       if (!/^\s*(?:\{\s*(?:"|$)|\0)/.test(text)) {
         throw error;
       }

@@ -1,9 +1,12 @@
 import { binarySearch } from '../../base/binary-search.ts';
-/** Stores each operation's line number. Uses little memory when most lines contain exactly one operation. */
+/**
+ * Stores each operation's line number. Uses little memory when most lines contain exactly one
+ * operation.
+ */
 export class LineMap {
   /**
-   * Line numbers are stored as ranges of operations in which `line - index` is constant. This array holds each range's first index, and `#offsets`
-   * holds its `line - index`.
+   * Line numbers are stored as ranges of operations in which `line - index` is constant. This array
+   * holds each range's first index, and `#offsets` holds its `line - index`.
    */
   readonly #rangeStarts: number[] = [];
   readonly #offsets: number[] = [];

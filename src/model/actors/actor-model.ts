@@ -18,7 +18,10 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   readonly #store: ComponentStore;
   readonly #transitions: ActorTransitions<Local, Message, Input, History>;
   readonly #network: ModelNetwork;
-  /** The index at which the in-flight messages begin in the integer array that encodes a system state. */
+  /**
+   * The index at which the in-flight messages begin in the integer array that encodes a system
+   * state.
+   */
   readonly #messagesStart: number;
   readonly #hash: StateHasher<Local, Message, Input, History>;
   readonly #formatter: SystemFormatter<Local, Message, Input, History>;
@@ -26,8 +29,8 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   #cachedView: SystemView<Local, History> | null = null;
 
   /**
-   * States refer to actor states, messages and histories by ID. To share these IDs with another model of the same system, such as one on another
-   * thread, pass that model's `memory`.
+   * States refer to actor states, messages and histories by ID. To share these IDs with another
+   * model of the same system, such as one on another thread, pass that model's `memory`.
    */
   constructor(system: ActorSystem<Local, Message, Input, History>, memory?: ComponentMemory) {
     assert(system.inputs.length <= 30, 'a model must have at most 30 inputs');
@@ -125,7 +128,8 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   #deliver(state: SystemState, envelope: number): SystemState | null {
     const { to } = this.envelope(envelope);
     const outcome = this.#transitions.deliver(this.#nodeOf(state, to), envelope);
-    // An ordered network removes a message even if it has no effect. Otherwise it would block the next message in its channel.
+    // An ordered network removes a message even if it has no effect. Otherwise it would block the
+    // next message in its channel.
     if (outcome === null && this.#system.network !== 'ordered') {
       return null;
     }
@@ -137,7 +141,10 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     return words;
   }
 
-  /** Updates the encoded system state `words` with the result of an actor's step: its new local state, sent messages and recorded facts. */
+  /**
+   * Updates the encoded system state `words` with the result of an actor's step: its new local
+   * state, sent messages and recorded facts.
+   */
   #apply(words: number[], id: number, { node, sent, observed }: ActorOutcome): void {
     words[stateLayout.nodes + id] = node;
     for (const envelope of sent) {
@@ -149,8 +156,9 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   }
 
   /**
-   * Whether actor `id` may receive an external input now. The input must not have been delivered yet, and must be addressed to this actor or to any
-   * actor. If its `after` field names another input, that one must already have been delivered.
+   * Whether actor `id` may receive an external input now. The input must not have been delivered
+   * yet, and must be addressed to this actor or to any actor. If its `after` field names another
+   * input, that one must already have been delivered.
    */
   #canReceiveInput(state: SystemState, id: number, input: number): boolean {
     const { to, after } = present(this.#system.inputs[input], 'the input index must be in range');
@@ -177,7 +185,10 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     return words;
   }
 
-  /** Decodes a system state into the form that the model's properties inspect: the actors' local states and the history. */
+  /**
+   * Decodes a system state into the form that the model's properties inspect: the actors' local
+   * states and the history.
+   */
   view(state: SystemState): SystemView<Local, History> {
     if (state === this.#cachedState && this.#cachedView !== null) {
       return this.#cachedView;

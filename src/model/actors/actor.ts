@@ -2,25 +2,39 @@ import type { Expectation } from '../model.ts';
 import type { NodeCard } from '../state-view.ts';
 
 /**
- * Actors exchange messages over a network, set timers, crash and recover. Their states and messages are plain data (plain-values.ts). Each method
- * depends only on its arguments, so the search calls it once per combination of actor state and event, and caches the result.
+ * Actors exchange messages over a network, set timers, crash and recover. Their states and messages
+ * are plain data (plain-values.ts). Each method depends only on its arguments, so the search calls
+ * it once per combination of actor state and event, and caches the result.
  */
 export interface Actor<Local, Message, Input> {
   /** Returns the actor's initial state and commands. `id` is the actor's zero-based index. */
   start(id: number): Reaction<Local, Message>;
-  /** Handles a message. Returns null if the message has no effect, in which case an unordered network keeps the message. */
+  /**
+   * Handles a message. Returns null if the message has no effect, in which case an unordered
+   * network keeps the message.
+   */
   receive(id: number, local: Local, from: number, message: Message): Reaction<Local, Message> | null;
-  /** Handles a timeout. The timer has already been cleared when this is called. Returns null if nothing else changes. */
+  /**
+   * Handles a timeout. The timer has already been cleared when this is called. Returns null if
+   * nothing else changes.
+   */
   timeout(id: number, local: Local, timer: string): Reaction<Local, Message> | null;
-  /** Handles an external input, such as a client request. Returns null if the actor rejects the input, which may be offered again later. */
+  /**
+   * Handles an external input, such as a client request. Returns null if the actor rejects the
+   * input, which may be offered again later.
+   */
   input?(id: number, local: Local, input: Input): Reaction<Local, Message> | null;
   /**
-   * Lists the spontaneous steps that the actor can take in this state, such as its disk finishing a write. Each is given as a description. `choose`
-   * performs one of them, identified by its index in this list.
+   * Lists the spontaneous steps that the actor can take in this state, such as its disk finishing a
+   * write. Each is given as a description. `choose` performs one of them, identified by its index
+   * in this list.
    */
   choices?(id: number, local: Local): readonly string[];
   choose?(id: number, local: Local, choice: number): Reaction<Local, Message>;
-  /** Returns the possible states after a crash, each with a description. By default, a crash leaves the state unchanged. */
+  /**
+   * Returns the possible states after a crash, each with a description. By default, a crash leaves
+   * the state unchanged.
+   */
   crash?(id: number, local: Local): readonly { readonly description: string; readonly state: Local }[];
   /** Restarts the actor from its post-crash state. */
   recover?(id: number, crashed: Local): Reaction<Local, Message>;
@@ -28,7 +42,10 @@ export interface Actor<Local, Message, Input> {
 
 export interface Reaction<Local, Message> {
   readonly local: Local;
-  /** The side effects that the actor requests, such as sending a message or setting a timer, in the order they take effect. */
+  /**
+   * The side effects that the actor requests, such as sending a message or setting a timer, in the
+   * order they take effect.
+   */
   readonly commands: readonly Command<Message>[];
 }
 
@@ -36,18 +53,23 @@ export type Command<Message> =
   | { readonly type: 'send'; readonly to: number; readonly message: Message }
   | { readonly type: 'set-timer'; readonly timer: string }
   | { readonly type: 'cancel-timer'; readonly timer: string }
-  /** Records a fact in the model's history variable, so that properties can refer to past events. */
+  /**
+   * Records a fact in the model's history variable, so that properties can refer to past events.
+   */
   | { readonly type: 'observe'; readonly observation: unknown };
 
-/** The facts that properties need to know about the past. The history is part of every state, so each additional fact enlarges the state space. */
+/**
+ * The facts that properties need to know about the past. The history is part of every state, so
+ * each additional fact enlarges the state space.
+ */
 export interface HistoryRecorder<History> {
   readonly initial: History;
   observe(history: History, id: number, observation: unknown): History;
 }
 
 /**
- * The kinds of network. An `unordered-nonduplicating` network removes a message on delivery. An `unordered-duplicating` network keeps the message and
- * may deliver it again.
+ * The kinds of network. An `unordered-nonduplicating` network removes a message on delivery. An
+ * `unordered-duplicating` network keeps the message and may deliver it again.
  */
 export const networks = ['unordered-nonduplicating', 'unordered-duplicating', 'ordered'] as const;
 export type NetworkKind = (typeof networks)[number];
@@ -60,13 +82,15 @@ export interface ActorSystem<Local, Message, Input, History> {
   readonly timers: readonly string[];
   readonly network: NetworkKind;
   /**
-   * Whether the network may lose messages. This matters only for `eventually` properties. For other properties, a lost message looks the same as one
-   * that has not been delivered yet, which any network allows.
+   * Whether the network may lose messages. This matters only for `eventually` properties. For other
+   * properties, a lost message looks the same as one that has not been delivered yet, which any
+   * network allows.
    */
   readonly lossy: boolean;
   /**
-   * The external inputs, such as client requests. Each is delivered at most once, to the actor `to` or to any actor. If `after` is set, the input is
-   * held back until the input at that index has been delivered.
+   * The external inputs, such as client requests. Each is delivered at most once, to the actor `to`
+   * or to any actor. If `after` is set, the input is held back until the input at that index has
+   * been delivered.
    */
   readonly inputs: readonly { readonly to: number | 'any'; readonly after: number | null; readonly input: Input }[];
   /** The maximum number of crashes. */
@@ -77,8 +101,9 @@ export interface ActorSystem<Local, Message, Input, History> {
   readonly properties: readonly ActorProperty<Local, History>[];
   withinBoundary?(system: SystemView<Local, History>): boolean;
   /**
-   * Defines how to rename the actors in a state. If set, the search visits only one of the states that differ by a permutation of the actors. If
-   * null, it visits them all. See symmetry.ts for when this reduction is sound.
+   * Defines how to rename the actors in a state. If set, the search visits only one of the states
+   * that differ by a permutation of the actors. If null, it visits them all. See symmetry.ts for
+   * when this reduction is sound.
    */
   readonly symmetry: ActorSymmetry<Local, Message, Input, History> | null;
   readonly formatter: ActorFormatter<Local, Message, Input, History>;
@@ -118,7 +143,10 @@ export interface ActorFormatter<Local, Message, Input, History> {
   input(input: Input): string;
   timer(timer: string): string;
   history(history: History): readonly string[];
-  /** Returns a summary of an actor's state for the model explorer's web page. If omitted, the page shows the text lines returned by `local`. */
+  /**
+   * Returns a summary of an actor's state for the model explorer's web page. If omitted, the page
+   * shows the text lines returned by `local`.
+   */
   card?(node: ActorView<Local>): Omit<NodeCard, 'name' | 'timers'>;
   /** Returns diagram notes that describe how an actor's state changed. */
   notes(before: Local, after: Local): readonly string[];

@@ -6,16 +6,19 @@ import { hashPlain } from '../plain-hash.ts';
 import { decodePlain, encodePlain } from '../plain-values.ts';
 
 /**
- * Stores the parts that make up states: local states, in-flight messages and histories. Each part is stored once under a one-based ID, and a state is
- * a list of these IDs (Holzmann's collapse compression in SPIN).
+ * Stores the parts that make up states: local states, in-flight messages and histories. Each part
+ * is stored once under a one-based ID, and a state is a list of these IDs (Holzmann's collapse
+ * compression in SPIN).
  *
- * All threads share the store and its IDs. Reads are lock-free. Inserts take a lock, but they are rare because states outnumber parts by thousands to
- * one.
+ * All threads share the store and its IDs. Reads are lock-free. Inserts take a lock, but they are
+ * rare because states outnumber parts by thousands to one.
  *
- * Two parts with the same 64-bit content hash are treated as equal. Comparing their contents would gain nothing: state fingerprints are sums of these
- * hashes, so a search would confuse states with colliding parts anyway.
+ * Two parts with the same 64-bit content hash are treated as equal. Comparing their contents would
+ * gain nothing: state fingerprints are sums of these hashes, so a search would confuse states with
+ * colliding parts anyway.
  *
- * The store reserves enough memory for the maximum number of parts. The operating system commits that memory only as it is used.
+ * The store reserves enough memory for the maximum number of parts. The operating system commits
+ * that memory only as it is used.
  */
 export class ComponentStore {
   readonly #memory: ComponentMemory;
@@ -27,8 +30,9 @@ export class ComponentStore {
   #values: unknown[] = [];
   #cachedCount = 0;
   /**
-   * A thread-local map from content hash to part ID, which is faster than the index in shared memory. When the store is first shared with another
-   * thread or reaches 10,000 parts, the parts move to shared memory and this becomes null.
+   * A thread-local map from content hash to part ID, which is faster than the index in shared
+   * memory. When the store is first shared with another thread or reaches 10,000 parts, the parts
+   * move to shared memory and this becomes null.
    */
   #localIndex: PairTable | null = null;
 
@@ -61,7 +65,10 @@ export class ComponentStore {
     return Atomics.load(this.#control, control.count);
   }
 
-  /** Interns an actor state, message or history and returns its ID. A new value is assigned the next free ID. */
+  /**
+   * Interns an actor state, message or history and returns its ID. A new value is assigned the next
+   * free ID.
+   */
   idOf(value: unknown): number {
     hashPlain(value, this.#hash);
     const high = this.#hash[0]!;
@@ -153,7 +160,8 @@ export class ComponentStore {
     while (this.#index[slot] !== 0) {
       slot = (slot + 1) & (indexSlots - 1);
     }
-    // Write the value's ID last. Other threads read the index without locking and must never see a partly written value.
+    // Write the value's ID last. Other threads read the index without locking and must never see a
+    // partly written value.
     Atomics.store(this.#index, slot, id);
   }
 
@@ -197,11 +205,14 @@ export interface ComponentMemory {
 const maxParts = 2 ** 22;
 const indexSlots = 2 ** 23;
 const maxBytes = 2 ** 30;
-/** The maximum number of decoded values that a thread caches. Past this limit, the thread clears its cache and decodes values again on demand. */
+/**
+ * The maximum number of decoded values that a thread caches. Past this limit, the thread clears its
+ * cache and decodes values again on demand.
+ */
 const maxCachedParts = 300_000;
 /**
- * The maximum number of interned values that a store keeps private to one thread. It is small enough that moving them all to shared memory takes less
- * than a second.
+ * The maximum number of interned values that a store keeps private to one thread. It is small
+ * enough that moving them all to shared memory takes less than a second.
  */
 const maxUnpublishedParts = 10_000;
 

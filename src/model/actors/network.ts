@@ -1,20 +1,22 @@
 import type { NetworkKind } from './actor.ts';
 
 /**
- * The in-flight messages, stored as IDs at the end of a state array. Unordered networks keep the IDs sorted. An ordered network sorts them by channel
- * (a sender-receiver pair) and preserves send order within each channel.
+ * The in-flight messages, stored as IDs at the end of a state array. Unordered networks keep the
+ * IDs sorted. An ordered network sorts them by channel (a sender-receiver pair) and preserves send
+ * order within each channel.
  */
 export interface ModelNetwork {
   /**
-   * Puts a message on the network. `words` is the array that encodes a state, and its message IDs begin at index `start`. Like `deliver` and `drop`,
-   * this modifies the array in place.
+   * Puts a message on the network. `words` is the array that encodes a state, and its message IDs
+   * begin at index `start`. Like `deliver` and `drop`, this modifies the array in place.
    */
   send(words: number[], start: number, envelope: number): void;
   deliver(words: number[], start: number, envelope: number): void;
   drop(words: number[], start: number, envelope: number): void;
   /**
-   * Whether the message at index `index` may be delivered or lost next. On an ordered network, it must be the oldest in its channel. On an unordered
-   * network, only the first of several identical messages qualifies, because the others would lead to the same state.
+   * Whether the message at index `index` may be delivered or lost next. On an ordered network, it
+   * must be the oldest in its channel. On an unordered network, only the first of several identical
+   * messages qualifies, because the others would lead to the same state.
    */
   isDeliverable(words: readonly number[], start: number, index: number): boolean;
 }
@@ -48,8 +50,8 @@ function insertSorted(words: number[], start: number, envelope: number): void {
 }
 
 /**
- * Puts a message on a duplicating network unless an identical message is already in flight. One copy is enough, because the network may deliver it
- * any number of times.
+ * Puts a message on a duplicating network unless an identical message is already in flight. One
+ * copy is enough, because the network may deliver it any number of times.
  */
 function insertIfAbsent(words: number[], start: number, envelope: number): void {
   if (words.indexOf(envelope, start) < 0) {

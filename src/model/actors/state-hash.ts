@@ -4,15 +4,17 @@ import type { ComponentStore } from './component-store.ts';
 import type { Permutations } from './symmetry.ts';
 
 /**
- * The state of an actor system, encoded as `[crashes, inputs, history, ...actors, ...messages]`. `crashes` counts the crashes so far, and `inputs` is
- * a bitmask of the external inputs delivered so far. The remaining elements are IDs of values in the component store (component-store.ts).
+ * The state of an actor system, encoded as `[crashes, inputs, history, ...actors, ...messages]`.
+ * `crashes` counts the crashes so far, and `inputs` is a bitmask of the external inputs delivered
+ * so far. The remaining elements are IDs of values in the component store (component-store.ts).
  */
 export type SystemState = readonly number[];
 export const stateLayout = { crashes: 0, inputs: 1, history: 2, nodes: 3 } as const;
 
 /**
- * Computes a state's fingerprint from the content hashes of its parts, so fingerprints are stable across runs. The hashes are summed, so message
- * order does not matter. With symmetry reduction, the fingerprint is the minimum over all permutations of the actors.
+ * Computes a state's fingerprint from the content hashes of its parts, so fingerprints are stable
+ * across runs. The hashes are summed, so message order does not matter. With symmetry reduction,
+ * the fingerprint is the minimum over all permutations of the actors.
  */
 export class StateHasher<Local, Message, Input, History> {
   readonly #store: ComponentStore;
@@ -22,7 +24,10 @@ export class StateHasher<Local, Message, Input, History> {
   /** The high and low halves of the hash sum for each permutation of the actors. */
   readonly #sums: Int32Array;
 
-  /** `start` is the index of the first message in a state. `channelOf` returns a message's channel, and is null for unordered networks. */
+  /**
+   * `start` is the index of the first message in a state. `channelOf` returns a message's channel,
+   * and is null for unordered networks.
+   */
   constructor(
     store: ComponentStore,
     permutations: Permutations<Local, Message, Input, History> | null,
@@ -95,8 +100,8 @@ export class StateHasher<Local, Message, Input, History> {
   }
 
   /**
-   * Returns the number of messages ahead of this one in its channel. Mixing this count into the fingerprint makes it sensitive to message order
-   * within a channel.
+   * Returns the number of messages ahead of this one in its channel. Mixing this count into the
+   * fingerprint makes it sensitive to message order within a channel.
    */
   #queuePosition(state: SystemState, index: number): number {
     const channelOf = this.#channelOf;
@@ -112,7 +117,10 @@ export class StateHasher<Local, Message, Input, History> {
   }
 }
 
-/** Combines a message's hash with `queuePosition`, the number of messages ahead of it in its channel. */
+/**
+ * Combines a message's hash with `queuePosition`, the number of messages ahead of it in its
+ * channel.
+ */
 function mixQueuePosition(hash: number, queuePosition: number): number {
   return queuePosition === 0 ? hash : mixBits(hash + Math.imul(queuePosition, 0x9e3779b1));
 }

@@ -5,17 +5,22 @@ import type { ComponentStore } from './component-store.ts';
 import type { Envelope } from './transitions.ts';
 
 /**
- * Symmetry reduction: the search visits only one of the states that differ by a permutation of the actors.
+ * Symmetry reduction: the search visits only one of the states that differ by a permutation of the
+ * actors.
  *
- * A permutation renames the actors everywhere: in local states, in messages and in the history. If the actors behave identically, the successors of a
- * renamed state are the renamed successors of the original. A property that refers to no specific actor holds in both states or in neither, so one
- * state can represent all of its renamings. (Clarke, Emerson, Jha, Sistla: Symmetry Reductions in Model Checking, 1998.)
+ * A permutation renames the actors everywhere: in local states, in messages and in the history. If
+ * the actors behave identically, the successors of a renamed state are the renamed successors of
+ * the original. A property that refers to no specific actor holds in both states or in neither, so
+ * one state can represent all of its renamings. (Clarke, Emerson, Jha, Sistla: Symmetry Reductions
+ * in Model Checking, 1998.)
  *
- * The search never rewrites states. Instead, it defines a state's fingerprint as the minimum over all permutations, so all renamings share one
- * fingerprint. The paths it finds are therefore real executions: no step requires a renaming.
+ * The search never rewrites states. Instead, it defines a state's fingerprint as the minimum over
+ * all permutations, so all renamings share one fingerprint. The paths it finds are therefore real
+ * executions: no step requires a renaming.
  *
- * The reduction is sound if the actors behave identically, `ActorSymmetry` renames every reference to an actor, and no property refers to a specific
- * actor. The tests compare reduced searches with unreduced ones.
+ * The reduction is sound if the actors behave identically, `ActorSymmetry` renames every reference
+ * to an actor, and no property refers to a specific actor. The tests compare reduced searches with
+ * unreduced ones.
  */
 export class Permutations<Local, Message, Input, History> {
   readonly #store: ComponentStore;
@@ -23,7 +28,10 @@ export class Permutations<Local, Message, Input, History> {
   readonly #permutations: readonly (readonly number[])[];
   readonly #inputMappings: readonly (readonly number[])[];
   readonly #inputs = new Map<number, readonly number[]>();
-  /** The hash of each actor state, message and history under each permutation of the actors. `hashesOf` may reallocate this array, so do not cache it. */
+  /**
+   * The hash of each actor state, message and history under each permutation of the actors.
+   * `hashesOf` may reallocate this array, so do not cache it.
+   */
   hashes: Int32Array;
   #isHashed = new Uint8Array(initialCapacity);
   readonly #hash = newFingerprint();
@@ -46,8 +54,9 @@ export class Permutations<Local, Message, Input, History> {
   }
 
   /**
-   * Returns the bitmask of delivered inputs as it would be under each permutation of the actors. For example, swapping actors 0 and 1 turns "actor
-   * 0's input was delivered" into "actor 1's input was delivered".
+   * Returns the bitmask of delivered inputs as it would be under each permutation of the actors.
+   * For example, swapping actors 0 and 1 turns "actor 0's input was delivered" into "actor 1's
+   * input was delivered".
    */
   inputs(delivered: number): readonly number[] {
     const cached = this.#inputs.get(delivered);
@@ -62,8 +71,9 @@ export class Permutations<Local, Message, Input, History> {
   }
 
   /**
-   * Hashes a part of a state, such as a message, under every permutation of the actors. Returns the offset at which the results start in `hashes`.
-   * Each 64-bit hash occupies two consecutive elements.
+   * Hashes a part of a state, such as a message, under every permutation of the actors. Returns the
+   * offset at which the results start in `hashes`. Each 64-bit hash occupies two consecutive
+   * elements.
    */
   hashesOf(part: number): number {
     const offset = 2 * this.count * part;
@@ -93,7 +103,10 @@ export class Permutations<Local, Message, Input, History> {
     this.#isHashed = isHashed;
   }
 
-  /** Renames the actors in one part of a state. The part's fields determine whether it is a message, a history or an actor state. */
+  /**
+   * Renames the actors in one part of a state. The part's fields determine whether it is a message,
+   * a history or an actor state.
+   */
   #permute(part: unknown, permutation: readonly number[]): unknown {
     const symmetry = this.#symmetry;
     const value = part as Envelope<Message> | { readonly history: History } | ActorView<Local>;
@@ -114,9 +127,10 @@ export class Permutations<Local, Message, Input, History> {
 const initialCapacity = 4096;
 
 /**
- * Maps each input's index to the index of its counterpart under a permutation of the actors. For example, if actors 0 and 1 are swapped, an input for
- * actor 0 maps to the equivalent input for actor 1. An input addressed to any actor maps to itself. Among identical inputs, the nth maps to the nth
- * counterpart, so the mapping is one-to-one.
+ * Maps each input's index to the index of its counterpart under a permutation of the actors. For
+ * example, if actors 0 and 1 are swapped, an input for actor 0 maps to the equivalent input for
+ * actor 1. An input addressed to any actor maps to itself. Among identical inputs, the nth maps to
+ * the nth counterpart, so the mapping is one-to-one.
  */
 function permuteInputs<Local, Message, Input, History>(
   { inputs }: ActorSystem<Local, Message, Input, History>,

@@ -11,22 +11,30 @@ export interface Envelope<Message> {
 }
 
 /**
- * The effect of an event on an actor: its new state, the messages it sends, and the facts it adds to the history. Each is given as an ID in the
- * component store.
+ * The effect of an event on an actor: its new state, the messages it sends, and the facts it adds
+ * to the history. Each is given as an ID in the component store.
  */
 export interface ActorOutcome {
   readonly node: number;
   readonly sent: readonly number[];
-  /** The ID of the list of facts that the actor added to the model's history in this step, or 0 if it added none. */
+  /**
+   * The ID of the list of facts that the actor added to the model's history in this step, or 0 if
+   * it added none.
+   */
   readonly observed: number;
 }
 
 /** The events enabled by an actor's local state. */
 export interface EnabledEvents {
   readonly up: boolean;
-  /** The events that can occur at the actor now: timeouts, spontaneous steps (such as a disk write finishing) and restarts. */
+  /**
+   * The events that can occur at the actor now: timeouts, spontaneous steps (such as a disk write
+   * finishing) and restarts.
+   */
   readonly events: readonly ActorEvent[];
-  /** The ways the actor can crash. They are enabled only while the system is below its crash limit. */
+  /**
+   * The ways the actor can crash. They are enabled only while the system is below its crash limit.
+   */
   readonly crashes: readonly ActorEvent[];
 }
 
@@ -35,8 +43,8 @@ const eventKinds = ['timeout', 'crash', 'input', 'choice', 'recover'] as const;
 type EventKind = (typeof eventKinds)[number];
 
 /**
- * A model action: either the network delivers or drops the message with ID `envelope`, or an event occurs at an actor. `description` is the actor's own
- * description of the event.
+ * A model action: either the network delivers or drops the message with ID `envelope`, or an event
+ * occurs at an actor. `description` is the actor's own description of the event.
  */
 export type ActorAction =
   | { readonly kind: 'deliver'; readonly envelope: number }
@@ -51,8 +59,8 @@ export interface ActorEvent {
 }
 
 /**
- * Calls the actors and memoizes the result for each combination of actor state and event. Most system states are combinations of known actor states,
- * so most lookups hit the cache.
+ * Calls the actors and memoizes the result for each combination of actor state and event. Most
+ * system states are combinations of known actor states, so most lookups hit the cache.
  */
 export class ActorTransitions<Local, Message, Input, History> {
   readonly #system: ActorSystem<Local, Message, Input, History>;
@@ -79,9 +87,12 @@ export class ActorTransitions<Local, Message, Input, History> {
       : (this.#outcomes[cached] as ActorOutcome | null);
   }
 
-  /** The effect of a non-message event. `index` is the index of the timer, input, choice or crash. */
+  /**
+   * The effect of a non-message event. `index` is the index of the timer, input, choice or crash.
+   */
   applyEvent(node: number, kind: EventKind, index: number): ActorOutcome | null {
-    // Encode the event as a negative number. It shares a cache with message IDs, which are positive.
+    // Encode the event as a negative number. It shares a cache with message IDs, which are
+    // positive.
     const event = -1 - (index * 8 + eventKinds.indexOf(kind));
     const cached = this.#cache.get(node, event);
     return cached === 0
@@ -124,8 +135,9 @@ export class ActorTransitions<Local, Message, Input, History> {
   }
 
   /**
-   * Adds the facts that actor `id` recorded in one step to the model's history variable, and returns the new history's ID. `history` is the current
-   * history's ID, and `observed` is the ID of the list of facts.
+   * Adds the facts that actor `id` recorded in one step to the model's history variable, and
+   * returns the new history's ID. `history` is the current history's ID, and `observed` is the ID
+   * of the list of facts.
    */
   observe(history: number, id: number, observed: number): number {
     const key = observed * this.#system.names.length + id;
@@ -198,8 +210,9 @@ export class ActorTransitions<Local, Message, Input, History> {
   }
 
   /**
-   * Stores the new state, messages and observations from an actor's reaction, and returns their IDs. `node` is the ID of the actor's state before the
-   * event, and is reused if the state is unchanged.
+   * Stores the new state, messages and observations from an actor's reaction, and returns their
+   * IDs. `node` is the ID of the actor's state before the event, and is reused if the state is
+   * unchanged.
    */
   #outcome(
     before: Omit<ActorView<Local>, 'local'>,
@@ -255,6 +268,7 @@ export class ActorTransitions<Local, Message, Input, History> {
 }
 
 /**
- * The maximum number of results that a thread caches. Past this limit, the thread clears its cache, which caps memory use at a few hundred megabytes.
+ * The maximum number of results that a thread caches. Past this limit, the thread clears its cache,
+ * which caps memory use at a few hundred megabytes.
  */
 const maxCachedOutcomes = 2_000_000;

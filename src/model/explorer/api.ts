@@ -3,7 +3,10 @@ import type { DisplayState } from './display-state.ts';
 
 /** The response to `/api/state/…`: a model state, the path to it, and the actions enabled in it. */
 export interface StateResponse {
-  /** The steps of the path, starting with the initial state. Empty if the model has several initial states and the user has not chosen one. */
+  /**
+   * The steps of the path, starting with the initial state. Empty if the model has several initial
+   * states and the user has not chosen one.
+   */
   readonly path: readonly StepSummary[];
   /** The state at the end of the path. Null if the user has not chosen an initial state yet. */
   readonly state: DisplayState | null;
@@ -16,7 +19,10 @@ export interface StateResponse {
   /** The number of actions that would change nothing. */
   readonly noopCount: number;
   readonly properties: readonly PropertyStatus[];
-  /** The sequence diagram as an SVG document. Null if the model has no lifelines or the path has no steps yet. */
+  /**
+   * The sequence diagram as an SVG document. Null if the model has no lifelines or the path has no
+   * steps yet.
+   */
   readonly diagram: string | null;
 }
 
@@ -32,8 +38,8 @@ export interface ActionSummary {
   /** The fingerprint of the next state. */
   readonly fingerprint: string;
   /**
-   * Descriptions of other actions that lead to the same state. They are merged into this entry because the explorer identifies a step only by the
-   * state it leads to.
+   * Descriptions of other actions that lead to the same state. They are merged into this entry
+   * because the explorer identifies a step only by the state it leads to.
    */
   readonly equivalents: readonly string[];
   /** The index of the lifeline on which the action occurs. Null if the model has no lifelines. */
@@ -41,7 +47,9 @@ export interface ActionSummary {
   /** The kind of action. Null if the model has no lifelines. */
   readonly kind: DiagramStep['kind'] | null;
   readonly withinBoundary: boolean;
-  /** If the action leads back to a state already on the path, that state's index. Otherwise null. */
+  /**
+   * If the action leads back to a state already on the path, that state's index. Otherwise null.
+   */
   readonly cycleIndex: number | null;
 }
 
@@ -50,8 +58,8 @@ export interface PropertyStatus {
   readonly expectation: Expectation;
   readonly holds: boolean;
   /**
-   * The index of the first state on the path that decides the property. An `always` property is decided when it fails, and any other property when it
-   * holds.
+   * The index of the first state on the path that decides the property. An `always` property is
+   * decided when it fails, and any other property when it holds.
    */
   readonly decidedAt: number | null;
 }
@@ -65,8 +73,9 @@ export interface ModelResponse {
 }
 
 /**
- * The status of the background search. `done` means that every state was searched, and `failed` that the model threw an error. `depth`, `time` and
- * `memory` name the limit that stopped the search.
+ * The status of the background search. `done` means that every state was searched, and `failed`
+ * that the model threw an error. `depth`, `time` and `memory` name the limit that stopped the
+ * search.
  */
 export type SearchStatus = 'searching' | 'done' | 'depth' | 'time' | 'memory' | 'failed';
 
@@ -87,7 +96,8 @@ export interface PropertyDiscovery {
   readonly expectation: Expectation;
   readonly description: string;
   /**
-   * The state fingerprints along the shortest example (for `sometimes`) or counterexample (for other properties). Null if none has been found yet.
+   * The state fingerprints along the shortest example (for `sometimes`) or counterexample (for
+   * other properties). Null if none has been found yet.
    */
   readonly path: readonly string[] | null;
 }

@@ -24,20 +24,24 @@ export interface SearchReport extends SearchProgress {
   /** The path length, in states, up to which the search has visited every path. */
   readonly completeDepth: number;
   /**
-   * The shortest example or counterexample for each property, as a list of state fingerprints. Indexed by property. An entry is null if none has been
-   * found yet.
+   * The shortest example or counterexample for each property, as a list of state fingerprints.
+   * Indexed by property. An entry is null if none has been found yet.
    */
   readonly paths: readonly (readonly string[] | null)[];
 }
 
-/** The length of one time slice of the search, in milliseconds. Requests from the page wait at most this long. */
+/**
+ * The length of one time slice of the search, in milliseconds. Requests from the page wait at most
+ * this long.
+ */
 const sliceMs = 12;
 /** The number of states to expand between clock checks. */
 const statesPerClockCheck = 16;
 
 /**
- * A breadth-first search that runs in short time slices, so that the same thread can serve the page's requests. It does not stop at the first
- * counterexample, because the page shows a result for every property.
+ * A breadth-first search that runs in short time slices, so that the same thread can serve the
+ * page's requests. It does not stop at the first counterexample, because the page shows a result
+ * for every property.
  */
 export class BackgroundSearch<State, Action> {
   readonly #model: Model<State, Action>;
@@ -58,7 +62,9 @@ export class BackgroundSearch<State, Action> {
     this.#levels = new LevelSearch(model, this.#visited, bounds.depth);
   }
 
-  /** Starts the search. It runs in the background until it completes, reaches a limit or is stopped. */
+  /**
+   * Starts the search. It runs in the background until it completes, reaches a limit or is stopped.
+   */
   start(): void {
     this.#runGuarded(() => this.#levels.expander.seed());
     if (this.#status === 'searching') {
@@ -111,7 +117,10 @@ export class BackgroundSearch<State, Action> {
     }
   }
 
-  /** Runs part of the search by calling `work`. If the model throws, the search stops, but the user can still step through the model. */
+  /**
+   * Runs part of the search by calling `work`. If the model throws, the search stops, but the user
+   * can still step through the model.
+   */
   #runGuarded(work: () => void): void {
     try {
       work();

@@ -1,7 +1,10 @@
 import type { Model } from '../model.ts';
 import type { LogBox, NodeCard, StateView } from '../state-view.ts';
 
-/** A state as shown on the page: a graphical view if the model provides one, or lines of text otherwise. */
+/**
+ * A state as shown on the page: a graphical view if the model provides one, or lines of text
+ * otherwise.
+ */
 export type DisplayState =
   | ({ readonly kind: 'view' } & StateView)
   | { readonly kind: 'lines'; readonly lines: readonly string[] };

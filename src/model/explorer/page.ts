@@ -2,7 +2,10 @@ import { createHash } from 'node:crypto';
 import { readBrowserAsset } from '../../base/real/browser-asset.ts';
 import { diagramStyle } from '../sequence-diagram.ts';
 
-/** Returns the explorer page's HTML, which contains no model data. The page's script fetches the data from the API and inserts it as text. */
+/**
+ * Returns the explorer page's HTML, which contains no model data. The page's script fetches the
+ * data from the API and inserts it as text.
+ */
 export function explorerPage(): string {
   return `<!doctype html>
 <html lang="en">
@@ -87,7 +90,8 @@ exploring the same model, or use the browser's back and forward buttons.</p>
 }
 
 /**
- * Returns the page's content security policy. The policy allows only the page's own script and styles (identified by hash) and same-origin requests.
+ * Returns the page's content security policy. The policy allows only the page's own script and
+ * styles (identified by hash) and same-origin requests.
  */
 export function contentPolicy(): string {
   return [

@@ -5,12 +5,16 @@ import { sequenceDiagram } from '../sequence-diagram.ts';
 import type { ActionSummary, StateResponse } from './api.ts';
 import { describeChanges, toDisplayState } from './display-state.ts';
 
-/** The maximum path length that the server accepts, in states. The limit is needed because every request replays the whole path. */
+/**
+ * The maximum path length that the server accepts, in states. The limit is needed because every
+ * request replays the whole path.
+ */
 const maxPathLength = 1000;
 
 /**
- * Follows a path of fingerprints and returns everything the page shows about its final state. An empty path selects the initial state. Throws a
- * ChaosError with code `bad-path` if the path is malformed, or `no-such-path` if the model has no such path.
+ * Follows a path of fingerprints and returns everything the page shows about its final state. An
+ * empty path selects the initial state. Throws a ChaosError with code `bad-path` if the path is
+ * malformed, or `no-such-path` if the model has no such path.
  */
 export function getStateResponse<State, Action>(
   model: Model<State, Action>,

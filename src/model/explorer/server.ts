@@ -22,7 +22,8 @@ export interface ExplorerOptions {
 }
 
 /**
- * Serves the page and its API on the loopback address, and searches the model in the background. Rejects with the same errors as `serveOnLoopback`.
+ * Serves the page and its API on the loopback address, and searches the model in the background.
+ * Rejects with the same errors as `serveOnLoopback`.
  */
 export async function serveExplorer<State, Action>(
   model: Model<State, Action>,
@@ -64,7 +65,8 @@ function handleRequest(target: string, route: (path: string) => LoopbackResponse
     if (thrown instanceof ChaosError) {
       return jsonErrorResponse(400, thrown.code, thrown.message);
     }
-    // The model's code threw while this request was being handled. Fail only this request, because the model may still work in other states.
+    // The model's code threw while this request was being handled. Fail only this request, because
+    // the model may still work in other states.
     return jsonErrorResponse(500, 'model-failed', asChaosError(thrown, 'the model failed').message);
   }
 }

@@ -3,7 +3,8 @@ import type { Model } from '../model.ts';
 import type { ModelSource } from './messages.ts';
 
 /**
- * Creates a model from parameters. On a worker thread, `memory` is the `memory` property of the main thread's model, and the new copy must share it.
+ * Creates a model from parameters. On a worker thread, `memory` is the `memory` property of the
+ * main thread's model, and the new copy must share it.
  */
 export type ModelFactory<Parameters, State, Action> = (
   parameters: Parameters,

@@ -14,18 +14,24 @@ export interface ModelSource {
 /** The first message sent to a thread. */
 export interface ThreadData {
   readonly source: ModelSource;
-  /** The shared memory of the main thread's model, which the worker thread's copy of the model must also use. */
+  /**
+   * The shared memory of the main thread's model, which the worker thread's copy of the model must
+   * also use.
+   */
   readonly memory: unknown;
   readonly segments: readonly SharedArrayBuffer[];
   readonly depth: number | undefined;
   readonly seed: number;
 }
 
-/** A request to a thread. The thread sends a `Reply` to each request before it receives the next. */
+/**
+ * A request to a thread. The thread sends a `Reply` to each request before it receives the next.
+ */
 export type Task =
   /**
-   * Expand the states in `block`, starting at position `from`. The thread packs the successor states into new blocks, and its reply includes only the
-   * blocks that are full. It keeps filling the last block in later tasks, until a `flush` task asks for it.
+   * Expand the states in `block`, starting at position `from`. The thread packs the successor
+   * states into new blocks, and its reply includes only the blocks that are full. It keeps filling
+   * the last block in later tasks, until a `flush` task asks for it.
    */
   | { readonly type: 'expand'; readonly block: SharedArrayBuffer; readonly from: number | null }
   | { readonly type: 'flush' }
@@ -33,7 +39,10 @@ export type Task =
   | { readonly type: 'dfs'; readonly block: SharedArrayBuffer; readonly from: null }
   /** Perform random walks until `walks` of them have finished or the time slice runs out. */
   | { readonly type: 'walk'; readonly walks: number }
-  /** Tells a worker thread to switch to the new shared memory after the set of visited states has grown. */
+  /**
+   * Tells a worker thread to switch to the new shared memory after the set of visited states has
+   * grown.
+   */
   | { readonly type: 'use-segments'; readonly segments: readonly SharedArrayBuffer[] };
 
 export interface Reply {
@@ -44,12 +53,15 @@ export interface Reply {
   /** Buffers of newly discovered states that have yet to be expanded. */
   readonly blocks: readonly SharedArrayBuffer[];
   /**
-   * The block position at which the thread stopped because the visited set was full. Work resumes from there once the set has grown. Null if the
-   * block is finished.
+   * The block position at which the thread stopped because the visited set was full. Work resumes
+   * from there once the set has grown. Null if the block is finished.
    */
   readonly resumeAt: number | null;
   /** The number of completed random walks. */
   readonly walks: number;
-  /** Whether the thread abandoned the task because the model's table of distinct actor states and messages (`ComponentStore`) is full. */
+  /**
+   * Whether the thread abandoned the task because the model's table of distinct actor states and
+   * messages (`ComponentStore`) is full.
+   */
   readonly tooLarge: boolean;
 }

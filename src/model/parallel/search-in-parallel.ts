@@ -27,11 +27,11 @@ export interface ParallelOptions extends SearchLimits {
 }
 
 /**
- * Runs a search on several threads. Each thread builds its own copy of `model` from `source`. The threads share the visited set and pull blocks of
- * states from a queue on the calling thread.
+ * Runs a search on several threads. Each thread builds its own copy of `model` from `source`. The
+ * threads share the visited set and pull blocks of states from a queue on the calling thread.
  *
- * A breadth-first search proceeds level by level and finds shortest paths. If several paths are equally short, the one reported may vary from run to
- * run.
+ * A breadth-first search proceeds level by level and finds shortest paths. If several paths are
+ * equally short, the one reported may vary from run to run.
  */
 export async function searchInParallel<State, Action>(
   model: Model<State, Action>,
@@ -64,8 +64,8 @@ class ParallelSearch<State, Action> {
   readonly #visited = VisitedSet.empty();
   readonly #source: ModelSource;
   /**
-   * The main thread's own share of the search. In a breadth-first search, it expands the first levels alone, until 100,000 states have been found and
-   * the worker threads take over.
+   * The main thread's own share of the search. In a breadth-first search, it expands the first
+   * levels alone, until 100,000 states have been found and the worker threads take over.
    */
   readonly #local: LevelSearch<State, Action>;
   #startedThreads: ThreadPool | null = null;
@@ -181,8 +181,8 @@ class ParallelSearch<State, Action> {
   }
 
   /**
-   * Expands one state on this thread. Returns false if the level is complete, or if the search must stop because the model's table of distinct actor
-   * states and messages is full.
+   * Expands one state on this thread. Returns false if the level is complete, or if the search must
+   * stop because the model's table of distinct actor states and messages is full.
    */
   #expandOneLocally(): boolean {
     try {
@@ -219,7 +219,10 @@ class ParallelSearch<State, Action> {
     this.#queue = this.#local.current.splice(0).map(toWorkItem);
   }
 
-  /** Returns the next task for a thread. Returns null if there is no more work, the search must stop, or the visited set needs to grow first. */
+  /**
+   * Returns the next task for a thread. Returns null if there is no more work, the search must
+   * stop, or the visited set needs to grow first.
+   */
   #nextTask<T extends 'expand' | 'dfs'>(next: () => WorkItem | undefined, type: T): (Task & { type: T }) | null {
     if (this.#stopReason !== null || this.#visited.isFull) {
       return null;
@@ -259,14 +262,14 @@ class ParallelSearch<State, Action> {
 }
 
 /**
- * The maximum number of random walks per task. A task also stops after a fixed number of states, and its remaining walks are deferred to a later
- * task.
+ * The maximum number of random walks per task. A task also stops after a fixed number of states,
+ * and its remaining walks are deferred to a later task.
  */
 const walksPerTask = 64;
 
 /**
- * The number of states that a search visits before it starts worker threads. Smaller searches stay single-threaded, because threads take time to
- * start and to compile their code.
+ * The number of states that a search visits before it starts worker threads. Smaller searches stay
+ * single-threaded, because threads take time to start and to compile their code.
  */
 const statesBeforeThreads = 100_000;
 const statesPerCheck = 16_384;

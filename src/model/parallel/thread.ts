@@ -10,7 +10,10 @@ import { VisitedSet } from '../visited-set.ts';
 import { loadModel } from './load-model.ts';
 import type { Reply, Task, ThreadData } from './messages.ts';
 
-/** The entry point of a search thread. Each thread has its own copy of the model and shares the visited set with the other threads. */
+/**
+ * The entry point of a search thread. Each thread has its own copy of the model and shares the
+ * visited set with the other threads.
+ */
 const { source, memory, segments, depth, seed } = workerData as ThreadData;
 const port = present(parentPort, 'this module must run in a worker thread');
 const model = await loadModel(source, memory);
@@ -24,7 +27,10 @@ const walker = new Walker(model, seededRandom(seed), depth ?? defaultWalkDepth);
 let push = (entry: FrontierEntry): void => writer.push(entry);
 const expander = new Expander(model, visited, (entry) => push(entry), depth);
 
-/** The number of states that a thread searches depth-first before handing its remaining work back for idle threads to pick up. */
+/**
+ * The number of states that a thread searches depth-first before handing its remaining work back
+ * for idle threads to pick up.
+ */
 const statesPerDfsTask = 10_000;
 
 port.on('message', (task: Task) => port.postMessage(handleTask(task)));
@@ -85,8 +91,9 @@ function expandBlock(reader: FrontierReader): number | null {
 }
 
 /**
- * Searches depth-first for about 10,000 states, then returns the unexpanded states to the main thread. The stack is split in half so that two threads
- * can continue the work. The older half is sent first.
+ * Searches depth-first for about 10,000 states, then returns the unexpanded states to the main
+ * thread. The stack is split in half so that two threads can continue the work. The older half is
+ * sent first.
  */
 function searchDepthFirstFrom(reader: FrontierReader): void {
   push = (entry) => stack.push(entry);

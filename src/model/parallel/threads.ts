@@ -9,7 +9,10 @@ import type { Reply, Task, ThreadData } from './messages.ts';
 export class ThreadPool {
   readonly discoveries: Map<number, Discovery>;
   readonly walkPaths: WalkPaths = new Map();
-  /** Whether any thread found that the model's table of distinct actor states and messages (`ComponentStore`) is full. */
+  /**
+   * Whether any thread found that the model's table of distinct actor states and messages
+   * (`ComponentStore`) is full.
+   */
   tooLarge = false;
   readonly #threads: readonly Thread[];
 
@@ -26,7 +29,10 @@ export class ThreadPool {
     );
   }
 
-  /** Keeps every thread supplied with tasks until `next` returns null. Calls `onReply` with each reply. */
+  /**
+   * Keeps every thread supplied with tasks until `next` returns null. Calls `onReply` with each
+   * reply.
+   */
   async run<T extends Task>(next: () => T | null, onReply: (task: T, reply: Reply) => void): Promise<void> {
     await Promise.all(
       this.#threads.map(async (thread) => {

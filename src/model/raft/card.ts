@@ -4,7 +4,10 @@ import type { LogBox, NodeCard } from '../state-view.ts';
 import { formatEntry, formatMembers } from './format-message.ts';
 import type { PlainState, RaftLocal } from './local-state.ts';
 
-/** Summarizes a Raft node's state for the model explorer's web page. If the node is down, the summary shows its disk contents. */
+/**
+ * Summarizes a Raft node's state for the model explorer's web page. If the node is down, the
+ * summary shows its disk contents.
+ */
 export function raftCard({ id, up, local }: ActorView<RaftLocal>): Omit<NodeCard, 'name' | 'timers'> {
   const { term, votedFor, commitIndex, logStart } = local.state;
   return {
@@ -78,7 +81,10 @@ function detailsOf(id: number, local: RaftLocal): string[] {
   return details;
 }
 
-/** Describes what a leader knows about the other nodes' logs, and its outstanding work, such as client requests. */
+/**
+ * Describes what a leader knows about the other nodes' logs, and its outstanding work, such as
+ * client requests.
+ */
 function describeLeader(nodeIndex: number, { role, configurations }: PlainState): string[] {
   if (role.name !== 'leader') {
     return [];

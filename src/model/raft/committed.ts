@@ -10,15 +10,23 @@ export type CommittedLog = readonly CommittedEntry<Entry>[];
 /** The expected effect of the committed entries, computed independently of the protocol's code. */
 export interface ExpectedDeliveries {
   readonly log: PlainLog;
-  /** The messages, identified by number, in the order in which every node must deliver them to its application. */
+  /**
+   * The messages, identified by number, in the order in which every node must deliver them to its
+   * application.
+   */
   readonly messages: readonly number[];
-  /** `positionByIndex[i]` is the number of messages delivered up to and including log index `i`, starting at index 0. */
+  /**
+   * `positionByIndex[i]` is the number of messages delivered up to and including log index `i`,
+   * starting at index 0.
+   */
   readonly positionByIndex: readonly number[];
 }
 
 /**
- * Computes which messages the committed entries should deliver. A message with a stamp (a session ID and a sequence number) may be committed several
- * times, because clients retry. Only its first copy is delivered, and only if an earlier entry opened its session. Sessions never close in the model.
+ * Computes which messages the committed entries should deliver. A message with a stamp (a session
+ * ID and a sequence number) may be committed several times, because clients retry. Only its first
+ * copy is delivered, and only if an earlier entry opened its session. Sessions never close in the
+ * model.
  */
 export function expectedDeliveries(committed: CommittedLog): ExpectedDeliveries {
   const cached = cache.get(committed);
@@ -68,7 +76,9 @@ export function configurationAt(committed: CommittedLog, index: number, initial:
   return initial;
 }
 
-/** Returns the sessions open at `index`, each with the sequence numbers of its delivered messages. */
+/**
+ * Returns the sessions open at `index`, each with the sequence numbers of its delivered messages.
+ */
 export function sessionsAt(committed: CommittedLog, index: number): { id: number; sequences: number[] }[] {
   return committed.slice(0, index).flatMap(({ entry }, i) => {
     if (entry.kind !== 'session') {

@@ -5,8 +5,9 @@ import { sameBytes } from '../../raft-rules/rules/entries.ts';
 import { decodeMessages, type StoredSnapshot } from './disk.ts';
 
 /**
- * The messages that a node has delivered to its application since it started. Tracking them does not enlarge the state space, because in a correct
- * protocol they follow from the node's log and commit index.
+ * The messages that a node has delivered to its application since it started. Tracking them does
+ * not enlarge the state space, because in a correct protocol they follow from the node's log and
+ * commit index.
  */
 export interface DeliveryRecord {
   /** The application's state: the message numbers, in delivery order. */
@@ -15,7 +16,10 @@ export interface DeliveryRecord {
   readonly deliveryError: string | null;
 }
 
-/** Appends new deliveries to a node's record. Checks that the positions are consecutive and that each delivered message matches the committed one. */
+/**
+ * Appends new deliveries to a node's record. Checks that the positions are consecutive and that
+ * each delivered message matches the committed one.
+ */
 export function recordDeliveries(
   record: DeliveryRecord,
   deliveries: readonly Delivery[],
@@ -52,8 +56,8 @@ function checkDelivery(
 }
 
 /**
- * Replaces a node's deliveries with the messages in a snapshot. Checks that the snapshot contains at least as many messages as the node has already
- * delivered.
+ * Replaces a node's deliveries with the messages in a snapshot. Checks that the snapshot contains
+ * at least as many messages as the node has already delivered.
  */
 export function recordRestore(
   record: DeliveryRecord,
@@ -79,7 +83,10 @@ export function checkAllDelivered(record: DeliveryRecord, { applied }: State): D
   };
 }
 
-/** Checks a response to a client. The node must already have delivered every message up to the position in the response. */
+/**
+ * Checks a response to a client. The node must already have delivered every message up to the
+ * position in the response.
+ */
 export function checkDeliveredBeforeResponse(record: DeliveryRecord, response: RequestReply): DeliveryRecord {
   if (record.deliveryError !== null || !response.ok || response.position <= record.delivered.length) {
     return record;

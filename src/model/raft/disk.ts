@@ -6,7 +6,10 @@ import type { DurableState, LogStart } from '../../raft/protocol/state.ts';
 export interface DiskContent {
   readonly term: number;
   readonly votedFor: string | null;
-  /** The index and term of the entry just before the start of the log. A stored snapshot covers that entry. */
+  /**
+   * The index and term of the entry just before the start of the log. A stored snapshot covers that
+   * entry.
+   */
   readonly logStart: LogStart;
   readonly entries: readonly Entry[];
   /** The two most recent snapshots, oldest first. */
@@ -40,14 +43,19 @@ export function applyWrite(
   return compact({ ...disk, term, votedFor, entries: [...retained, ...entries] });
 }
 
-/** Returns the disk contents after storing a snapshot. Only the two most recent snapshots are kept. */
+/**
+ * Returns the disk contents after storing a snapshot. Only the two most recent snapshots are kept.
+ */
 export function storeSnapshot(disk: DiskContent, { snapshot, data }: StoredSnapshot): DiskContent {
   const others = disk.snapshots.filter((stored) => stored.snapshot.index !== snapshot.index);
   const snapshots = [...others, { snapshot, data }].sort((a, b) => a.snapshot.index - b.snapshot.index).slice(-2);
   return compact({ ...disk, snapshots });
 }
 
-/** Returns the disk contents as a node reads them at startup. See `RecoveredState` in raft/storage/storage.ts. */
+/**
+ * Returns the disk contents as a node reads them at startup. See `RecoveredState` in
+ * raft/storage/storage.ts.
+ */
 export function recoverDisk(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
   if (newest === undefined) {
@@ -70,7 +78,10 @@ export function durableStateOf({ term, votedFor, entries, snapshots }: DiskConte
   return { term, votedFor, snapshot: snapshots.at(-1)?.snapshot ?? null, entries };
 }
 
-/** Removes the log entries covered by the newest snapshot. The log is left unchanged if it does not contain the snapshot's last entry. */
+/**
+ * Removes the log entries covered by the newest snapshot. The log is left unchanged if it does not
+ * contain the snapshot's last entry.
+ */
 function compact(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
   if (newest === undefined || newest.index <= disk.logStart.index) {
@@ -85,8 +96,9 @@ function compact(disk: DiskContent): DiskContent {
 }
 
 /**
- * Encodes the application state as one byte per message, followed by a 0. The model sends snapshots in one-byte chunks. The extra byte gives even a
- * single-message snapshot two chunks, so multi-chunk transfers are exercised.
+ * Encodes the application state as one byte per message, followed by a 0. The model sends snapshots
+ * in one-byte chunks. The extra byte gives even a single-message snapshot two chunks, so
+ * multi-chunk transfers are exercised.
  */
 export function encodeMessages(messages: readonly number[]): Uint8Array {
   return Uint8Array.of(...messages, 0);

@@ -78,8 +78,8 @@ function formatResponse(response: RequestReply): string {
 }
 
 /**
- * Formats entries, as in `[1:- 1:m2]`. Each entry is shown as its term followed by its content: a message, `-` for a no-op, `S` for a new session, or
- * a member list.
+ * Formats entries, as in `[1:- 1:m2]`. Each entry is shown as its term followed by its content: a
+ * message, `-` for a no-op, `S` for a new session, or a member list.
  */
 export function formatEntries(entries: readonly Entry[]): string {
   return `[${entries.map((entry) => `${entry.term}:${formatEntry(entry)}`).join(' ')}]`;
@@ -102,8 +102,8 @@ export function formatEntry(entry: Entry): string {
 }
 
 /**
- * Formats members, as in `n1 n2+ n3- n4~`. The suffix is `+` for an incoming voter, `-` for an outgoing voter, `-~` for a voter being demoted to
- * learner, and `~` for a learner.
+ * Formats members, as in `n1 n2+ n3- n4~`. The suffix is `+` for an incoming voter, `-` for an
+ * outgoing voter, `-~` for a voter being demoted to learner, and `~` for a learner.
  */
 export function formatMembers(members: Configuration): string {
   const suffixes = { voter: '', incoming: '+', outgoing: '-', demoted: '-~', learner: '~' } as const;

@@ -44,7 +44,10 @@ function formatInput(input: RaftInput): string {
   }
 }
 
-/** Returns diagram notes for a node's step: any errors, and changes to its role, term, log or commit index. */
+/**
+ * Returns diagram notes for a node's step: any errors, and changes to its role, term, log or commit
+ * index.
+ */
 function notes(before: RaftLocal, after: RaftLocal): string[] {
   const previous = before.state;
   const current = after.state;

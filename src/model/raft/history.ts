@@ -11,7 +11,9 @@ import { messageNumberOf } from './deliveries.ts';
 import { changeRequestId, purposeOf } from './inputs.ts';
 import { initialClusterOf, initialMembers, type RaftScope } from './scope.ts';
 
-/** A record of something a node did, such as a commit. Properties check later behavior against it. */
+/**
+ * A record of something a node did, such as a commit. Properties check later behavior against it.
+ */
 export type Observation =
   | { readonly type: 'elected'; readonly term: number }
   /** While leading this term, the node modified its log other than by appending. */
@@ -27,18 +29,27 @@ export interface RaftHistory {
   /** The leader of each term. */
   readonly leaders: readonly { readonly term: number; readonly node: number }[];
   readonly committed: CommittedLog;
-  /** The highest position in the delivery order that was reported to any client. Tracked only if the model includes reads. */
+  /**
+   * The highest position in the delivery order that was reported to any client. Tracked only if the
+   * model includes reads.
+   */
   readonly maxReportedPosition: number;
   /**
-   * The unanswered reads. Each records the highest position that any client had been told of when the read began. The read must return at least that
-   * position.
+   * The unanswered reads. Each records the highest position that any client had been told of when
+   * the read began. The read must return at least that position.
    */
   readonly reads: readonly { readonly requestId: number; readonly maxReportedPosition: number }[];
   /** The number of answered reads. */
   readonly servedReads: number;
-  /** The broadcasts and membership changes that were reported to their clients as having definitely failed. */
+  /**
+   * The broadcasts and membership changes that were reported to their clients as having definitely
+   * failed.
+   */
   readonly rejected: readonly number[];
-  /** The membership changes and leadership transfers that were reported to their clients as complete. */
+  /**
+   * The membership changes and leadership transfers that were reported to their clients as
+   * complete.
+   */
   readonly completed: readonly number[];
   readonly violations: readonly HistoryProperty[];
 }
@@ -53,8 +64,9 @@ export type HistoryProperty =
   | 'Linearizable Reads';
 
 /**
- * Whether each request reaches the leader at most once. The library's transport never duplicates a message (raft/transport/replay-window.ts). A
- * duplicating network, however, may redeliver a forwarded request, causing the leader to append its message again.
+ * Whether each request reaches the leader at most once. The library's transport never duplicates a
+ * message (raft/transport/replay-window.ts). A duplicating network, however, may redeliver a
+ * forwarded request, causing the leader to append its message again.
  */
 export function hasAtMostOnceDelivery({ network }: RaftScope): boolean {
   return network !== 'unordered-duplicating';
@@ -126,8 +138,9 @@ function committed(history: RaftHistory, from: number, entries: readonly Entry[]
 }
 
 /**
- * Checks the newly committed entries, those after index `before`. Records a violation if one repeats an already committed message, or comes from a
- * request whose client was told that it definitely failed.
+ * Checks the newly committed entries, those after index `before`. Records a violation if one
+ * repeats an already committed message, or comes from a request whose client was told that it
+ * definitely failed.
  */
 function checkNewCommits(history: RaftHistory, before: number, scope: RaftScope): RaftHistory {
   if (!hasAtMostOnceDelivery(scope)) {
@@ -147,8 +160,9 @@ function checkNewCommits(history: RaftHistory, before: number, scope: RaftScope)
 
 function recordRejection(history: RaftHistory, requestId: number, scope: RaftScope): RaftHistory {
   const purpose = purposeOf(requestId);
-  // A refused request must never be committed. Check this only for membership changes and for messages sent without a session. A message sent in a
-  // session may still be committed by a retry, and reads and leadership transfers add no entry of their own.
+  // A refused request must never be committed. Check this only for membership changes and for
+  // messages sent without a session. A message sent in a session may still be committed by a retry,
+  // and reads and leadership transfers add no entry of their own.
   const isChecked = purpose.kind === 'change' || (purpose.kind === 'message' && !purpose.hasSession);
   if (!isChecked || history.rejected.includes(requestId)) {
     return history;
@@ -159,8 +173,8 @@ function recordRejection(history: RaftHistory, requestId: number, scope: RaftSco
 }
 
 /**
- * Returns the ID of the request that created this entry. Returns null if no request did, or if several could have, as with a message that a client
- * may retry.
+ * Returns the ID of the request that created this entry. Returns null if no request did, or if
+ * several could have, as with a message that a client may retry.
  */
 function requestOf(entry: Entry, { changes }: RaftScope): number | null {
   if (entry.kind === 'message') {
@@ -201,7 +215,8 @@ function recordResponse(
       const read = history.reads.find((pending) => pending.requestId === requestId);
       const reads = history.reads.filter((pending) => pending !== read);
       const served = { ...next, reads, servedReads: history.servedReads + 1 };
-      // A read must see every message that any client knew about when the read began, and it must see only committed messages.
+      // A read must see every message that any client knew about when the read began, and it must
+      // see only committed messages.
       const isFresh = read !== undefined && checkReadFreshness('', position, read.maxReportedPosition) === null;
       return isFresh && position <= messages.length ? served : withViolation(served, 'Linearizable Reads');
     }

@@ -10,16 +10,17 @@ export type RaftInput =
   | { readonly kind: 'snapshot' };
 
 /**
- * Each kind of request has its own range of request IDs, which starts at the given number. A message's payload is the ID of its original request, so
- * a retry has a new ID but the same payload.
+ * Each kind of request has its own range of request IDs, which starts at the given number. A
+ * message's payload is the ID of its original request, so a retry has a new ID but the same
+ * payload.
  */
 const firstRequestId = { broadcast: 1, stamped: 30, retry: 50, change: 70, transfer: 80, read: 100 } as const;
 
 type Inputs = ActorSystem<unknown, unknown, RaftInput, unknown>['inputs'];
 
 /**
- * Returns the inputs that clients may send to nodes. Inputs of the same kind are ordered: for example, the second broadcast cannot be submitted
- * before the first.
+ * Returns the inputs that clients may send to nodes. Inputs of the same kind are ordered: for
+ * example, the second broadcast cannot be submitted before the first.
  */
 export function inputsOf(scope: RaftScope): Inputs {
   const { broadcasts, reads, retries, snapshots, changes, compat } = scope;
@@ -51,8 +52,8 @@ function broadcast(requestId: number, number = requestId, stamp: SessionStamp | 
 }
 
 /**
- * A client request to broadcast a message with a stamp (a session ID and a sequence number). The retry carries the same stamp, so that the protocol
- * can recognize it as a duplicate.
+ * A client request to broadcast a message with a stamp (a session ID and a sequence number). The
+ * retry carries the same stamp, so that the protocol can recognize it as a duplicate.
  */
 function sessionBroadcast(index: number, first: number): RaftInput {
   const stamp = { session: sessionId, sequence: index + 1, acknowledged: 0 };
@@ -103,5 +104,8 @@ export function changeRequestId(index: number): number {
   return firstRequestId.change + index;
 }
 
-/** The maximum number of external inputs to the model, such as client requests. The limit exists because a bitmask tracks them, one bit per input. */
+/**
+ * The maximum number of external inputs to the model, such as client requests. The limit exists
+ * because a bitmask tracks them, one bit per input.
+ */
 export const maxInputs = 30;

@@ -7,10 +7,11 @@ import type { DeliveryRecord } from './deliveries.ts';
 import { type DiskContent, decodeMessages, recoverDisk, type StoredSnapshot, startupErrorOf } from './disk.ts';
 
 /**
- * A node as plain data: its protocol state, its disk, and the effects (such as sending a message) that are held back until a write is synced.
+ * A node as plain data: its protocol state, its disk, and the effects (such as sending a message)
+ * that are held back until a write is synced.
  *
- * Unsynced writes are renumbered from 1 after each sync. Otherwise two equivalent nodes would count as different states just because one had
- * performed more writes in the past.
+ * Unsynced writes are renumbered from 1 after each sync. Otherwise two equivalent nodes would count
+ * as different states just because one had performed more writes in the past.
  */
 export interface RaftLocal extends DeliveryRecord {
   readonly state: PlainState;
@@ -38,9 +39,10 @@ export interface SnapshotWrite extends StoredSnapshot {
 }
 
 /**
- * Puts held-back effects in a canonical order: by the write they wait for, then by receiver. The order of sends to different receivers does not
- * affect behavior. Without sorting, symmetry reduction could fail to merge two states that differ only in node names, because their sends would be
- * listed in different orders.
+ * Puts held-back effects in a canonical order: by the write they wait for, then by receiver. The
+ * order of sends to different receivers does not affect behavior. Without sorting, symmetry
+ * reduction could fail to merge two states that differ only in node names, because their sends
+ * would be listed in different orders.
  */
 export function sortHeldEffects(heldEffects: readonly DeferredEffect[]): DeferredEffect[] {
   return [...heldEffects].sort((a, b) => a.afterWrite - b.afterWrite || compare(receiver(a), receiver(b)));
@@ -55,8 +57,8 @@ function compare(a: string, b: string): number {
 }
 
 /**
- * The protocol's `State` as plain data, without constants and derived values. Synced writes are not tracked, so write numbers count from the last
- * sync.
+ * The protocol's `State` as plain data, without constants and derived values. Synced writes are not
+ * tracked, so write numbers count from the last sync.
  */
 export interface PlainState
   extends Pick<
@@ -74,11 +76,16 @@ export interface PlainState
   > {
   readonly log: readonly Entry[];
   readonly role: PlainRole;
-  /** Whether the node has heard from a leader since its last election timeout. Tracked only with `checkQuorum`. */
+  /**
+   * Whether the node has heard from a leader since its last election timeout. Tracked only with
+   * `checkQuorum`.
+   */
   readonly hasLeaderContact: boolean;
   /** The last log index at the time of each unsynced write. */
   readonly unsynced: readonly number[];
-  /** The one-based number of the unsynced write that stores the term, or 0 if the term is durable. */
+  /**
+   * The one-based number of the unsynced write that stores the term, or 0 if the term is durable.
+   */
   readonly termWrite: number;
 }
 
@@ -87,8 +94,9 @@ export type PlainRole =
   | (Omit<Extract<Role, { name: 'leader' }>, 'pending'> & { readonly pending: readonly PendingRequest[] });
 
 /**
- * Converts a node's plain data to the `State` that the protocol core expects, and caches the result. The field order matches `recover` in
- * raft/protocol/step.ts, so that the JavaScript engine gives all states the same hidden class.
+ * Converts a node's plain data to the `State` that the protocol core expects, and caches the
+ * result. The field order matches `recover` in raft/protocol/step.ts, so that the JavaScript engine
+ * gives all states the same hidden class.
  */
 export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
   const cached = states.get(local);
@@ -152,8 +160,9 @@ function plainRole({ role, durableWrite }: State): PlainRole {
     case 'pre-candidate':
       return { ...role, votes: [...role.votes].sort() };
     case 'candidate':
-      // Normalize the role so that equivalent candidates compare equal. Sort the votes. Number the write that stores the node's own vote relative to
-      // the last sync, with 0 meaning that the vote is already durable.
+      // Normalize the role so that equivalent candidates compare equal. Sort the votes. Number the
+      // write that stores the node's own vote relative to the last sync, with 0 meaning that the
+      // vote is already durable.
       return {
         name: 'candidate',
         votes: [...role.votes].sort(),
@@ -170,7 +179,10 @@ export function lastIndexOf({ log, logStart }: PlainState): number {
   return logStart.index + log.length;
 }
 
-/** Rebuilds a node's state from its disk after a crash. The application retains only the messages in the newest snapshot. */
+/**
+ * Rebuilds a node's state from its disk after a crash. The application retains only the messages in
+ * the newest snapshot.
+ */
 export function stateAfterCrash(crashed: DiskContent): RaftLocal {
   const disk = recoverDisk(crashed);
   const { term, votedFor, entries, logStart } = disk;

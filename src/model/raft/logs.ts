@@ -3,7 +3,10 @@ import { sameEntry } from '../../raft-rules/rules/entries.ts';
 import { checkLogMatching, type LoggedEntry, type LogView } from '../../raft-rules/rules/rules.ts';
 import type { PlainState } from './local-state.ts';
 
-/** Adapts a node's log, or the list of committed entries, to the `LogView` interface used by the checks of Raft's safety properties. */
+/**
+ * Adapts a node's log, or the list of committed entries, to the `LogView` interface used by the
+ * checks of Raft's safety properties.
+ */
 export class PlainLog implements LogView {
   readonly start: number;
   readonly last: number;
@@ -40,7 +43,10 @@ export class PlainLog implements LogView {
   }
 }
 
-/** Whether terms never decrease along the log. This must hold because a leader appends only entries from its own term, which is the latest. */
+/**
+ * Whether terms never decrease along the log. This must hold because a leader appends only entries
+ * from its own term, which is the latest.
+ */
 export function hasMonotonicTerms({ log, logStart }: PlainState): boolean {
   let previousTerm = logStart.term;
   for (const { term } of log) {

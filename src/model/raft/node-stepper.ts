@@ -21,8 +21,9 @@ import { type RaftLocal, type RaftLocalDraft, sortHeldEffects, toPlainState } fr
 import type { Protocol, RaftScope } from './scope.ts';
 
 /**
- * Processes one event on a copy of a node's state. It passes the event to the protocol core and performs the resulting effects, except those that
- * must wait for a disk sync. If an effect produces another event, that event is processed too.
+ * Processes one event on a copy of a node's state. It passes the event to the protocol core and
+ * performs the resulting effects, except those that must wait for a disk sync. If an effect
+ * produces another event, that event is processed too.
  */
 export class NodeStepper {
   readonly observations: Observation[] = [];
@@ -36,13 +37,16 @@ export class NodeStepper {
   #state: State;
   #firedTimer: TimerName | null = null;
   /**
-   * Whether the current event is the leader's response to a request that this node forwarded. The node may relay such a response before it has
-   * delivered the message itself, so the usual check for delivery before responding is skipped.
+   * Whether the current event is the leader's response to a request that this node forwarded. The
+   * node may relay such a response before it has delivered the message itself, so the usual check
+   * for delivery before responding is skipped.
    */
   #isForwardedResponse = false;
   /** Whether the current event reports that a snapshot from the leader has been stored on disk. */
   #isLeaderSnapshot = false;
-  /** Events caused by the current step. They are passed to the protocol after the step completes. */
+  /**
+   * Events caused by the current step. They are passed to the protocol after the step completes.
+   */
   #queuedEvents: Event[] = [];
 
   /** `names` lists every node in the model. */
@@ -90,7 +94,10 @@ export class NodeStepper {
     this.#effects.submit(effects);
   }
 
-  /** Syncs the first `count` writes to disk. Effects that were waiting on those writes run before the protocol is notified of the sync. */
+  /**
+   * Syncs the first `count` writes to disk. Effects that were waiting on those writes run before
+   * the protocol is notified of the sync.
+   */
   sync(count: number): void {
     const { writes, disk } = this.#local;
     const last = present(writes[count - 1], 'cannot sync more writes than are pending').write;
@@ -122,7 +129,10 @@ export class NodeStepper {
     }
   }
 
-  /** Starts storing a snapshot of the messages delivered so far. Returns false if there is nothing to snapshot. */
+  /**
+   * Starts storing a snapshot of the messages delivered so far. Returns false if there is nothing
+   * to snapshot.
+   */
   takeSnapshot(): boolean {
     const snapshot = snapshotOf(this.#state);
     if (snapshot === null) {
@@ -149,8 +159,8 @@ export class NodeStepper {
     }
     this.#boundTimers();
     const { durableWrite } = this.#state;
-    // Record this step's facts in the history variable, except when mimicking the model from the raft-lite library (`compat`). That model's
-    // properties do not use the history.
+    // Record this step's facts in the history variable, except when mimicking the model from the
+    // raft-lite library (`compat`). That model's properties do not use the history.
     if (this.#scope.compat === null) {
       for (const observation of this.observations) {
         this.#commands.push({ type: 'observe', observation });
@@ -170,8 +180,8 @@ export class NodeStepper {
   }
 
   /**
-   * Whether the event left the node unchanged, as half of all messages do. In that case the caller returns the original object, which avoids a
-   * comparison with the old state.
+   * Whether the event left the node unchanged, as half of all messages do. In that case the caller
+   * returns the original object, which avoids a comparison with the old state.
    */
   #isUnchanged(): boolean {
     const { state, local } = this.#before;
@@ -199,8 +209,8 @@ export class NodeStepper {
         this.#respond(effect.requestId, effect.reply);
         return;
       case 'set-timer':
-        // When mimicking raft-lite's model, ignore a request to rearm the timer that just fired, because timers there do not repeat. See `raftLiteScope`
-        // in scope.ts.
+        // When mimicking raft-lite's model, ignore a request to rearm the timer that just fired,
+        // because timers there do not repeat. See `raftLiteScope` in scope.ts.
         if (this.#scope.compat === null || effect.timer !== this.#firedTimer) {
           this.#commands.push(effect);
         }
@@ -222,7 +232,8 @@ export class NodeStepper {
         this.#receiveChunk(effect);
         return;
       case 'configure':
-        // In a real node, this effect updates the connections to peers. The model has no connections, so there is nothing to do.
+        // In a real node, this effect updates the connections to peers. The model has no
+        // connections, so there is nothing to do.
         return;
       default:
         unreachable(effect);
@@ -253,7 +264,8 @@ export class NodeStepper {
   }
 
   /**
-   * Sends a snapshot chunk. The disk read is instantaneous, because a slow read is equivalent to a delayed message, which the model already covers.
+   * Sends a snapshot chunk. The disk read is instantaneous, because a slow read is equivalent to a
+   * delayed message, which the model already covers.
    */
   #sendSnapshot({ to, term, snapshot, offset, round }: Effect & { type: 'send-snapshot' }): void {
     const stored = this.#local.disk.snapshots.find((candidate) => candidate.snapshot.index === snapshot.index);
@@ -278,8 +290,8 @@ export class NodeStepper {
   }
 
   /**
-   * Finds the snapshot that ends at the given entry. Also searches pending writes, because a protocol core with a planted bug may restore a snapshot
-   * before it is stored.
+   * Finds the snapshot that ends at the given entry. Also searches pending writes, because a
+   * protocol core with a planted bug may restore a snapshot before it is stored.
    */
   #findSnapshot({ index, term }: LogStart): StoredSnapshot | null {
     const { disk, snapshotWrites } = this.#local;
@@ -297,7 +309,8 @@ export class NodeStepper {
         this.observations.push({ type: 'rewrote-log', term });
       }
     }
-    // `from` is the index of the first entry that this node commits itself. Entries covered by a snapshot were already committed by another node.
+    // `from` is the index of the first entry that this node commits itself. Entries covered by a
+    // snapshot were already committed by another node.
     const from = Math.max(before.commitIndex, logStart.index) + 1;
     if (commitIndex >= from) {
       this.observations.push({ type: 'commits', from, entries: log.slice(from, commitIndex), term });
@@ -305,14 +318,17 @@ export class NodeStepper {
   }
 
   /**
-   * Cancels timers to keep the state space finite and small. The election timer is cancelled in these cases:
+   * Cancels timers to keep the state space finite and small. The election timer is cancelled in
+   * these cases:
    *
    * - A non-leader has reached the scope's maximum term.
    * - The node is a pre-candidate. Otherwise it could request prevotes forever within one term.
-   * - The node is a leader, and the scope has neither quorum checks nor leadership transfers, which need the timer. A real leader also uses it to
-   *   give up on unresponsive learners, but modeling that is not worth the extra states.
+   * - The node is a leader, and the scope has neither quorum checks nor leadership transfers, which
+   *   need the timer. A real leader also uses it to give up on unresponsive learners, but modeling
+   *   that is not worth the extra states.
    *
-   * The heartbeat timer is cancelled once a leader has sent the scope's maximum number of heartbeats.
+   * The heartbeat timer is cancelled once a leader has sent the scope's maximum number of
+   * heartbeats.
    */
   #boundTimers(): void {
     const { maxTerm, heartbeats, checkQuorum, transfers } = this.#scope;

@@ -14,8 +14,8 @@ type View = SystemView<RaftLocal, RaftHistory>;
 type RaftProperty = ActorProperty<RaftLocal, RaftHistory>;
 
 /**
- * Returns the properties to check: those from Figure 3 of the Raft paper, the client guarantees, and `sometimes` properties that confirm interesting
- * situations are reached.
+ * Returns the properties to check: those from Figure 3 of the Raft paper, the client guarantees,
+ * and `sometimes` properties that confirm interesting situations are reached.
  */
 export function raftProperties(scope: RaftScope): RaftProperty[] {
   const liveness: RaftProperty[] = [sometimes('Election Liveness', isLeader)];
@@ -52,16 +52,17 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
 }
 
 /**
- * No node has stopped on an invariant violation. This property is always checked. A stopped node does nothing more, so the bug that stopped it could
- * otherwise pass every other property.
+ * No node has stopped on an invariant violation. This property is always checked. A stopped node
+ * does nothing more, so the bug that stopped it could otherwise pass every other property.
  */
 const noAssertionFailure = always('No Assertion Failure', ({ nodes }) =>
   nodes.every(({ local }) => local.failure === null),
 );
 
 /**
- * A leader counts responses only for heartbeat rounds that it has begun. Otherwise a response from before a read could confirm that read. Showing the
- * stale read itself takes three terms and two reads, which is too deep for a search.
+ * A leader counts responses only for heartbeat rounds that it has begun. Otherwise a response from
+ * before a read could confirm that read. Showing the stale read itself takes three terms and two
+ * reads, which is too deep for a search.
  */
 const responsesFollowRequests = always('Responses Follow Requests', ({ nodes }) =>
   nodes.every(({ local: { state } }) => {
@@ -71,8 +72,8 @@ const responsesFollowRequests = always('Responses Follow Requests', ({ nodes }) 
 );
 
 /**
- * A message sent without a session is committed at most once. A message sent in a session may be committed again when the client retries, but each
- * node delivers it at most once.
+ * A message sent without a session is committed at most once. A message sent in a session may be
+ * committed again when the client retries, but each node delivers it at most once.
  */
 const noDuplicates = always('No Duplicates', ({ nodes, history }) => {
   const deliversOnce = ({ local: { delivered } }: ActorView<RaftLocal>) =>
@@ -81,15 +82,16 @@ const noDuplicates = always('No Duplicates', ({ nodes, history }) => {
 });
 
 /**
- * Returns properties for the situations that the search should reach within the model's bounds, such as an answered read. If the search never reaches
- * one, the other properties were not tested in that situation.
+ * Returns properties for the situations that the search should reach within the model's bounds,
+ * such as an answered read. If the search never reaches one, the other properties were not tested
+ * in that situation.
  */
 function coverageProperties(scope: RaftScope): RaftProperty[] {
   const { nodes, members, maxTerm, reads, crashes, recovers, lostWrites, retries, changes, transfers } = scope;
   const restarts = crashes > 0 && recovers;
   return [
-    // Expect a log truncation only with at least three members and two terms. A deposed leader's entries are overwritten only if a majority that
-    // excludes it elects a new leader.
+    // Expect a log truncation only with at least three members and two terms. A deposed leader's
+    // entries are overwritten only if a majority that excludes it elects a new leader.
     ...(maxTerm > 1 && members > 2 ? [sometimes('Deposed Leader Overwritten', ({ local }) => local.truncated)] : []),
     ...(maxTerm > 1 && (nodes > 1 || restarts)
       ? [sometimes('Committed Outlives Leader', isLeaderWithOlderCommit)]
@@ -143,8 +145,9 @@ function isLeaderWithOlderCommit(node: ActorView<RaftLocal>, { committed }: Raft
 }
 
 /**
- * Whether the node lost an unsynced write in a crash and has restarted. This is detected by a missing no-op: the node was elected in its current
- * term, so it appended a no-op, yet its log has no entry from that term.
+ * Whether the node lost an unsynced write in a crash and has restarted. This is detected by a
+ * missing no-op: the node was elected in its current term, so it appended a no-op, yet its log has
+ * no entry from that term.
  */
 function hasLostNoop({ id, up, local }: ActorView<RaftLocal>, { leaders }: RaftHistory): boolean {
   const { role, term, log, logStart } = local.state;
@@ -158,7 +161,10 @@ function hasRetry(committed: RaftHistory['committed']): boolean {
   return committed.filter(({ entry }) => entry.kind === 'message' && entry.stamp?.sequence === 1).length > 1;
 }
 
-/** Whether Raft's Log Matching property holds between every pair of logs, and between each log and the committed entries. */
+/**
+ * Whether Raft's Log Matching property holds between every pair of logs, and between each log and
+ * the committed entries.
+ */
 function logsMatch({ nodes, history: { committed } }: View): boolean {
   if (!nodes.every(({ local }) => hasMonotonicTerms(local.state))) {
     return false;

@@ -12,14 +12,15 @@ import { NodeStepper } from './node-stepper.ts';
 import { initialClusterOf, initialMembers, type Protocol, type RaftScope } from './scope.ts';
 
 /**
- * A node in the model. It runs the real protocol core and drives it the same way raft/driver/driver.ts does. An effect that waits on a write runs once the
- * disk has synced that write.
+ * A node in the model. It runs the real protocol core and drives it the same way
+ * raft/driver/driver.ts does. An effect that waits on a write runs once the disk has synced that
+ * write.
  *
- * Only the disk survives a crash. The log is written in order, so the disk may keep any prefix of the unsynced writes. A pending snapshot is a
- * separate file, and may or may not survive.
+ * Only the disk survives a crash. The log is written in order, so the disk may keep any prefix of
+ * the unsynced writes. A pending snapshot is a separate file, and may or may not survive.
  *
- * The clock never advances in the model. Once a node has heard from a leader, it therefore treats that contact as recent until its own election
- * timeout fires.
+ * The clock never advances in the model. Once a node has heard from a leader, it therefore treats
+ * that contact as recent until its own election timeout fires.
  */
 export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   readonly #scope: RaftScope;
@@ -56,8 +57,8 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   }
 
   /**
-   * Handles a client request or an instruction to take a snapshot. Returns null if the node refuses the input. A node with no known leader refuses
-   * requests, and the client retries later.
+   * Handles a client request or an instruction to take a snapshot. Returns null if the node refuses
+   * the input. A node with no known leader refuses requests, and the client retries later.
    */
   input(id: number, local: RaftLocal, input: RaftInput): Reaction<RaftLocal, Message> | null {
     if (local.failure !== null) {
@@ -137,7 +138,10 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     return stepper.finish();
   }
 
-  /** Starts a snapshot. Returns null if one is already in progress, or if nothing has been committed since the last one. */
+  /**
+   * Starts a snapshot. Returns null if one is already in progress, or if nothing has been committed
+   * since the last one.
+   */
   #takeSnapshot(id: number, local: RaftLocal): Reaction<RaftLocal, Message> | null {
     const { state, snapshotWrites } = local;
     const isSaving = snapshotWrites.some(({ origin }) => origin === 'local');
@@ -158,7 +162,10 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     return new NodeStepper(this.#scope, this.#protocol, this.#names, stateOf(local, this.#config(id)), local);
   }
 
-  /** Whether the message would start an election in a term above the model's limit (`maxTerm`). The model never delivers such a message. */
+  /**
+   * Whether the message would start an election in a term above the model's limit (`maxTerm`). The
+   * model never delivers such a message.
+   */
   #exceedsMaxTerm({ state }: RaftLocal, message: Message): boolean {
     return message.kind === 'timeout-now' && Math.max(state.term, message.term) >= this.#scope.maxTerm;
   }
@@ -178,8 +185,9 @@ export function transfereesOf(scope: RaftScope, id: number, { state, transfers }
 }
 
 /**
- * Decodes an index into the list returned by `choices`. With n unsynced writes, choices 0 to n - 1 sync the first 1 to n writes. The next choice
- * stores a snapshot, if one is pending. Each remaining choice transfers leadership to a different node.
+ * Decodes an index into the list returned by `choices`. With n unsynced writes, choices 0 to n - 1
+ * sync the first 1 to n writes. The next choice stores a snapshot, if one is pending. Each
+ * remaining choice transfers leadership to a different node.
  */
 export function decodeChoice({ writes, snapshotWrites }: RaftLocal, choice: number): Choice {
   if (choice < writes.length) {
@@ -204,7 +212,10 @@ function eventOf(input: Exclude<RaftInput, { kind: 'snapshot' }>): Event {
   return { type: 'request', requests: [{ requestId, request: input.request }] };
 }
 
-/** The time passed to the protocol core with each event, in milliseconds. Time does not advance in the model. */
+/**
+ * The time passed to the protocol core with each event, in milliseconds. Time does not advance in
+ * the model.
+ */
 const nowMs = 0;
 
 function knowsLeader({ role }: PlainState): boolean {
@@ -228,8 +239,8 @@ export function configsOf(scope: RaftScope): ProtocolConfig[] {
 }
 
 /**
- * Raft settings that do not depend on the model's bounds. The limits are small so that even a short path fills the replication window and every
- * snapshot spans several chunks.
+ * Raft settings that do not depend on the model's bounds. The limits are small so that even a short
+ * path fills the replication window and every snapshot spans several chunks.
  */
 const constants = {
   newLogId: null,
@@ -242,7 +253,10 @@ const constants = {
   leaseMs: null,
 };
 
-/** Returns the possible disk contents after a crash, each with a description. Any prefix of the pending writes may have completed. */
+/**
+ * Returns the possible disk contents after a crash, each with a description. Any prefix of the
+ * pending writes may have completed.
+ */
 function disksAfterCrash<T>(
   disk: DiskContent,
   pending: readonly T[],

@@ -16,7 +16,10 @@ import { raftSymmetry } from './symmetry.ts';
 
 export type RaftModel = ActorModel<RaftLocal, Message, RaftInput, RaftHistory>;
 
-/** Creates a model that runs the real Raft code in every event order within the bounds in `scope`. Tests pass in versions with planted bugs. */
+/**
+ * Creates a model that runs the real Raft code in every event order within the bounds in `scope`.
+ * Tests pass in versions with planted bugs.
+ */
 export function raftModel(
   scope: RaftScope,
   protocol: Protocol = { step, recover },

@@ -9,7 +9,10 @@ import { emptyDisk } from './disk.ts';
 /** The bounds of the model. Smaller bounds make an exhaustive search faster. */
 export interface RaftScope {
   readonly nodes: number;
-  /** The number of initial members. The first `members` nodes form the initial configuration, and clients may add the rest. */
+  /**
+   * The number of initial members. The first `members` nodes form the initial configuration, and
+   * clients may add the rest.
+   */
   readonly members: number;
   readonly network: NetworkKind;
   readonly lossy: boolean;
@@ -18,8 +21,9 @@ export interface RaftScope {
   /** The number of reads. Each may be submitted to any node. */
   readonly reads: number;
   /**
-   * The number of messages that a client may retry. Each may be sent twice, to any node each time. They are sent in a client session, which lets the
-   * protocol detect duplicates and is already open in the initial state.
+   * The number of messages that a client may retry. Each may be sent twice, to any node each time.
+   * They are sent in a client session, which lets the protocol detect duplicates and is already
+   * open in the initial state.
    */
   readonly retries: number;
   /** The number of snapshots that nodes take. */
@@ -32,7 +36,10 @@ export interface RaftScope {
   readonly crashes: number;
   /** Whether crashed nodes may restart. */
   readonly recovers: boolean;
-  /** Whether writes take time, in which case a crash may lose the most recent ones. If false, writes are durable immediately. */
+  /**
+   * Whether writes take time, in which case a crash may lose the most recent ones. If false, writes
+   * are durable immediately.
+   */
   readonly lostWrites: boolean;
   /** The last term in which an election may start. */
   readonly maxTerm: number;
@@ -47,20 +54,24 @@ export interface RaftScope {
   /** The initial disks and committed entries. Null for empty disks. */
   readonly initialCluster: InitialCluster | null;
   readonly symmetry: boolean;
-  /** Set to `raft-lite` to use only the events and properties of the model in the raft-lite library (see `raftLiteScope`). Null selects the full model. */
+  /**
+   * Set to `raft-lite` to use only the events and properties of the model in the raft-lite library
+   * (see `raftLiteScope`). Null selects the full model.
+   */
   readonly compat: 'raft-lite' | null;
 }
 
 /**
- * A custom initial state, which must be one that the protocol could reach from empty disks. Starting there lets a shallow search reach situations
- * that would otherwise take many steps.
+ * A custom initial state, which must be one that the protocol could reach from empty disks.
+ * Starting there lets a shallow search reach situations that would otherwise take many steps.
  */
 export interface InitialCluster {
   /** Each node's initial disk contents. */
   readonly disks: readonly DiskContent[];
   /**
-   * The committed entries that the initial snapshots have replaced. They must be listed here because the model learns of committed entries by
-   * watching nodes commit them, and no node commits these again.
+   * The committed entries that the initial snapshots have replaced. They must be listed here
+   * because the model learns of committed entries by watching nodes commit them, and no node
+   * commits these again.
    */
   readonly committed: readonly Entry[];
 }
@@ -97,9 +108,10 @@ export const defaultScope: RaftScope = {
 };
 
 /**
- * Returns a scope with the same events as the model in raft-lite 0.2.7. Each node receives one broadcast as soon as it can accept one. A minority of
- * the nodes may crash, and crashed nodes never restart. Disks never lose writes. A timer that fires does not rearm itself, so a candidate starts only
- * one election and a leader sends only one heartbeat.
+ * Returns a scope with the same events as the model in raft-lite 0.2.7. Each node receives one
+ * broadcast as soon as it can accept one. A minority of the nodes may crash, and crashed nodes
+ * never restart. Disks never lose writes. A timer that fires does not rearm itself, so a candidate
+ * starts only one election and a leader sends only one heartbeat.
  */
 export function raftLiteScope(nodes: number, network: NetworkKind, symmetry: boolean): RaftScope {
   return {
@@ -124,8 +136,9 @@ export function initialMembers({ members }: RaftScope): Configuration {
 }
 
 /**
- * Returns the initial disks and committed entries, or null if the disks are empty. A scope with `retries` needs an open client session. Unless it
- * specifies its own disks, each initial member then starts with two entries from term 1: a no-op, and the entry that opens the session.
+ * Returns the initial disks and committed entries, or null if the disks are empty. A scope with
+ * `retries` needs an open client session. Unless it specifies its own disks, each initial member
+ * then starts with two entries from term 1: a no-op, and the entry that opens the session.
  */
 export function initialClusterOf(scope: RaftScope): InitialCluster | null {
   if (scope.initialCluster !== null || scope.retries === 0) {

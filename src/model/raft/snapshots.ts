@@ -7,7 +7,10 @@ import type { RaftHistory } from './history.ts';
 import type { RaftLocal } from './local-state.ts';
 import { initialMembers, type RaftScope } from './scope.ts';
 
-/** Whether every snapshot (including pending ones) and the start of every log agree with the committed entries. */
+/**
+ * Whether every snapshot (including pending ones) and the start of every log agree with the
+ * committed entries.
+ */
 export function snapshotsAreCommitted(scope: RaftScope): (system: SystemView<RaftLocal, RaftHistory>) => boolean {
   return ({ nodes, history: { committed } }) =>
     nodes.every(({ local: { state, disk, snapshotWrites } }) => {
@@ -38,7 +41,10 @@ function matchesCommitted({ snapshot, data }: StoredSnapshot, committed: Committ
   );
 }
 
-/** Whether the application has received exactly the messages up to the node's commit index, in order and without duplicates. */
+/**
+ * Whether the application has received exactly the messages up to the node's commit index, in order
+ * and without duplicates.
+ */
 export function appliesCommitted({ local }: ActorView<RaftLocal>, { committed }: RaftHistory): boolean {
   const { delivered, state } = local;
   const { messages, positionByIndex } = expectedDeliveries(committed);

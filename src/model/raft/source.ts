@@ -11,7 +11,10 @@ export interface RaftParameters {
   readonly bug: string | null;
 }
 
-/** Creates the Raft model, optionally with a planted bug. Each search thread calls this to get its own copy. */
+/**
+ * Creates the Raft model, optionally with a planted bug. Each search thread calls this to get its
+ * own copy.
+ */
 export function createRaftModel({ scope, bug }: RaftParameters, memory?: unknown): RaftModel {
   const plantedBug = protocolBugs.find(({ name }) => name === bug);
   const planted = bug === null ? step : present(plantedBug, bug).plant(step);

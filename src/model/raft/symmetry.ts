@@ -8,10 +8,12 @@ import { type RaftLocal, sortHeldEffects } from './local-state.ts';
 import type { RaftScope } from './scope.ts';
 
 /**
- * Defines symmetry reduction for the Raft model: how to permute the node names in states, messages, inputs and the history. This is sound because the
- * protocol core treats all members identically, and uses their order only for iteration. Use it only for scopes that satisfy `isSymmetric`.
+ * Defines symmetry reduction for the Raft model: how to permute the node names in states, messages,
+ * inputs and the history. This is sound because the protocol core treats all members identically,
+ * and uses their order only for iteration. Use it only for scopes that satisfy `isSymmetric`.
  *
- * When mimicking raft-lite's model (`compat`), each node has its own client request, so request IDs are permuted along with the nodes.
+ * When mimicking raft-lite's model (`compat`), each node has its own client request, so request IDs
+ * are permuted along with the nodes.
  */
 export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message, RaftInput, RaftHistory> {
   const permutations = new Map<readonly number[], NodePermutation>();
@@ -37,7 +39,10 @@ export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message
   };
 }
 
-/** Whether symmetry reduction is sound for these model settings. The nodes are interchangeable only if every node is a member at all times. */
+/**
+ * Whether symmetry reduction is sound for these model settings. The nodes are interchangeable only
+ * if every node is a member at all times.
+ */
 export function isSymmetric({ nodes, members, changes }: RaftScope): boolean {
   return members === nodes && changes.length === 0;
 }
@@ -45,14 +50,14 @@ export function isSymmetric({ nodes, members, changes }: RaftScope): boolean {
 /** The fields that hold request IDs. */
 const requestFields: readonly string[] = ['requestId', 'requestIds', 'forwarded', 'delivered'];
 /**
- * The fields that list all members, sorted by name. They are skipped when renaming nodes, because permuting all the names and sorting them again
- * would give the same list.
+ * The fields that list all members, sorted by name. They are skipped when renaming nodes, because
+ * permuting all the names and sorting them again would give the same list.
  */
 const memberFields: readonly string[] = ['configuration', 'members', 'target'];
 
 /**
- * Applies a permutation of the nodes to plain data. It replaces node names such as `n1` in every string, and reorders lists that have one item per
- * node.
+ * Applies a permutation of the nodes to plain data. It replaces node names such as `n1` in every
+ * string, and reorders lists that have one item per node.
  */
 class NodePermutation {
   readonly #permutation: readonly number[];
@@ -67,8 +72,8 @@ class NodePermutation {
   }
 
   /**
-   * Renames the nodes in a value. `field` is the name of the property that holds the value or its enclosing list. It identifies values that need
-   * special handling, such as request IDs.
+   * Renames the nodes in a value. `field` is the name of the property that holds the value or its
+   * enclosing list. It identifies values that need special handling, such as request IDs.
    */
   apply(value: unknown, field: string): unknown {
     if (typeof value === 'string') {
@@ -90,13 +95,15 @@ class NodePermutation {
     if (field === 'votes') {
       return items.sort();
     }
-    // `progress` holds one item per member, in member order, so renaming must also reorder its items.
+    // `progress` holds one item per member, in member order, so renaming must also reorder its
+    // items.
     return field === 'progress' ? items.map((_, id) => items[this.#permutation.indexOf(id)]) : items;
   }
 
   /**
-   * Permutes a request ID along with the nodes. This applies only when mimicking raft-lite's model, where node `i` always receives request `i + 1`.
-   * If node `i` becomes node `j`, request `i + 1` becomes `j + 1`. Payloads are mapped the same way, because a payload is its request's ID.
+   * Permutes a request ID along with the nodes. This applies only when mimicking raft-lite's model,
+   * where node `i` always receives request `i + 1`. If node `i` becomes node `j`, request `i + 1`
+   * becomes `j + 1`. Payloads are mapped the same way, because a payload is its request's ID.
    */
   #permuteRequestId(requestId: number): number {
     return this.#permutesRequests ? this.#permutation[requestId - 1]! + 1 : requestId;

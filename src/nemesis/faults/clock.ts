@@ -14,8 +14,9 @@ const faultTypes = ['drift', 'jump'] as const;
 const measureMs = 400;
 const statusTimeoutMs = 1000;
 /**
- * The allowed error in a measured clock rate (relative) and in a measured jump. Measurements are inexact because a status request takes time. The
- * smallest permitted `rate` and `jump` options exceed twice these tolerances, so no measurement can match both a faulty clock and a correct one.
+ * The allowed error in a measured clock rate (relative) and in a measured jump. Measurements are
+ * inexact because a status request takes time. The smallest permitted `rate` and `jump` options
+ * exceed twice these tolerances, so no measurement can match both a faulty clock and a correct one.
  */
 const rateTolerance = 0.02;
 const jumpToleranceMs = 28;
@@ -64,7 +65,8 @@ export const clock: NemesisKind = {
     ...randomTargetOption(random),
     ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(faultTypes) }),
     rate: String(random.pick([1.05, 1.2, 1.5, 2])),
-    // A clock jump makes a node see the same timestamps twice only if the jump is shorter than the run.
+    // A clock jump makes a node see the same timestamps twice only if the jump is shorter than the
+    // run.
     jump: `${random.pick([1, 3, 3, 60, 3600])}s`,
   }),
 };
@@ -79,8 +81,8 @@ function createFault(nodes: readonly string[], changes: readonly ClockChange[], 
   let injected: ClockEvidence | null = null;
   return {
     description: nodes.map((node, index) => `${node} ${describeChange(changes[index] ?? {})}`).join(', '),
-    // A node with a faulty clock may start elections too early, so count it as unavailable. Progress is expected only if the other nodes form a
-    // quorum.
+    // A node with a faulty clock may start elections too early, so count it as unavailable.
+    // Progress is expected only if the other nodes form a quorum.
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async () => {
@@ -89,8 +91,9 @@ function createFault(nodes: readonly string[], changes: readonly ClockChange[], 
     },
     heal: async () => {
       const healed = await change(cluster, clocks, nodes, inverse);
-      // Check again whether the fault had an effect, if none was detected at injection. On a slow network, a small drift can be lost in the
-      // measurement error at first, yet be clear over the fault's whole duration. Use only readings from before the clocks were restored, because the
+      // Check again whether the fault had an effect, if none was detected at injection. On a slow
+      // network, a small drift can be lost in the measurement error at first, yet be clear over the
+      // fault's whole duration. Use only readings from before the clocks were restored, because the
       // restore itself is no evidence of the fault.
       const baseline = injected?.effective === false ? injected.observed.start : [];
       const drifted = describeDrift(nodes, changes, baseline, healed.observed.before);
@@ -136,8 +139,8 @@ function describeDrift(
 }
 
 /**
- * Changes the clocks and compares them with true time before and after. The result is `effective` if at least one clock changed as requested and now
- * differs from a correct clock.
+ * Changes the clocks and compares them with true time before and after. The result is `effective`
+ * if at least one clock changed as requested and now differs from a correct clock.
  */
 async function change(
   cluster: Cluster,
@@ -161,8 +164,9 @@ async function change(
 }
 
 /**
- * A reading of a node's clocks, paired with the harness's own time (the true time) at that moment. The values come from the node's status response.
- * If that does not include them, they come from the cluster's clock fault injector.
+ * A reading of a node's clocks, paired with the harness's own time (the true time) at that moment.
+ * The values come from the node's status response. If that does not include them, they come from
+ * the cluster's clock fault injector.
  */
 interface Reading {
   readonly nowNs: number;
@@ -171,7 +175,10 @@ interface Reading {
   readonly trueNs: number;
 }
 
-/** A slow clock reading is imprecise, so it is repeated until one takes at most 5 ms, up to five attempts. The fastest reading is used. */
+/**
+ * A slow clock reading is imprecise, so it is repeated until one takes at most 5 ms, up to five
+ * attempts. The fastest reading is used.
+ */
 const maxReadNs = 5e6;
 const maxAttempts = 5;
 
@@ -214,8 +221,9 @@ async function readClocks(
 }
 
 /**
- * Compares a node's clocks with true time, measuring the monotonic clock's rate and the wall clock's jump. `matchesRequest` reports whether the measurements
- * match the requested change, and `isAccurate` whether they match a correct clock.
+ * Compares a node's clocks with true time, measuring the monotonic clock's rate and the wall
+ * clock's jump. `matchesRequest` reports whether the measurements match the requested change, and
+ * `isAccurate` whether they match a correct clock.
  */
 function compareClocks(
   node: string,
@@ -232,8 +240,8 @@ function compareClocks(
     };
   }
   const rate = (end.nowNs - start.nowNs) / (end.trueNs - start.trueNs);
-  // The jump is how much further the wall clock advanced than the node's own monotonic clock. The node reads both at the same instant, so request
-  // latency does not affect the result.
+  // The jump is how much further the wall clock advanced than the node's own monotonic clock. The
+  // node reads both at the same instant, so request latency does not affect the result.
   const jumpMs = start.wallMs - before.wallMs - (start.nowNs - before.nowNs) / 1e6;
   const matchesRate = (expected: number): boolean => Math.abs(rate - expected) < rateTolerance * expected;
   const matchesJump = (expectedMs: number): boolean => Math.abs(jumpMs - expectedMs) < jumpToleranceMs;

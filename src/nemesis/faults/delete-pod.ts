@@ -3,7 +3,10 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { leavesQuorum, nodeTargetChooser, targetedNodes, targetOption } from '../targets.ts';
 
-/** The nemesis that deletes Kubernetes pods. They come back with their persistent volumes, but usually at another address. */
+/**
+ * The nemesis that deletes Kubernetes pods. They come back with their persistent volumes, but
+ * usually at another address.
+ */
 export const deletePod: NemesisKind = {
   name: 'delete-pod',
   summary: 'deletes Kubernetes pods, and waits until they return at new addresses',

@@ -47,7 +47,10 @@ export const disk: NemesisKind = {
   }),
 };
 
-/** The position of a bit in a node's log. `fraction` is the relative offset, from 0 (start) to 1 (end), and `bit` is the bit's index within its byte. */
+/**
+ * The position of a bit in a node's log. `fraction` is the relative offset, from 0 (start) to 1
+ * (end), and `bit` is the bit's index within its byte.
+ */
 interface BitFlip {
   readonly fraction: number;
   readonly bit: number;
@@ -55,7 +58,10 @@ interface BitFlip {
 
 type IoFaultType = Exclude<(typeof faultTypes)[number], 'bitflip'>;
 
-/** Returns the disk settings that produce the given fault. `delayMs` is the mean sync delay on a slow disk, in milliseconds. */
+/**
+ * Returns the disk settings that produce the given fault. `delayMs` is the mean sync delay on a
+ * slow disk, in milliseconds.
+ */
 function toDiskFault(fault: IoFaultType, delayMs: number): DiskFault {
   switch (fault) {
     case 'slow': {
@@ -71,8 +77,8 @@ function toDiskFault(fault: IoFaultType, delayMs: number): DiskFault {
 }
 
 /**
- * Creates a fault that makes some nodes' disks slow, full or faulty. Exiting on a disk error is correct behavior, and a node that does so is
- * restarted when the fault ends.
+ * Creates a fault that makes some nodes' disks slow, full or faulty. Exiting on a disk error is
+ * correct behavior, and a node that does so is restarted when the fault ends.
  */
 function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: number, cluster: Cluster): Fault {
   const disks = present(cluster.disks, 'the backend supports this fault');
@@ -104,8 +110,9 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
 }
 
 /**
- * Collects evidence that the fault affected the nodes. A full or faulty disk counts as effective if a node's last output mentions the error. A slow
- * disk counts as effective if syncs took more than 1.5 times as long as before.
+ * Collects evidence that the fault affected the nodes. A full or faulty disk counts as effective if
+ * a node's last output mentions the error. A slow disk counts as effective if syncs took more than
+ * 1.5 times as long as before.
  */
 async function collectEvidence(
   cluster: Cluster,
@@ -165,15 +172,18 @@ const corruptionPattern =
 /** Matches the state of a process that exited with an error, and not by SIGKILL. */
 const errorExitPattern = /^exited with (?!0|137)/;
 
-/** Shortens a node's last output to 200 characters: its beginning, unless damage is mentioned later. */
+/**
+ * Shortens a node's last output to 200 characters: its beginning, unless damage is mentioned later.
+ */
 function excerpt(output: string): string {
   const match = corruptionPattern.exec(output);
   return output.slice(0, Math.max(200, match === null ? 0 : match.index + match[0].length)).slice(-200);
 }
 
 /**
- * Creates a fault that kills nodes and flips one bit in each node's log. A node may refuse to start until the bit is flipped back. The fault counts
- * as effective if a node exits with an error, or its last output mentions damage.
+ * Creates a fault that kills nodes and flips one bit in each node's log. A node may refuse to start
+ * until the bit is flipped back. The fault counts as effective if a node exits with an error, or
+ * its last output mentions damage.
  */
 function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFlip>[], cluster: Cluster): Fault {
   const disks = present(cluster.disks, 'the backend supports this fault');

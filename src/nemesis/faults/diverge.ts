@@ -7,19 +7,25 @@ import { moveFirst } from '../targets.ts';
 import { split } from './partition-shapes.ts';
 
 /**
- * The old leader's log when it rejoins: `longer` than its successor's, but with an older last term; so far behind that the others have
- * `compacted` what it lacks; or just `shorter`. It has uncommitted entries in each case.
+ * The old leader's log when it rejoins: `longer` than its successor's, but with an older last term;
+ * so far behind that the others have `compacted` what it lacks; or just `shorter`. It has
+ * uncommitted entries in each case.
  */
 export const oldLogs = ['longer', 'compacted', 'shorter'] as const;
 
 const statusTimeoutMs = 300;
-/** How long the other nodes' clients get to finish their operations before the leader is cut off. Pending ones might lengthen the successor's log. */
+/**
+ * How long the other nodes' clients get to finish their operations before the leader is cut off.
+ * Pending ones might lengthen the successor's log.
+ */
 const drainMs = 500;
 
 /**
- * The sequence of `partition:shape=diverge`. It cuts off the leader until a successor has committed entries, and then cuts off the successor before
- * the old leader rejoins. That leaves a bare majority with diverged logs, which can serve clients only if it elects the right node and repairs the
- * old leader's log. Both partitions are recorded as ordinary ones, so they are checked, replayed and shrunk like any other.
+ * The sequence of `partition:shape=diverge`. It cuts off the leader until a successor has committed
+ * entries, and then cuts off the successor before the old leader rejoins. That leaves a bare
+ * majority with diverged logs, which can serve clients only if it elects the right node and repairs
+ * the old leader's log. Both partitions are recorded as ordinary ones, so they are checked,
+ * replayed and shrunk like any other.
  */
 export function divergeLogs(logs: readonly (typeof oldLogs)[number][], random: Random): FaultSequence {
   return async (round) => {
@@ -28,7 +34,8 @@ export function divergeLogs(logs: readonly (typeof oldLogs)[number][], random: R
     const serving = random.shuffle(servingNodes(cluster));
     const leader = await awaitLeaderOtherThan(null, round);
     const old = leader ?? present(serving[0], 'a node');
-    // An isolated leader gets about one entry from each of its clients, and under the usual load its successor would overtake that at once.
+    // An isolated leader gets about one entry from each of its clients, and under the usual load
+    // its successor would overtake that at once.
     if (log === 'longer' && leader !== null) {
       load.restrict({ node: old, count: Number.POSITIVE_INFINITY });
       await round.sleep(drainMs);
@@ -70,7 +77,10 @@ function awaitLeaderOtherThan(old: string | null, { cluster, forMs, poll }: Roun
   });
 }
 
-/** Waits until a write is acknowledged. If `node` is given, that is the only write, unless it takes long or its outcome is unknown. */
+/**
+ * Waits until a write is acknowledged. If `node` is given, that is the only write, unless it takes
+ * long or its outcome is unknown.
+ */
 async function awaitWrite(node: string | null, { forMs, load, poll, sleep }: Round): Promise<void> {
   const before = load.acknowledgedWrites();
   if (node === null) {
@@ -84,7 +94,10 @@ async function awaitWrite(node: string | null, { forMs, load, poll, sleep }: Rou
   }
 }
 
-/** Waits until the successor has a snapshot beyond the old leader's log, but not for so long that all of that node's clients would give up. */
+/**
+ * Waits until the successor has a snapshot beyond the old leader's log, but not for so long that
+ * all of that node's clients would give up.
+ */
 async function awaitCompaction(old: string, successor: string, { cluster, forMs, poll, sleep }: Round): Promise<void> {
   await sleep(forMs);
   await poll(forMs, async () => {

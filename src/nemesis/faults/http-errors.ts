@@ -7,7 +7,10 @@ import { parseNodesOption, targetedNodes } from '../targets.ts';
 
 const moments = ['after', 'before'] as const;
 
-/** A correct caller may take 429 and 503 to mean that nothing was done, so they come after the effect only if the user asks for that. */
+/**
+ * A correct caller may take 429 and 503 to mean that nothing was done, so they come after the
+ * effect only if the user asks for that.
+ */
 const defaultStatuses = { before: [429, 500, 503], after: [500, 502, 504] };
 
 /** The nemesis that makes outside services fail. */

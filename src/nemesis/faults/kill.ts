@@ -3,7 +3,10 @@ import { parseChoice } from '../options.ts';
 import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { createNodeStopper, createOutage, signals } from './outage.ts';
 
-/** The nemesis that kills nodes and restarts them. They lose their memory and connections, but keep their files. */
+/**
+ * The nemesis that kills nodes and restarts them. They lose their memory and connections, but keep
+ * their files.
+ */
 export const kill: NemesisKind = {
   name: 'kill',
   summary: 'kills nodes with SIGKILL or SIGTERM, and restarts them',

@@ -2,8 +2,9 @@ import type { Random } from '../../base/random.ts';
 import type { MemberNames } from '../../cluster/membership.ts';
 
 /**
- * The kinds of membership change. Nodes can be removed, demoted to learners or replaced. `churn` changes the entire membership several times.
- * `offline` removes and kills nodes, then adds them back while they are still down.
+ * The kinds of membership change. Nodes can be removed, demoted to learners or replaced. `churn`
+ * changes the entire membership several times. `offline` removes and kills nodes, then adds them
+ * back while they are still down.
  */
 export const membershipShapes = ['remove', 'demote', 'replace', 'churn', 'offline'] as const;
 export type MembershipShape = (typeof membershipShapes)[number];

@@ -14,20 +14,27 @@ import { describeMembership, membershipShapes, membershipStages, nonVoters } fro
 
 const targets = ['one', 'minority', 'majority', 'leader'] as const satisfies readonly Target[];
 
-/** The timeout for each membership change, in milliseconds. The request is retried while there is no leader or another change is in progress. */
+/**
+ * The timeout for each membership change, in milliseconds. The request is retried while there is no
+ * leader or another change is in progress.
+ */
 const changeTimeoutMs = 5000;
 const confirmTimeoutMs = 2000;
 /**
- * How long to keep trying to add removed nodes back to the cluster while they are still down, in milliseconds. The nodes are restarted afterwards.
+ * How long to keep trying to add removed nodes back to the cluster while they are still down, in
+ * milliseconds. The nodes are restarted afterwards.
  */
 const offlineAddTimeoutMs = 1000;
 /**
- * The timeout for making every node a voter again when the fault ends, in milliseconds. This needs a quorum, so the timeout is longer than other
- * faults usually keep a majority down.
+ * The timeout for making every node a voter again when the fault ends, in milliseconds. This needs
+ * a quorum, so the timeout is longer than other faults usually keep a majority down.
  */
 const healTimeoutMs = 30_000;
 
-/** The nemesis that removes nodes from the cluster or demotes them to learners. All nodes become voters again when the fault ends. */
+/**
+ * The nemesis that removes nodes from the cluster or demotes them to learners. All nodes become
+ * voters again when the fault ends.
+ */
 export const membership: NemesisKind = {
   name: 'membership',
   summary: 'removes nodes from the cluster, replaces them or makes them learners; all become voters again afterwards',
@@ -58,22 +65,26 @@ export const membership: NemesisKind = {
 };
 
 /**
- * Creates a fault that changes the cluster's membership to each one in `stages`, in order. A node counts as affected if any stage removes or demotes
- * it.
+ * Creates a fault that changes the cluster's membership to each one in `stages`, in order. A node
+ * counts as affected if any stage removes or demotes it.
  *
- * The fault counts as leaving a quorum only if the unaffected nodes are a majority of all nodes. They vote in every stage, so they are then also a
- * majority of each stage's voters. This covers both halves of each joint configuration too.
+ * The fault counts as leaving a quorum only if the unaffected nodes are a majority of all nodes.
+ * They vote in every stage, so they are then also a majority of each stage's voters. This covers
+ * both halves of each joint configuration too.
  */
 function createFault(shape: string, stages: readonly MemberNames[], cluster: Cluster): Fault {
   const nodes = servingNodes(cluster);
   const hit = nonVoters(nodes, stages);
   const last = stages.at(-1)!;
   /**
-   * The nodes that are killed once they have been removed. They stay down during the first attempt to add them back. Empty unless the shape is
-   * `offline`.
+   * The nodes that are killed once they have been removed. They stay down during the first attempt
+   * to add them back. Empty unless the shape is `offline`.
    */
   const offline = shape === 'offline' ? hit : [];
-  /** The memberships that were already in effect before this fault. Observing one of them does not prove that the fault had an effect. */
+  /**
+   * The memberships that were already in effect before this fault. Observing one of them does not
+   * prove that the fault had an effect.
+   */
   const preexisting: MemberNames[] = [];
   const provesEffect = (stage: MemberNames, confirmedBy: readonly string[]): boolean =>
     isMajority(confirmedBy, stage) && !preexisting.includes(stage);

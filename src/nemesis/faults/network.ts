@@ -10,7 +10,10 @@ import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOpt
 
 const packetFaults = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth'] as const;
 const faultTypes = [...packetFaults, ...resetFaults] as const;
-/** The faults that are used unless one is named. The other resets aim at the drivers and pools of dependencies. */
+/**
+ * The faults that are used unless one is named. The other resets aim at the drivers and pools of
+ * dependencies.
+ */
 const defaultFaults = [...packetFaults, 'drop-responses'] as const;
 type FaultType = (typeof faultTypes)[number];
 
@@ -18,20 +21,22 @@ const isReset = (fault: FaultType): fault is ResetFault => resetFaults.some((res
 
 const pingCount = 40;
 /**
- * The number of messages that a fault must affect, according to the network's counters, to count as effective. The counters decide only if the
- * harness's test messages showed no effect. One reset is enough, because it breaks a connection.
+ * The number of messages that a fault must affect, according to the network's counters, to count as
+ * effective. The counters decide only if the harness's test messages showed no effect. One reset is
+ * enough, because it breaks a connection.
  */
 const minAffected = (fault: FaultType): number => (isReset(fault) ? 1 : 10);
 
 /**
- * The nemesis that degrades all links to and from some nodes without cutting them. Its `resetFaults` break connections, so a client cannot tell
- * whether its request took effect.
+ * The nemesis that degrades all links to and from some nodes without cutting them. Its
+ * `resetFaults` break connections, so a client cannot tell whether its request took effect.
  *
- * To prove that a fault had an effect, the nemesis pings one link before and during the fault. It looks for new loss, duplication or reordering, or
- * for a median round-trip time that is more than 1.5 times as long.
+ * To prove that a fault had an effect, the nemesis pings one link before and during the fault. It
+ * looks for new loss, duplication or reordering, or for a median round-trip time that is more than
+ * 1.5 times as long.
  *
- * The pings may show nothing, because the fault is mild or no link was reachable. In that case, the network's counters of affected messages decide,
- * and the evidence says so.
+ * The pings may show nothing, because the fault is mild or no link was reachable. In that case, the
+ * network's counters of affected messages decide, and the evidence says so.
  */
 export const network: NemesisKind = {
   name: 'network',
@@ -100,9 +105,11 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
   let isDetected = false;
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
-    // The links between the other nodes stay healthy, so those nodes can make progress if they form a majority.
+    // The links between the other nodes stay healthy, so those nodes can make progress if they form
+    // a majority.
     leavesQuorum: leavesQuorum(cluster, nodes),
-    // If a target is a service that the nodes depend on, such as a database, the fault affects every node.
+    // If a target is a service that the nodes depend on, such as a database, the fault affects
+    // every node.
     hit: nodes.every((node) => servingNodes(cluster).includes(node)) ? nodes : cluster.nodes,
     inject: async (name) => {
       const open = await cluster.partitions.probe();
@@ -111,7 +118,8 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
       await faults.degrade(name, links, condition);
       const during = await ping(faults, probed, bytes);
       isDetected = showsEffect(fault, before, during);
-      // Read the network counters after sending the test messages, so that only the nodes' own messages are counted.
+      // Read the network counters after sending the test messages, so that only the nodes' own
+      // messages are counted.
       for (const link of links) {
         baseline.set(link, await faults.traffic(link));
       }
@@ -138,7 +146,8 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
 }
 
 /**
- * Returns the size of each test message, in bytes. For the `bandwidth` fault, the messages are sized to need about three times the bandwidth limit.
+ * Returns the size of each test message, in bytes. For the `bandwidth` fault, the messages are
+ * sized to need about three times the bandwidth limit.
  */
 function pingBytes({ fault, kilobytes }: LinkFaultSettings): number {
   return fault === 'bandwidth' ? Math.min(60_000, Math.max(64, Math.ceil(kilobytes * 15))) : 64;
@@ -163,7 +172,8 @@ function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoSta
     case 'bandwidth':
       return slower || lost;
     default:
-      // Resets only break connections. Test messages are connectionless, so they can never show one.
+      // Resets only break connections. Test messages are connectionless, so they can never show
+      // one.
       return false;
   }
 }
@@ -190,7 +200,10 @@ function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettin
   }
 }
 
-/** Returns the function that recognizes the commits of all dependencies. Throws a UsageError if no commit could ever be dropped. */
+/**
+ * Returns the function that recognizes the commits of all dependencies. Throws a UsageError if no
+ * commit could ever be dropped.
+ */
 function commitDetector({ backend, system }: Cluster): NonNullable<LinkCondition['acknowledgesCommit']> {
   const dependencies = dependenciesOf(system);
   if (backend === 'sim' && [...dependencies.values()].some(({ acknowledgesCommit }) => acknowledgesCommit)) {
@@ -214,8 +227,9 @@ async function countAffected(faults: NetworkFaults, fault: FaultType, before: Re
   let affected = 0;
   for (const [link, baseline] of before) {
     const now = await faults.traffic(link);
-    // Count the total in the unit that the fault acts on. Delays and bandwidth limits act on every transmission, including retransmissions. Loss,
-    // duplication and reordering act on messages, each of which is counted once.
+    // Count the total in the unit that the fault acts on. Delays and bandwidth limits act on every
+    // transmission, including retransmissions. Loss, duplication and reordering act on messages,
+    // each of which is counted once.
     all += fault === 'delay' || fault === 'bandwidth' ? now.sent - baseline.sent : now.messages - baseline.messages;
     affected += count(now) - count(baseline);
   }

@@ -4,7 +4,9 @@ import type { Evidence, Fault, FaultTarget } from '../nemesis.ts';
 import { parseChoice } from '../options.ts';
 import { leavesQuorum } from '../targets.ts';
 
-/** The signals that stop a node: `kill` stops it immediately, and `term` shuts it down gracefully. */
+/**
+ * The signals that stop a node: `kill` stops it immediately, and `term` shuts it down gracefully.
+ */
 export const signals = ['kill', 'term'] as const;
 
 /** Returns a function that stops a node with the signal named in a recorded target. */
@@ -14,8 +16,9 @@ export function createNodeStopper({ signal }: FaultTarget, cluster: Cluster): (n
 }
 
 /**
- * Creates the fault used by the `kill` and `power` nemeses. It kills each node by calling `stop`, and restarts the nodes when the fault ends. After
- * the restart, `extraEvidence` returns additional evidence, one sentence per observation.
+ * Creates the fault used by the `kill` and `power` nemeses. It kills each node by calling `stop`,
+ * and restarts the nodes when the fault ends. After the restart, `extraEvidence` returns additional
+ * evidence, one sentence per observation.
  */
 export function createOutage(
   nodes: readonly string[],
@@ -24,10 +27,14 @@ export function createOutage(
   extraEvidence: (nodes: readonly string[]) => Promise<readonly string[]> = async () => [],
 ): Fault {
   const before = new Map<string, NodeObservation>();
-  /** The nodes that this fault actually killed. The rest may already have been killed by another fault. */
+  /**
+   * The nodes that this fault actually killed. The rest may already have been killed by another
+   * fault.
+   */
   const killed: string[] = [];
   const stopAndObserve = async (node: string): Promise<void> => {
-    // Start reading the node's state before killing it, but do not delay the kill by waiting for the result.
+    // Start reading the node's state before killing it, but do not delay the kill by waiting for
+    // the result.
     const observation = cluster.observe(node);
     await stop(node);
     before.set(node, await observation);

@@ -1,13 +1,16 @@
 import type { Link } from '../../cluster/cluster.ts';
 
 /**
- * The network partition shapes, using Jepsen's names where they exist. A partition consists of a shape and groups of nodes.
+ * The network partition shapes, using Jepsen's names where they exist. A partition consists of a
+ * shape and groups of nodes.
  *
  * - `halves`, `isolate-one`, `isolate-leader`: the groups cannot communicate in either direction.
  * - `one-way`: the first group cannot send to the second, but the second can send to the first.
- * - `bridge`: the first and last groups cannot communicate, but both can reach the single node between them.
+ * - `bridge`: the first and last groups cannot communicate, but both can reach the single node
+ *   between them.
  * - `hosts`: the machines cannot communicate with each other.
- * - `ring`: each node reaches only its nearest neighbors in a ring, just enough to form a majority. Every node sees a different majority.
+ * - `ring`: each node reaches only its nearest neighbors in a ring, just enough to form a majority.
+ *   Every node sees a different majority.
  */
 export const shapes = ['halves', 'isolate-one', 'isolate-leader', 'one-way', 'bridge', 'ring', 'hosts'] as const;
 export type PartitionShape = (typeof shapes)[number];
@@ -65,15 +68,19 @@ export function describePartition(shape: PartitionShape, groups: Groups): string
 }
 
 /**
- * The effect of a partition, as seen from the best-connected node (the one with the fewest cut links): which nodes are cut off from it, and whether
- * the rest can still reach each other.
+ * The effect of a partition, as seen from the best-connected node (the one with the fewest cut
+ * links): which nodes are cut off from it, and whether the rest can still reach each other.
  */
 export interface Connectivity {
   /**
-   * The nodes whose link to the best-connected node is cut in at least one direction. They count as cut off, and cannot be expected to have a leader.
+   * The nodes whose link to the best-connected node is cut in at least one direction. They count as
+   * cut off, and cannot be expected to have a leader.
    */
   readonly isolated: readonly string[];
-  /** The best-connected node, if some of the nodes that it reaches cannot reach each other, as in a `bridge` partition. Null if they all can. */
+  /**
+   * The best-connected node, if some of the nodes that it reaches cannot reach each other, as in a
+   * `bridge` partition. Null if they all can.
+   */
   readonly hub: string | null;
 }
 
@@ -94,7 +101,8 @@ function links(group: readonly string[], others: readonly string[]): Link[] {
 }
 
 /**
- * Returns the links that a `ring` partition cuts, which are those between distant nodes. Each node keeps just enough neighbors to form a majority.
+ * Returns the links that a `ring` partition cuts, which are those between distant nodes. Each node
+ * keeps just enough neighbors to form a majority.
  */
 function ringLinks(ring: readonly string[]): Link[] {
   const reach = Math.ceil(Math.floor(ring.length / 2) / 2);

@@ -36,7 +36,8 @@ export const partition: NemesisKind = {
   create: (options, context) => {
     const namedSide = parseSide(options, context);
     const selector = new TargetSelector(parseShapes(options, context), 'isolate-leader', context.random);
-    // Start with the `hosts` shape (a partition between machines), because no other nemesis affects the network between machines.
+    // Start with the `hosts` shape (a partition between machines), because no other nemesis affects
+    // the network between machines.
     selector.moveToFront('hosts');
     return async (cluster, first) => {
       if (namedSide !== undefined) {
@@ -79,7 +80,10 @@ export const partition: NemesisKind = {
     random.integer(1, 2) === 1 ? {} : { shape: random.pick(feasibleShapes(nodeCount, 1)) },
 };
 
-/** Returns the nodes named by the `nodes` option, which form one side of the partition. Returns undefined if the option is unset. */
+/**
+ * Returns the nodes named by the `nodes` option, which form one side of the partition. Returns
+ * undefined if the option is unset.
+ */
 function parseSide(options: NemesisOptions, context: NemesisContext) {
   const nodes = parseNodesOption(options, 'partition', context);
   if (nodes === undefined) {
@@ -166,8 +170,8 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
     },
     heal: async (fault) => {
       const evidence = await heal(cluster, fault, links);
-      // If a link that should have been cut still let connections through, the fault does not count as effective. The partition that occurred was not
-      // the one that the report describes.
+      // If a link that should have been cut still let connections through, the fault does not count
+      // as effective. The partition that occurred was not the one that the report describes.
       return { ...evidence, effective: evidence.effective && !leaked };
     },
   };
@@ -203,8 +207,8 @@ async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Pr
 }
 
 /**
- * Returns the links that are still closed after healing. Closed links are probed up to three times, because a probe may be lost just as a link
- * reopens.
+ * Returns the links that are still closed after healing. Closed links are probed up to three times,
+ * because a probe may be lost just as a link reopens.
  */
 async function probeUntilOpen(cluster: Cluster, links: readonly Link[]): Promise<readonly Link[]> {
   for (let attempt = 1; ; attempt++) {

@@ -7,7 +7,10 @@ import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOpt
 const methods = ['freezer', 'signal'] as const satisfies readonly PauseMethod[];
 const statusTimeoutMs = 300;
 
-/** The nemesis that suspends processes and resumes them later. They keep their memory and connections, and do not notice that time has passed. */
+/**
+ * The nemesis that suspends processes and resumes them later. They keep their memory and
+ * connections, and do not notice that time has passed.
+ */
 export const pause: NemesisKind = {
   name: 'pause',
   summary: 'suspends nodes, like a long garbage collection, and resumes them',
@@ -52,8 +55,8 @@ interface PauseObservation extends Pick<NodeObservation, 'state' | 'detail'> {
 async function inject(cluster: Cluster, nodes: readonly string[], method: PauseMethod): Promise<Evidence> {
   await Promise.all(nodes.map((node) => cluster.pause(node, method)));
   const observations = await observeAll(cluster, nodes);
-  // The pause is effective if at least one target is paused and no target responds. Not every target has to be paused, because another fault may have
-  // killed some of them.
+  // The pause is effective if at least one target is paused and no target responds. Not every
+  // target has to be paused, because another fault may have killed some of them.
   const observed = Object.values(observations);
   const effective =
     observed.some(({ state }) => state === 'paused') && observed.every(({ responds }) => responds !== true);

@@ -7,7 +7,9 @@ import { parseChoice, parseNumberOption } from '../options.ts';
 import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { createOutage } from './outage.ts';
 
-/** The nemesis that cuts power to nodes. Like `kill`, except that unsynced writes are lost or torn. */
+/**
+ * The nemesis that cuts power to nodes. Like `kill`, except that unsynced writes are lost or torn.
+ */
 export const power: NemesisKind = {
   name: 'power',
   summary: 'cuts the power of nodes, so that unsynced writes are lost or torn, and restarts them afterwards',
@@ -43,8 +45,8 @@ function callTimeoutMs(call: number): number {
 }
 
 /**
- * Creates a fault that cuts power to all of `nodes` simultaneously. If `call` is set, the cut happens just before the first listed node makes its
- * `call`-th disk call.
+ * Creates a fault that cuts power to all of `nodes` simultaneously. If `call` is set, the cut
+ * happens just before the first listed node makes its `call`-th disk call.
  */
 function createFault(nodes: readonly string[], call: number | null, files: PowerCutFiles, cluster: Cluster): Fault {
   const faults = present(cluster.power, 'the backend supports this fault');

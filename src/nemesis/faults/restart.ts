@@ -10,8 +10,8 @@ import { orderLeaderLast, rollingRestart } from './rolling.ts';
 const addressChoices = ['new', 'same'] as const;
 
 /**
- * The nemesis that performs a rolling restart of all nodes, as if to roll out a new configuration. In a simulation, the nodes may come back at new
- * addresses.
+ * The nemesis that performs a rolling restart of all nodes, as if to roll out a new configuration.
+ * In a simulation, the nodes may come back at new addresses.
  */
 export const restart: NemesisKind = {
   name: 'restart',

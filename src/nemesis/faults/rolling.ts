@@ -9,12 +9,15 @@ import { describeConnection } from './outage.ts';
 const requestTimeoutMs = 1000;
 const pollIntervalMs = 200;
 /**
- * How long to wait for a restarted node to serve clients again, in milliseconds. After that, the next node is restarted anyway, as an impatient
- * operator would do.
+ * How long to wait for a restarted node to serve clients again, in milliseconds. After that, the
+ * next node is restarted anyway, as an impatient operator would do.
  */
 const readyTimeoutMs = 15_000;
 
-/** Returns all client-serving nodes in random order with the leader last, which is the order operators use to restart a cluster. */
+/**
+ * Returns all client-serving nodes in random order with the leader last, which is the order
+ * operators use to restart a cluster.
+ */
 export async function orderLeaderLast(cluster: Cluster, random: Random): Promise<readonly string[]> {
   const shuffled = random.shuffle(servingNodes(cluster));
   const leader = await findLeader(cluster, requestTimeoutMs);
@@ -22,8 +25,8 @@ export async function orderLeaderLast(cluster: Cluster, random: Random): Promise
 }
 
 /**
- * Creates a fault that restarts nodes one at a time. Before each restart, it waits for the previous node to serve clients again. `restart` restarts
- * one node and returns a note for the evidence.
+ * Creates a fault that restarts nodes one at a time. Before each restart, it waits for the previous
+ * node to serve clients again. `restart` restarts one node and returns a note for the evidence.
  */
 export function rollingRestart(
   cluster: Cluster,
@@ -60,7 +63,10 @@ export function rollingRestart(
   };
 }
 
-/** Whether the node accepts clients, meets the system's own `ready` conditions, and follows a leader. */
+/**
+ * Whether the node accepts clients, meets the system's own `ready` conditions, and follows a
+ * leader.
+ */
 async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   const { plan, system } = cluster;
   const { ready = {} } = system;
@@ -87,8 +93,8 @@ async function isServing(cluster: Cluster, node: string): Promise<boolean> {
 }
 
 /**
- * Whether the cluster has a leader, and this node either is that leader or follows one. A node that the leader does not list as a member also passes,
- * because it cannot be expected to follow.
+ * Whether the cluster has a leader, and this node either is that leader or follows one. A node that
+ * the leader does not list as a member also passes, because it cannot be expected to follow.
  */
 async function hasLeader(cluster: Cluster, node: string): Promise<boolean> {
   const leader = await leaderStatus(cluster, requestTimeoutMs);

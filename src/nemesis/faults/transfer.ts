@@ -11,7 +11,10 @@ const statusTimeoutMs = 500;
 const transferTimeoutMs = 2000;
 const pollIntervalMs = 20;
 
-/** The nemesis that transfers leadership from node to node. It breaks nothing, so clients should notice no more than a short delay. */
+/**
+ * The nemesis that transfers leadership from node to node. It breaks nothing, so clients should
+ * notice no more than a short delay.
+ */
 export const transfer: NemesisKind = {
   name: 'transfer',
   summary: 'transfers the leadership to another random voter, several times in a row',
@@ -27,7 +30,8 @@ export const transfer: NemesisKind = {
 };
 
 /**
- * Chooses random nodes to transfer leadership to, never the same node twice in a row. If the leader reports its membership, only voters are chosen.
+ * Chooses random nodes to transfer leadership to, never the same node twice in a row. If the leader
+ * reports its membership, only voters are chosen.
  */
 async function chooseTransferees(hops: number, cluster: Cluster, random: Random): Promise<readonly string[]> {
   const leader = await leaderStatus(cluster, statusTimeoutMs);
@@ -71,7 +75,8 @@ function createFault(transferees: readonly string[], cluster: Cluster): Fault {
 interface TransferResult {
   readonly sentence: string;
   /**
-   * Another node whose status confirms that the transfer succeeded, usually by naming the new leader in a later term. Null if no node confirmed it.
+   * Another node whose status confirms that the transfer succeeded, usually by naming the new
+   * leader in a later term. Null if no node confirmed it.
    */
   readonly witness: string | null;
 }
@@ -115,8 +120,8 @@ async function waitForConfirmation(cluster: Cluster, transferee: string, before:
     if (witness !== undefined) {
       return witness;
     }
-    // Some systems do not report which leader a node follows. In that case, the old leader must report that it has stepped down, and the new leader
-    // must report that it has taken over.
+    // Some systems do not report which leader a node follows. In that case, the old leader must
+    // report that it has stepped down, and the new leader must report that it has taken over.
     const oldLeader = responses.find(
       ({ node, isLeader, leader }) => node === before.node && !isLeader && leader === undefined,
     );

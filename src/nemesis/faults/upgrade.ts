@@ -2,7 +2,9 @@ import type { NemesisKind } from '../nemesis.ts';
 import { targetedNodes } from '../targets.ts';
 import { orderLeaderLast, rollingRestart } from './rolling.ts';
 
-/** The nemesis that restarts all nodes with a different image, one at a time, with the leader last. */
+/**
+ * The nemesis that restarts all nodes with a different image, one at a time, with the leader last.
+ */
 export const upgrade: NemesisKind = {
   name: 'upgrade',
   summary: 'rolling upgrade to the image in administration.upgradeTo; nodes keep their data',

@@ -56,8 +56,9 @@ const pollIntervalMs = 2000;
 const maxLogBytes = 64 * 2 ** 20;
 
 /**
- * Waits for an Indexed Job, and reads the log of each pod as soon as it ends, because its node may be removed. Resolves to null when the Job has
- * ended or the wait was interrupted, and otherwise to the reason why it is stuck. Rejects if there is no such Job.
+ * Waits for an Indexed Job, and reads the log of each pod as soon as it ends, because its node may
+ * be removed. Resolves to null when the Job has ended or the wait was interrupted, and otherwise to
+ * the reason why it is stuck. Rejects if there is no such Job.
  */
 export async function followJob(kubectl: Kubectl, name: string, options: FollowOptions): Promise<string | null> {
   const { interrupt, pendingTimeoutMs, onPod, warn } = options;
@@ -94,7 +95,10 @@ export async function followJob(kubectl: Kubectl, name: string, options: FollowO
     fetched.add(pod.metadata.name);
     lastActiveMs = Date.now();
   };
-  /** The log of a pod that is being deleted vanishes when it exits. There is only one attempt, because its node may be dead. */
+  /**
+   * The log of a pod that is being deleted vanishes when it exits. There is only one attempt,
+   * because its node may be dead.
+   */
   const followLog = async (pod: Pod): Promise<void> => {
     if (followed.has(pod.metadata.name)) {
       return;
@@ -141,7 +145,10 @@ function isRunning({ metadata, status }: Pod): boolean {
   return status.phase === 'Running' && metadata.deletionTimestamp === undefined;
 }
 
-/** The kubelet removes the container of a pod that it has evicted, and then reports its status as unknown. */
+/**
+ * The kubelet removes the container of a pod that it has evicted, and then reports its status as
+ * unknown.
+ */
 function hasLog({ status }: Pod): boolean {
   const terminated = status.containerStatuses?.[0]?.state.terminated;
   return terminated !== undefined && terminated.reason !== 'ContainerStatusUnknown';

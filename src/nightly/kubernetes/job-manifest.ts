@@ -19,12 +19,18 @@ export const shardVariables = {
 
 export const shardContainer = 'shard';
 
-/** A retry would end in the same way: the verdict is invalid or unknown, the image cannot start raft-chaos, or its usage is bad. */
+/**
+ * A retry would end in the same way: the verdict is invalid or unknown, the image cannot start
+ * raft-chaos, or its usage is bad.
+ */
 const finalExitCodes = [1, 2, 126, 127, 128, 254];
 /** The time that a pod gets beyond its budget, to pull the image and to print its results. */
 const graceSeconds = 900;
 
-/** Returns the Job's manifest. Its pods meet the `restricted` Pod Security Standard, and have no credentials. */
+/**
+ * Returns the Job's manifest. Its pods meet the `restricted` Pod Security Standard, and have no
+ * credentials.
+ */
 export function jobManifest({ name, namespace, image, shards, budgetMs, input }: JobSpec): object {
   const labels = { 'app.kubernetes.io/name': 'raft-chaos-shard' };
   const jobId = { fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" } };

@@ -14,7 +14,10 @@ import { type EndedPod, followJob } from './follow-job.ts';
 import { manifestOf, type PreparedJob } from './prepare-job.ts';
 import { decodeShard } from './shard-log.ts';
 
-/** Creates a Job, merges the results of its shards, and deletes it, also after an interrupt. It is kept if its results could not be stored. */
+/**
+ * Creates a Job, merges the results of its shards, and deletes it, also after an interrupt. It is
+ * kept if its results could not be stored.
+ */
 export async function runJob(job: PreparedJob, context: Context): Promise<NightlyResult> {
   const { kubectl, values, input } = job;
   const name = `raft-chaos-${randomBytes(4).toString('hex')}`;

@@ -20,7 +20,10 @@ export interface PreparedJob {
   readonly input: ShardInput;
 }
 
-/** Prepares a nightly run as a Job. The arguments are those of `runNightly`. Throws a UsageError if a Job cannot honour them. */
+/**
+ * Prepares a nightly run as a Job. The arguments are those of `runNightly`. Throws a UsageError if
+ * a Job cannot honour them.
+ */
 export async function prepareNightlyJob(
   options: NightlyOptions,
   context: Context,
@@ -84,7 +87,10 @@ export function manifestOf({ kubectl: { namespace }, image, input }: PreparedJob
   return jobManifest({ name, namespace, image, input, shards: input.shards, budgetMs: input.budgetMs });
 }
 
-/** Returns a manifest that can be applied on any later day: it names no commit, and no seed that the user did not choose. */
+/**
+ * Returns a manifest that can be applied on any later day: it names no commit, and no seed that the
+ * user did not choose.
+ */
 export function reusableManifestOf(job: PreparedJob): object {
   return manifestOf({ ...job, input: { ...job.input, commit: null, seed: job.values.seed } }, 'raft-chaos');
 }

@@ -10,8 +10,8 @@ import { exampleRank, groupByCause } from '../triage.ts';
 import { runFilesSchema, shardSchema } from './shard-schema.ts';
 
 /*
- * A shard's results as lines of its pod's log, which outlives the container and needs neither a volume nor credentials. There is a line for each
- * run's folder, and a last one for the batches.
+ * A shard's results as lines of its pod's log, which outlives the container and needs neither a
+ * volume nor credentials. There is a line for each run's folder, and a last one for the batches.
  */
 
 const prefixes = { run: 'raft-chaos-run ', shard: 'raft-chaos-shard ' } as const;
@@ -44,7 +44,10 @@ export function encodeShard({ folder, manifest, batches }: StoredNightly): reado
   return lines;
 }
 
-/** Decodes an untrusted log, and writes its runs to `folder`. Throws a ChaosError with the code `bad-shard-log` unless it has the results of `shard`. */
+/**
+ * Decodes an untrusted log, and writes its runs to `folder`. Throws a ChaosError with the code
+ * `bad-shard-log` unless it has the results of `shard`.
+ */
 export function decodeShard(log: string, shard: Shard, folder: string): StoredNightly {
   const lines = log.trimEnd().split('\n');
   const last = lines.findLast((line) => line.startsWith(prefixes.shard));

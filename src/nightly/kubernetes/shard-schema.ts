@@ -1,7 +1,10 @@
 import * as v from 'valibot';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
 
-/* Schemas of what a shard's pod reports. It runs the tested code, so its paths must stay in their folder, and its commands must be safe to paste. */
+/*
+ * Schemas of what a shard's pod reports. It runs the tested code, so its paths must stay in their
+ * folder, and its commands must be safe to paste.
+ */
 
 const string = v.string();
 const strings = v.array(string);

@@ -10,16 +10,25 @@ import { triage } from '../triage.ts';
 import { shardVariables } from './job-manifest.ts';
 import { encodeShard } from './shard-log.ts';
 
-/** The input that all pods of a Job share. Without a seed, each Job that is made from the manifest tests other seeds. */
+/**
+ * The input that all pods of a Job share. Without a seed, each Job that is made from the manifest
+ * tests other seeds.
+ */
 export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeof describeStart> | 'seed' | 'shard'> {
   readonly seed: number | undefined;
   readonly shards: number;
 }
 
-/** A deleted pod's log vanishes when it exits. This is the time that `followJob` has to start reading it, within the grace period of 30 s. */
+/**
+ * A deleted pod's log vanishes when it exits. This is the time that `followJob` has to start
+ * reading it, within the grace period of 30 s.
+ */
 const lingerMs = 10_000;
 
-/** Executes the shard that the environment of a Job's pod describes. Resolves to the pod's exit status, and the lines to print. */
+/**
+ * Executes the shard that the environment of a Job's pod describes. Resolves to the pod's exit
+ * status, and the lines to print.
+ */
 export async function runShard(context: Context): Promise<{ status: number; lines: readonly string[] }> {
   const { shards, seed, ...shared } = JSON.parse(readVariable(shardVariables.input)) as ShardInput;
   const manifest = {
@@ -41,7 +50,8 @@ export async function runShard(context: Context): Promise<{ status: number; line
     if (batches.every(({ invalid }) => invalid === 0)) {
       throw new ChaosError('pod-stopped', 'the pod was stopped before its shard ended');
     }
-    // The retry may not reach the same seeds within its budget. The exit status of a verdict would keep Kubernetes from retrying.
+    // The retry may not reach the same seeds within its budget. The exit status of a verdict would
+    // keep Kubernetes from retrying.
     await sleep(lingerMs);
     return { status: exitStatus.failure, lines: encode(false) };
   }

@@ -1,7 +1,10 @@
 import { formatCount, plural } from '../../base/format.ts';
 import type { FailureGroup, FailureRate, NightlyRef, RunCounts } from '../record.ts';
 
-/** The rate in the test that fails most often, such as `7 of 20 runs (95 % confidence interval 18 to 57 %) of redis register, 3 nodes`. */
+/**
+ * The rate in the test that fails most often, such as `7 of 20 runs (95 % confidence interval 18 to
+ * 57 %) of redis register, 3 nodes`.
+ */
 export function formatRate({ failed, runs, test, interval: [low, high] }: FailureRate): string {
   return `${formatCount(failed)} of ${plural(runs, 'run')} (95 % confidence interval ${percent(low)} to ${percent(high)} %) of ${test}`;
 }
@@ -25,7 +28,10 @@ export function formatNightlyRun(nightly: NightlyRef): string {
   return dateOf(nightly) + commitSuffix(nightly);
 }
 
-/** Returns a suffix such as ` at commit 3f2a9c01be`, or an empty string if the nightly run did not run in a repository. */
+/**
+ * Returns a suffix such as ` at commit 3f2a9c01be`, or an empty string if the nightly run did not
+ * run in a repository.
+ */
 export function commitSuffix({ commit }: NightlyRef): string {
   return commit === null ? '' : ` at commit ${shortCommit(commit)}`;
 }
@@ -34,7 +40,9 @@ export function shortCommit(commit: string): string {
   return commit.slice(0, 10);
 }
 
-/** Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 unknown`. */
+/**
+ * Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 unknown`.
+ */
 export function formatRunCounts({ valid, invalid, inconclusive }: RunCounts): string {
   const counts = Object.entries({ valid, INVALID: invalid, unknown: inconclusive });
   const labels = counts.filter(([, count]) => count > 0).map(([label, count]) => `${formatCount(count)} ${label}`);

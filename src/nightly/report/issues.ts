@@ -33,8 +33,9 @@ interface Issue {
 const label = 'raft-chaos';
 
 /**
- * Opens a GitHub issue for each failure of a nightly run. If the same failure (identified by its fingerprint) already has an issue, that issue is
- * updated instead, and reopened if it was closed as completed. Issues are never closed automatically, because only a person can tell whether a
+ * Opens a GitHub issue for each failure of a nightly run. If the same failure (identified by its
+ * fingerprint) already has an issue, that issue is updated instead, and reopened if it was closed
+ * as completed. Issues are never closed automatically, because only a person can tell whether a
  * failure is fixed. `reportUrl` is the URL of the nightly report.
  */
 export async function reportFailures(
@@ -79,8 +80,8 @@ async function listIssues(repository: Repository): Promise<readonly Issue[]> {
 }
 
 /**
- * Returns the hidden HTML comment by which later nightly runs find a failure's issue. It contains the failure's fingerprint, URL-encoded so that a `-->` in
- * it cannot end the comment early.
+ * Returns the hidden HTML comment by which later nightly runs find a failure's issue. It contains
+ * the failure's fingerprint, URL-encoded so that a `-->` in it cannot end the comment early.
  */
 function issueMarker({ fingerprint }: FailureGroup): string {
   return `<!-- raft-chaos: ${encodeURIComponent(fingerprint)} -->`;

@@ -3,7 +3,10 @@ import type { NightlyRecord, NightlyTest } from '../record.ts';
 import { isUnknownTest } from '../triage.ts';
 import { formatRunCounts } from './format.ts';
 
-/** Renders a nightly run's results as JUnit XML, with one case per test. A test with no conclusive runs is reported as an error. */
+/**
+ * Renders a nightly run's results as JUnit XML, with one case per test. A test with no conclusive
+ * runs is reported as an error.
+ */
 export function renderNightlyJunit(nightly: NightlyRecord): string {
   const { id, startedAt, endedAt, commit, command, tests } = nightly;
   return junitDocument({

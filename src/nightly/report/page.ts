@@ -22,10 +22,15 @@ import {
 } from './format.ts';
 import { trendsData, trendsSection } from './trends-section.ts';
 
-/** The maximum number of nightly runs in the trend charts. One month still fits on a phone screen. */
+/**
+ * The maximum number of nightly runs in the trend charts. One month still fits on a phone screen.
+ */
 const maxTrendRuns = 31;
 
-/** Renders a nightly report. `pastRuns` lists earlier nightly runs, oldest first. `folder` is its folder, which appears in the commands on the page. */
+/**
+ * Renders a nightly report. `pastRuns` lists earlier nightly runs, oldest first. `folder` is its
+ * folder, which appears in the commands on the page.
+ */
 export function renderNightlyReport(nightly: NightlyRecord, pastRuns: readonly PastNightly[], folder: string): string {
   const nightlyRuns = [...pastRuns, toPastNightly(nightly)];
   const recentRuns = nightlyRuns.slice(-maxTrendRuns);
@@ -74,8 +79,8 @@ function aboutSection({ machines, versions, command }: NightlyRecord): Html {
 const maxReportLinks = 10;
 
 /**
- * Renders the test matrix, with one table per backend. A row is a system, workload and cluster size, and a column is a nemesis. A table is collapsed
- * if all of its runs were valid.
+ * Renders the test matrix, with one table per backend. A row is a system, workload and cluster
+ * size, and a column is a nemesis. A table is collapsed if all of its runs were valid.
  */
 function matrixSection({ tests, skippedTests: notRun }: NightlyRecord): Content {
   if (tests.length + notRun.length === 0) {
@@ -169,8 +174,8 @@ function reportLink({ seed, valid, path }: ReportLink): Html {
 const maxListedTests = 10;
 
 /**
- * Renders the failures section: how often each failure occurs, when it first appeared and how to reproduce it. `nightlyRuns` contains all known nightly runs,
- * including this one.
+ * Renders the failures section: how often each failure occurs, when it first appeared and how to
+ * reproduce it. `nightlyRuns` contains all known nightly runs, including this one.
  */
 function failuresSection(nightly: NightlyRecord, nightlyRuns: readonly PastNightly[], folder: string): Content {
   const { groups } = nightly;
@@ -257,7 +262,10 @@ function testsWithReports({ tests, runs }: FailureGroup): Html {
 
 const maxTestsPerReason = 5;
 
-/** Renders the section that lists the runs that were inconclusive, and why. These are not failures of the systems under test. */
+/**
+ * Renders the section that lists the runs that were inconclusive, and why. These are not failures
+ * of the systems under test.
+ */
 function inconclusiveSection({ inconclusive }: NightlyRecord): Content {
   if (inconclusive.length === 0) {
     return null;

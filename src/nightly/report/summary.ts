@@ -49,7 +49,10 @@ export function renderFailure(group: FailureGroup): string {
   return parts.join('\n\n');
 }
 
-/** Lists the reasons why some runs were inconclusive. These are not failures of the systems under test. */
+/**
+ * Lists the reasons why some runs were inconclusive. These are not failures of the systems under
+ * test.
+ */
 function inconclusiveSection(inconclusive: readonly InconclusiveReason[]): string {
   const lines = inconclusive.slice(0, maxInconclusiveReasons).map(({ sentence, remedy, runs }) => {
     const text = remedy === null ? sentence : `${sentence} ${remedy}`;

@@ -7,7 +7,10 @@ import { verdictClass, verdictSymbol } from '../../report/sections/header-sectio
 import type { PastNightly, SuccessTally } from '../record.ts';
 import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 
-/** Charts recent nightly runs, oldest first: verdicts, recovery times and the operation success rate during each kind of fault. */
+/**
+ * Charts recent nightly runs, oldest first: verdicts, recovery times and the operation success rate
+ * during each kind of fault.
+ */
 export function trendsSection(nightlyRuns: readonly PastNightly[]): Html {
   const hasRecovery = nightlyRuns.some(({ recoveryMs }) => recoveryMs !== null);
   const kinds = faultKinds(nightlyRuns);
@@ -27,7 +30,9 @@ function chart(id: string, title: string, description: string, series: readonly 
 `;
 }
 
-/** Draws one small chart for each kind of fault, because a single chart would have too many lines. */
+/**
+ * Draws one small chart for each kind of fault, because a single chart would have too many lines.
+ */
 function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastNightly[]): Html {
   const charts = kinds.map((kind, index) => {
     const rates = nightlyRuns.map(({ duringFaults }) => successPercent(ownValue(duringFaults, kind)));
@@ -43,7 +48,10 @@ function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastN
 `;
 }
 
-/** Renders a table of nightly runs. `reportUrlOf` returns the URL of a nightly run's page, or null to omit the link. */
+/**
+ * Renders a table of nightly runs. `reportUrlOf` returns the URL of a nightly run's page, or null
+ * to omit the link.
+ */
 export function nightlyRunsTable(
   nightlyRuns: readonly PastNightly[],
   reportUrlOf: (nightly: PastNightly) => string | null = () => null,

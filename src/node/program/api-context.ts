@@ -18,8 +18,8 @@ export interface ApiContext {
 }
 
 /**
- * Executes a stored procedure call, such as `counter.add`. Nodes normally use the function `executeProcedure`. A planted bug can supply a faulty
- * implementation instead.
+ * Executes a stored procedure call, such as `counter.add`. Nodes normally use the function
+ * `executeProcedure`. A planted bug can supply a faulty implementation instead.
  */
 export type ProcedureExecutor = (context: ApiContext, call: ProcedureCall) => Promise<ProcedureResult>;
 
@@ -35,7 +35,8 @@ export async function readBarrier({ messages }: ApiContext): Promise<void> {
   try {
     await messages.read();
   } catch (error) {
-    // A read never has side effects, so mark the error as definite, meaning that the request had no effect.
+    // A read never has side effects, so mark the error as definite, meaning that the request had no
+    // effect.
     throw error instanceof RaftError ? new RaftError(error.code, error.message, true) : error;
   }
 }

@@ -19,12 +19,15 @@ import { clientPort, type NodeSettings, requestTimeoutMs } from './settings.ts';
 import { StoredState } from './stored-state.ts';
 
 /**
- * The operations for accessing the replicated state: broadcasting a message, awaiting its result, and waiting until the state is fresh enough to
- * read.
+ * The operations for accessing the replicated state: broadcasting a message, awaiting its result,
+ * and waiting until the state is fresh enough to read.
  */
 export type StateAccess = Pick<Raft<ChangeResult>, 'apply' | 'broadcast' | 'read'>;
 
-/** The application that a node runs on top of the Raft library. Each implementation uses the library's API in a different way. */
+/**
+ * The application that a node runs on top of the Raft library. Each implementation uses the
+ * library's API in a different way.
+ */
 export interface NodeApplication {
   readonly stateMachine: AnyStateMachine<ChangeResult> | null;
   /** Called when the node has started. */
@@ -42,7 +45,10 @@ interface ApplicationContext {
     readonly observer: NodeObserver | null;
   };
   readonly state: NodeState;
-  /** The node's replicated state, wrapped as a state machine for the Raft library. If a snapshot bug is planted, this is the faulty version. */
+  /**
+   * The node's replicated state, wrapped as a state machine for the Raft library. If a snapshot bug
+   * is planted, this is the faulty version.
+   */
   readonly machine: StateMachine<ChangeResult>;
   /** Exits the process after the node has failed. */
   readonly onFatalError: (error: Error) => void;
@@ -75,8 +81,8 @@ export const applicationFactories: Record<ApplicationKind, (context: Application
         stateMachine: null,
         started: (raft) => {
           node = raft;
-          // Report the stored position and trim the log up to it now. The previous process may have written these messages to its database and exited
-          // before it could do either.
+          // Report the stored position and trim the log up to it now. The previous process may have
+          // written these messages to its database and exited before it could do either.
           if (stored.position > 0) {
             context.ports.observer?.onPersisted(stored.position);
             raft.trim(stored.position);
@@ -94,12 +100,16 @@ function storageOptions({ settings, ports: { clock, disk }, state }: Application
   return { clock, disk, directory: `${settings.dataDirectory}-state`, state };
 }
 
-/** The maximum number of filler bytes added to a snapshot. This is enough to split a snapshot into several chunks even under the default limits. */
+/**
+ * The maximum number of filler bytes added to a snapshot. This is enough to split a snapshot into
+ * several chunks even under the default limits.
+ */
 const maxFillerBytes = 200_000;
 
 /**
- * Creates a state machine that persists its own state and streams its snapshots in chunks. Each snapshot is randomly padded and scrambled, so two
- * nodes produce different bytes for the same state, as real databases do.
+ * Creates a state machine that persists its own state and streams its snapshots in chunks. Each
+ * snapshot is randomly padded and scrambled, so two nodes produce different bytes for the same
+ * state, as real databases do.
  */
 function createStreamedMachine(
   { settings, machine }: ApplicationContext,
@@ -147,8 +157,9 @@ async function* pagesOf(parts: readonly Uint8Array[], pageBytes: number): AsyncG
 }
 
 /**
- * XORs every 16th byte with `key`. Each snapshot gets a random key, so a node that wrongly mixes chunks from two snapshots ends up with corrupt data.
- * Calling this again with the same key restores the original bytes.
+ * XORs every 16th byte with `key`. Each snapshot gets a random key, so a node that wrongly mixes
+ * chunks from two snapshots ends up with corrupt data. Calling this again with the same key
+ * restores the original bytes.
  */
 function scramble(bytes: Uint8Array, key: number): Uint8Array {
   const changed = bytes.slice();
@@ -159,7 +170,8 @@ function scramble(bytes: Uint8Array, key: number): Uint8Array {
 }
 
 /**
- * Returns a random number from 0 to `max`. The distribution is roughly log-uniform: a value in the tens is about as likely as one in the thousands.
+ * Returns a random number from 0 to `max`. The distribution is roughly log-uniform: a value in the
+ * tens is about as likely as one in the thousands.
  */
 export function randomBytesUpTo(max: number, random: Random): number {
   const digits = random.integer(0, 32 - Math.clz32(max));
@@ -180,8 +192,8 @@ class SessionAccess implements StateAccess {
   }
 
   /**
-   * Broadcasts a message in this node's session. A message with a `stamp` (a session ID and sequence number) is already in the client's own session,
-   * so it is sent unchanged.
+   * Broadcasts a message in this node's session. A message with a `stamp` (a session ID and
+   * sequence number) is already in the client's own session, so it is sent unchanged.
    */
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: SessionStamp): Promise<number> {
     if (stamp !== undefined) {
@@ -218,15 +230,16 @@ class SessionAccess implements StateAccess {
 }
 
 /**
- * The number of recent messages whose results a node keeps. A caller looks up its result by message position, and may learn that position only after
- * the message has been applied.
+ * The number of recent messages whose results a node keeps. A caller looks up its result by message
+ * position, and may learn that position only after the message has been applied.
  */
 const maxCachedResults = 1000;
 const copyTimeoutMs = 2000;
 const copyRetryDelayMs = 100;
 
 /**
- * Reads committed messages from `Raft.deliveries` and applies them to the node's own database. Used when the node gives the library no state machine.
+ * Reads committed messages from `Raft.deliveries` and applies them to the node's own database. Used
+ * when the node gives the library no state machine.
  */
 class DeliveryConsumer implements StateAccess {
   readonly #raft: Raft<ChangeResult>;
@@ -304,13 +317,17 @@ class DeliveryConsumer implements StateAccess {
     return this.#waiters.until(() => this.#context.state.position >= position || null, limit);
   }
 
-  /** Copies another member's state. This is needed when this node's log no longer contains the next messages to apply. */
+  /**
+   * Copies another member's state. This is needed when this node's log no longer contains the next
+   * messages to apply.
+   */
   async #copyFromPeer(): Promise<void> {
     const { state, ports, settings } = this.#context;
     const { clock, client } = ports;
     for (;;) {
-      // Try the client addresses that the members have announced, then those in the settings. Do not use the member addresses in the Raft log: if
-      // this cluster was started from a copy, they point to the original cluster.
+      // Try the client addresses that the members have announced, then those in the settings. Do
+      // not use the member addresses in the Raft log: if this cluster was started from a copy, they
+      // point to the original cluster.
       const addresses = [
         ...Object.values(this.#raft.status().clientAddresses),
         ...settings.members.map(({ host }) => formatAddress({ host, port: clientPort })),

@@ -13,7 +13,10 @@ import { type BugDescription, type ProtocolBug, protocolBugs, unanimousQuorum } 
 import type { NodeSettings } from './settings.ts';
 import type { TransactionPlanner } from './transaction-plan.ts';
 
-/** A bug modeled on one found in real systems. It replaces part of the correct code to demonstrate that the harness detects such bugs. */
+/**
+ * A bug modeled on one found in real systems. It replaces part of the correct code to demonstrate
+ * that the harness detects such bugs.
+ */
 export type PlantedBug = ProtocolBug | TransactionBug | ProcedureBug | SnapshotBug | AddressBug | ClockBug;
 
 interface ProcedureBug extends BugDescription {
@@ -37,8 +40,8 @@ const lostUpdate: ProcedureBug = {
 };
 
 /**
- * Planted bug: a node retries a change whose response was lost. The change may therefore take effect twice, or take effect after being reported as
- * failed.
+ * Planted bug: a node retries a change whose response was lost. The change may therefore take
+ * effect twice, or take effect after being reported as failed.
  */
 const blindRetry: ProcedureBug = {
   target: 'procedures',
@@ -67,8 +70,9 @@ interface TransactionBug extends BugDescription {
 }
 
 /**
- * Planted bug: a transaction reads the node's local state when it starts, and only its writes go through the log. This is snapshot isolation without
- * conflict detection, so concurrent writes are missed.
+ * Planted bug: a transaction reads the node's local state when it starts, and only its writes go
+ * through the log. This is snapshot isolation without conflict detection, so concurrent writes are
+ * missed.
  */
 const snapshotReads: TransactionBug = {
   name: 'snapshot-reads',
@@ -96,7 +100,10 @@ const partialCommitBug: TransactionBug = {
   },
 };
 
-/** Planted bug: a node exposes its own clients' writes before they are replicated, so different nodes see writes in different orders. */
+/**
+ * Planted bug: a node exposes its own clients' writes before they are replicated, so different
+ * nodes see writes in different orders.
+ */
 const earlyWrites: TransactionBug = {
   name: 'early-writes',
   summary: "a node exposes its own clients' writes before they are replicated",
@@ -128,14 +135,18 @@ interface AddressBug extends BugDescription {
   plant(settings: NodeSettings): NodeSettings['members'];
 }
 
-/** Planted bug: a node keeps using its peers' original addresses, like a program with cached or hard-coded addresses. */
+/**
+ * Planted bug: a node keeps using its peers' original addresses, like a program with cached or
+ * hard-coded addresses.
+ */
 const staleAddresses: AddressBug = {
   target: 'addresses',
   name: 'stale-addresses',
   summary: "a node keeps using its peers' original addresses, so the cluster disconnects if they all change",
   workload: 'broadcast',
   nemeses: ['restart:addresses=new:every=8:for=2'],
-  // Use each peer's name as its host. In both simulations and Docker, the name is the address that the peer had when the cluster was created.
+  // Use each peer's name as its host. In both simulations and Docker, the name is the address that
+  // the peer had when the cluster was created.
   plant: ({ node, members }) => {
     const selfHost = members.find(({ name }) => name === node)?.host;
     const originalHost = (name: string): string => (name === selfHost ? `${name}.invalid` : name);
@@ -150,8 +161,8 @@ interface SnapshotBug extends BugDescription {
 }
 
 /**
- * Planted bug: a snapshot contains an outdated key-value map, copied when the previous snapshot was taken. A node that restores the snapshot loses
- * the changes made between the two.
+ * Planted bug: a snapshot contains an outdated key-value map, copied when the previous snapshot was
+ * taken. A node that restores the snapshot loses the changes made between the two.
  */
 const staleSnapshot: SnapshotBug = {
   target: 'snapshots',
@@ -182,8 +193,9 @@ interface ClockBug extends BugDescription {
 }
 
 /**
- * Planted bug: a leader tracks its lease expiry with the wall clock, and serves reads from its own state until then. That is correct as long as the
- * clock is. If it jumps back, the node goes on serving reads long after another has been elected.
+ * Planted bug: a leader tracks its lease expiry with the wall clock, and serves reads from its own
+ * state until then. That is correct as long as the clock is. If it jumps back, the node goes on
+ * serving reads long after another has been elected.
  */
 const wallClockLease: ClockBug = {
   target: 'clocks',

@@ -23,8 +23,9 @@ import { adminTimeoutMs } from './settings.ts';
 /**
  * A node's client API: JSON over HTTP, designed to be usable by hand as well (src/node/README.md).
  *
- * An error response has a status of 400 or above and the body `{"error":{"code","message","definite"}}`. If `definite` is true, the request did not
- * take effect and never will.
+ * An error response has a status of 400 or above and the body
+ * `{"error":{"code","message","definite"}}`. If `definite` is true, the request did not take effect
+ * and never will.
  */
 export function clientApi(
   context: ApiContext,
@@ -32,8 +33,9 @@ export function clientApi(
   observer: NodeObserver | null = null,
 ): ApiHandler {
   return async (request, respond) => {
-    // Wrap the response in `clock.promise` so that a simulation knows about it. The simulation lets code that awaits such a promise run before it
-    // advances virtual time. It does not wait for an ordinary promise.
+    // Wrap the response in `clock.promise` so that a simulation knows about it. The simulation lets
+    // code that awaits such a promise run before it advances virtual time. It does not wait for an
+    // ordinary promise.
     const response = context.clock.promise<Promise<ApiResponse>>((resolve) =>
       resolve(handleRequest(context, request, observer)),
     );
@@ -72,14 +74,19 @@ async function handleRequest(
 export interface StatusResponse
   extends Pick<RaftStatus, 'boot' | 'role' | 'term' | 'leader' | 'lastIndex' | 'commitIndex' | 'snapshotIndex'> {
   readonly node: string;
-  /** On a leader, the index of the last entry acknowledged by each of the other members. Null on other nodes. */
+  /**
+   * On a leader, the index of the last entry acknowledged by each of the other members. Null on
+   * other nodes.
+   */
   readonly matchIndexes: Readonly<Record<string, number>> | null;
   /** The members in the node's latest configuration, which may not be committed yet. */
   readonly members: RaftStatus['members'];
   readonly membersCommitted: boolean;
   /** The position of the last message that this node has applied. */
   readonly position: number;
-  /** The node's monotonic clock, in nanoseconds. Timestamps in the node's trace use the same clock. */
+  /**
+   * The node's monotonic clock, in nanoseconds. Timestamps in the node's trace use the same clock.
+   */
   readonly nowNs: number;
   /** The node's wall clock, in milliseconds since the Unix epoch. */
   readonly wallMs: number;
@@ -133,8 +140,9 @@ const openSession: Route = async ({ raft }) => {
 /**
  * `POST /broadcast` responds once the message is committed.
  *
- * To make retries safe, a client passes a `session` ID and the message's sequence `number`. The message is then delivered only once. With
- * `acknowledged`, the client guarantees not to resend any message up to that number. It defaults to `number - 1`.
+ * To make retries safe, a client passes a `session` ID and the message's sequence `number`. The
+ * message is then delivered only once. With `acknowledged`, the client guarantees not to resend any
+ * message up to that number. It defaults to `number - 1`.
  */
 const broadcast: Route = async ({ messages }, { body }) => {
   const { message, session, number, acknowledged } = (body ?? {}) as Readonly<Record<string, unknown>>;
@@ -159,7 +167,9 @@ const broadcast: Route = async ({ messages }, { body }) => {
   return okResponse({ message, position: await messages.broadcast(payload, undefined, stamp) });
 };
 
-/** `GET /deliveries` returns messages that this node has applied. Other nodes may have applied more. */
+/**
+ * `GET /deliveries` returns messages that this node has applied. Other nodes may have applied more.
+ */
 const deliveries: Route = async ({ raft, state }, { path }) => {
   const text = queryOf(path).get('from') ?? '1';
   const from = Number(text);
@@ -171,8 +181,8 @@ const deliveries: Route = async ({ raft, state }, { path }) => {
 };
 
 /**
- * `GET /state` returns this node's full application state. Another node fetches it to catch up when the messages that it needs next have been
- * compacted out of its log.
+ * `GET /state` returns this node's full application state. Another node fetches it to catch up when
+ * the messages that it needs next have been compacted out of its log.
  */
 const getState: Route = async ({ state }) =>
   okResponse({ position: state.position, state: decodeSnapshot(state.snapshot()) });
@@ -280,8 +290,8 @@ const call: Route = async (context, { body }) => {
 };
 
 /**
- * Executes a procedure call. Changes go through the log. Queries are served from this node's state once it has applied everything committed before
- * the call.
+ * Executes a procedure call. Changes go through the log. Queries are served from this node's state
+ * once it has applied everything committed before the call.
  */
 export const executeProcedure: ProcedureExecutor = async (context, procedureCall) => {
   if (procedures[procedureCall.procedure]?.isMutation === false) {

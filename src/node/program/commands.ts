@@ -7,11 +7,17 @@ export type ReplicatedCommand =
   | { readonly kind: 'message'; readonly text: string }
   | { readonly kind: 'change'; readonly change: Change };
 
-/** Generating a unique ID is encoded as a zero-length message, so that runs also test how the library handles empty messages. */
+/**
+ * Generating a unique ID is encoded as a zero-length message, so that runs also test how the
+ * library handles empty messages.
+ */
 const emptyChange = { f: 'call', procedure: 'unique-ids.generate', key: '', argument: null } as const;
 const emptyChangeJson = JSON.stringify(emptyChange);
 
-/** A change to a node's replicated state: either to its key-value map or to the lists that transactions use. */
+/**
+ * A change to a node's replicated state: either to its key-value map or to the lists that
+ * transactions use.
+ */
 export type Change =
   | { readonly f: 'write'; readonly key: string; readonly value: Scalar | readonly Scalar[] }
   | { readonly f: 'cas'; readonly key: string; readonly from: Scalar; readonly to: Scalar }
@@ -19,8 +25,8 @@ export type Change =
   | (ProcedureCall & { readonly f: 'call' });
 
 /**
- * An operation within a transaction. `append` adds to a key's list, `w` writes a key's register, and `r` reads either one. In a request, the value of
- * an `r` operation is null.
+ * An operation within a transaction. `append` adds to a key's list, `w` writes a key's register,
+ * and `r` reads either one. In a request, the value of an `r` operation is null.
  */
 export type MicroOperation =
   | readonly ['append' | 'w', key: string, value: Scalar]
@@ -32,7 +38,10 @@ export interface ProcedureCall {
   readonly argument: unknown;
 }
 
-/** The result of applying a command. In a `mismatch`, `actual` is the value that the compare-and-set saw instead of `from`. */
+/**
+ * The result of applying a command. In a `mismatch`, `actual` is the value that the compare-and-set
+ * saw instead of `from`.
+ */
 export type ChangeResult =
   | { readonly kind: 'done' }
   | { readonly kind: 'mismatch'; readonly actual: Scalar | readonly Scalar[] }
@@ -83,8 +92,8 @@ export function decodeCommand(payload: Uint8Array): ReplicatedCommand {
 }
 
 /**
- * Returns a description of a command, truncated to `maxLength`. Examples: `"hello"`, `write "x" 1`, `set.add "s" 5`. Strings and numbers are
- * formatted as JSON.
+ * Returns a description of a command, truncated to `maxLength`. Examples: `"hello"`, `write "x" 1`,
+ * `set.add "s" 5`. Strings and numbers are formatted as JSON.
  */
 export function formatCommand(payload: Uint8Array, maxLength: number): string {
   const command = decodeCommand(payload);

@@ -1,7 +1,10 @@
 import type { Scalar } from '../../base/value-checks.ts';
 import type { MicroOperation } from './commands.ts';
 
-/** The lists and registers that transactions operate on. A key that was never written reads as an empty list. */
+/**
+ * The lists and registers that transactions operate on. A key that was never written reads as an
+ * empty list.
+ */
 export class ListStore {
   #entries = new Map<string, Scalar | readonly Scalar[]>();
 

@@ -9,7 +9,10 @@ import { httpRequestServer } from '../../base/real/request-server.ts';
 import { startNode } from './node.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** The container's entry point. Runs the node on the real clock, disk and network, using the settings in `RAFT_CHAOS_SETTINGS`. */
+/**
+ * The container's entry point. Runs the node on the real clock, disk and network, using the
+ * settings in `RAFT_CHAOS_SETTINGS`.
+ */
 async function main(): Promise<void> {
   const settings = JSON.parse(
     present(process.env['RAFT_CHAOS_SETTINGS'], 'RAFT_CHAOS_SETTINGS is set'),

@@ -6,11 +6,16 @@ import type { NoticeCode } from '../../raft/notices.ts';
 
 /** Observes a node's protocol steps, its client API requests and its state machine. */
 export interface NodeObserver extends ProtocolObserver {
-  /** Called when a client API request starts, such as `POST /write`. Returns a callback for its outcome. */
+  /**
+   * Called when a client API request starts, such as `POST /write`. Returns a callback for its
+   * outcome.
+   */
   onCall(route: string): (error: RaftError | null) => void;
 }
 
-/** The `NodeObserver` callbacks used by the checks that do not depend on which faults are active. */
+/**
+ * The `NodeObserver` callbacks used by the checks that do not depend on which faults are active.
+ */
 export interface ProtocolObserver extends DriverTrace {
   onNotice(code: NoticeCode): void;
   readonly onRequest: NonNullable<RaftPorts['onRequest']>;
@@ -18,7 +23,10 @@ export interface ProtocolObserver extends DriverTrace {
   beforeApply(): void;
   /** The state machine failed to apply a message, so the node must stop. */
   onApplyError(): void;
-  /** The application has saved all messages up to this position, either in a complete snapshot or in its own database. */
+  /**
+   * The application has saved all messages up to this position, either in a complete snapshot or in
+   * its own database.
+   */
   onPersisted(position: number): void;
 }
 

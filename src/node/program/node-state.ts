@@ -9,15 +9,17 @@ import { procedures, type Store } from './procedures.ts';
 
 const emptyEncoding = { count: 0, bytes: new Uint8Array() };
 
-/** A node's replicated state: all messages, a map of scalars, and the lists used by transactions. */
+/**
+ * A node's replicated state: all messages, a map of scalars, and the lists used by transactions.
+ */
 export class NodeState implements StateMachine<ChangeResult> {
   readonly lists = new ListStore();
   readonly #values: Store = new Map();
   /** The text of every applied command, in order, starting at position 1. */
   #messages: string[] = [];
   /**
-   * The first `count` messages, as already encoded for an earlier snapshot. Every snapshot contains all messages, so the next one reuses these bytes
-   * and encodes only the newer messages.
+   * The first `count` messages, as already encoded for an earlier snapshot. Every snapshot contains
+   * all messages, so the next one reuses these bytes and encodes only the newer messages.
    */
   #encoded: { readonly count: number; readonly bytes: Uint8Array } = emptyEncoding;
 
@@ -35,7 +37,10 @@ export class NodeState implements StateMachine<ChangeResult> {
     return present(procedures[procedure], 'the procedure must exist').run(this.#values, key, argument);
   }
 
-  /** Returns the result and the changes that a call would produce, without applying them. A removed key has the value null. */
+  /**
+   * Returns the result and the changes that a call would produce, without applying them. A removed
+   * key has the value null.
+   */
   preview(call: ProcedureCall): { readonly result: ProcedureResult; readonly changes: Entries } {
     const copy = new NodeState();
     for (const [key, value] of this.#values) {

@@ -19,7 +19,10 @@ import { clientPort, type NodeSettings, peerPort, requestTimeoutMs } from './set
 import { Tracer, type TraceSink } from './tracer.ts';
 import { planAtomically } from './transaction-plan.ts';
 
-/** A node's I/O interfaces, such as its clock, disk and network. They are real in a container and simulated everywhere else. */
+/**
+ * A node's I/O interfaces, such as its clock, disk and network. They are real in a container and
+ * simulated everywhere else.
+ */
 export interface NodeDeps {
   readonly clock: Clock;
   readonly disk: Disk;
@@ -43,16 +46,16 @@ export interface NodeDeps {
 const wildcardAddress = '0.0.0.0';
 
 /**
- * Starts a cluster member and its client API. Resolves to a function that shuts the member down gracefully. Rejects with a ChaosError if startup
- * fails.
+ * Starts a cluster member and its client API. Resolves to a function that shuts the member down
+ * gracefully. Rejects with a ChaosError if startup fails.
  */
 export async function startNode(settings: NodeSettings, ports: NodeDeps): Promise<() => Promise<void>> {
   const { clock, observer } = ports;
   const bug = settings.bug === null ? null : plantedBug(settings.bug);
   const state = new NodeState();
   const onFatalError = (error: Error): void => {
-    // Log the stack trace, if there is one, to help locate a bug. Errors caused by the environment, such as a full disk, have none, so only their
-    // message is logged.
+    // Log the stack trace, if there is one, to help locate a bug. Errors caused by the environment,
+    // such as a full disk, have none, so only their message is logged.
     const { stack = '' } = error.cause instanceof Error ? error.cause : error;
     const [stackFrames = ''] = /(\n\s+at .*)+$/.exec(stack) ?? [];
     ports.log(`stopped: ${error.message}${stackFrames}`);

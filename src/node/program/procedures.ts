@@ -34,7 +34,8 @@ export const procedures: Readonly<Record<string, Procedure>> = {
     store.set('queue', [...listAt(store, 'queue'), element]);
     return valueResult(element);
   }),
-  // The store remembers which element each attempt dequeued, so a client that received no response can retry and get the same element.
+  // The store remembers which element each attempt dequeued, so a client that received no response
+  // can retry and get the same element.
   'queue.dequeue': mutation('{"attempt":"..."}', isAttempt, (store, _key, { attempt }) => {
     const attemptKey = `attempt ${attempt}`;
     const [first = null, ...others] = listAt(store, 'queue');

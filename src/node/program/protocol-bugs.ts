@@ -10,15 +10,16 @@ export interface ProtocolBug extends BugDescription {
 }
 
 /**
- * Planted bug: a leader acknowledges a broadcast as soon as the entry is appended. If the leader is deposed before replicating the entry, the message
- * is lost.
+ * Planted bug: a leader acknowledges a broadcast as soon as the entry is appended. If the leader is
+ * deposed before replicating the entry, the message is lost.
  */
 const lostAck: ProtocolBug = {
   target: 'protocol',
   name: 'lost-ack',
   summary: 'the leader acknowledges a broadcast before it is replicated',
   workload: 'broadcast',
-  // A leader loses acknowledged messages only while it is isolated and has not yet noticed, so isolate the leader frequently.
+  // A leader loses acknowledged messages only while it is isolated and has not yet noticed, so
+  // isolate the leader frequently.
   nemeses: ['partition:shape=isolate-leader:every=4:for=2'],
   plant: (step) => (state, event) => {
     const next = step(state, event);
@@ -49,7 +50,10 @@ const lostAck: ProtocolBug = {
   },
 };
 
-/** Returns the position that the message at log index `index` will have, assuming the log does not change before that entry commits. */
+/**
+ * Returns the position that the message at log index `index` will have, assuming the log does not
+ * change before that entry commits.
+ */
 function positionOf({ log, commitIndex, applied }: State, index: number): number {
   return applied.position + log.slice(commitIndex + 1, index).filter(({ kind }) => kind === 'message').length;
 }
@@ -69,7 +73,10 @@ const staleRead: ProtocolBug = {
   },
 };
 
-/** Planted bug: a node immediately forgets its vote. A term can therefore have two leaders, each ignoring the other. */
+/**
+ * Planted bug: a node immediately forgets its vote. A term can therefore have two leaders, each
+ * ignoring the other.
+ */
 const forgottenVote: ProtocolBug = {
   target: 'protocol',
   name: 'forgotten-vote',
@@ -92,8 +99,9 @@ const forgottenVote: ProtocolBug = {
 };
 
 /**
- * Planted bug: a leader changes the membership in a single step. Removed members are not notified, and they elect another leader if they form a
- * majority of the old configuration. Joint consensus (section 6 of the Raft paper) prevents this.
+ * Planted bug: a leader changes the membership in a single step. Removed members are not notified,
+ * and they elect another leader if they form a majority of the old configuration. Joint consensus
+ * (section 6 of the Raft paper) prevents this.
  */
 const noJointConsensusBug: ProtocolBug = {
   target: 'protocol',
@@ -108,7 +116,10 @@ const noJointConsensusBug: ProtocolBug = {
   },
 };
 
-/** Replaces the joint configuration in the last log entry with a configuration containing only the new members. */
+/**
+ * Replaces the joint configuration in the last log entry with a configuration containing only the
+ * new members.
+ */
 function skipJointConsensus({ state, effects }: Transition, joint: Configuration): Transition {
   const settled = finalConfiguration(joint);
   const replaceJoint = (entries: readonly Entry[]): readonly Entry[] =>
@@ -144,7 +155,10 @@ function skipJointConsensus({ state, effects }: Transition, joint: Configuration
   };
 }
 
-/** Planted bug: a node skips the first log entry after a snapshot, both on restart and when installing a snapshot from the leader. */
+/**
+ * Planted bug: a node skips the first log entry after a snapshot, both on restart and when
+ * installing a snapshot from the leader.
+ */
 const snapshotSessionLossBug: ProtocolBug = {
   target: 'protocol',
   name: 'forgetful-snapshot',
@@ -175,7 +189,10 @@ const snapshotSessionLossBug: ProtocolBug = {
   },
 };
 
-/** Planted bug: a leader forgets sessions opened before its term, so it accepts duplicates of messages that its predecessor already committed. */
+/**
+ * Planted bug: a leader forgets sessions opened before its term, so it accepts duplicates of
+ * messages that its predecessor already committed.
+ */
 const forgottenSessions: ProtocolBug = {
   target: 'protocol',
   name: 'forgotten-sessions',
@@ -205,8 +222,9 @@ const forgottenSessions: ProtocolBug = {
 };
 
 /**
- * Planted bug: a follower acknowledges log entries before syncing them. If a majority loses power, acknowledged messages are lost. A leader still
- * syncs its own entries before counting them toward a majority, so a single-node cluster is unaffected.
+ * Planted bug: a follower acknowledges log entries before syncing them. If a majority loses power,
+ * acknowledged messages are lost. A leader still syncs its own entries before counting them toward
+ * a majority, so a single-node cluster is unaffected.
  */
 const earlyAck: ProtocolBug = {
   target: 'protocol',
@@ -234,8 +252,9 @@ export const protocolBugs: readonly ProtocolBug[] = [
 ];
 
 /**
- * Planted bug: elections require a unanimous vote, and a leader steps down if any member stops responding. A single failed node therefore halts the
- * cluster. The nodes never contradict each other, so the model checker cannot find this bug.
+ * Planted bug: elections require a unanimous vote, and a leader steps down if any member stops
+ * responding. A single failed node therefore halts the cluster. The nodes never contradict each
+ * other, so the model checker cannot find this bug.
  */
 export const unanimousQuorum: ProtocolBug = {
   target: 'protocol',
@@ -246,8 +265,9 @@ export const unanimousQuorum: ProtocolBug = {
   plant: (step) => (state, event) => {
     const candidate = withVote(state, event);
     const voters = votersOf(latestConfiguration(state));
-    // The wrapped, correct protocol would make this node leader on a simple majority. To require unanimity, record each vote here, and call that
-    // protocol only once every voter has granted its vote.
+    // The wrapped, correct protocol would make this node leader on a simple majority. To require
+    // unanimity, record each vote here, and call that protocol only once every voter has granted
+    // its vote.
     if (candidate !== null && !voters.every((voter) => candidate.votes.includes(voter))) {
       return { state: { ...state, role: candidate }, effects: [] };
     }
@@ -257,7 +277,10 @@ export const unanimousQuorum: ProtocolBug = {
 
 type Candidate = State['role'] & { readonly name: 'candidate' | 'pre-candidate' };
 
-/** Returns the candidate role with the event's vote added, or null if the event carries no vote for this candidate. */
+/**
+ * Returns the candidate role with the event's vote added, or null if the event carries no vote for
+ * this candidate.
+ */
 function withVote({ role, term }: State, event: Event): Candidate | null {
   if (event.type !== 'receive' || (role.name !== 'candidate' && role.name !== 'pre-candidate')) {
     return null;
@@ -294,6 +317,8 @@ export interface BugDescription {
   /** The workload and nemeses that expose the bug. */
   readonly workload: string;
   readonly nemeses: readonly string[];
-  /** Node options that make the bug more likely to appear. User-specified options take precedence. */
+  /**
+   * Node options that make the bug more likely to appear. User-specified options take precedence.
+   */
   readonly options?: Readonly<Record<string, string>>;
 }

@@ -3,18 +3,23 @@ import type { Compaction } from '../../raft/config.ts';
 import type { Timing } from '../../raft/driver/timers.ts';
 import type { NodeLimits } from '../../raft/member.ts';
 
-/** The port on which a node listens for its peers. All nodes use the same port, because each has its own network namespace. */
+/**
+ * The port on which a node listens for its peers. All nodes use the same port, because each has its
+ * own network namespace.
+ */
 export const peerPort = 7000;
 export const clientPort = 8000;
 
 /**
- * How long a node works on a client request before failing it, in milliseconds. This is shorter than the client's own timeout. If there is no leader,
- * the client therefore learns that its request had no effect, instead of timing out with an unknown outcome.
+ * How long a node works on a client request before failing it, in milliseconds. This is shorter
+ * than the client's own timeout. If there is no leader, the client therefore learns that its
+ * request had no effect, instead of timing out with an unknown outcome.
  */
 export const requestTimeoutMs = 4000;
 /**
- * The timeout for a membership change, leadership transfer or backup, in milliseconds. It is shorter than the caller's own timeout, so the node never
- * starts a change after the caller has given up on it.
+ * The timeout for a membership change, leadership transfer or backup, in milliseconds. It is
+ * shorter than the caller's own timeout, so the node never starts a change after the caller has
+ * given up on it.
  */
 export const adminTimeoutMs = 2500;
 
@@ -22,20 +27,26 @@ export const adminTimeoutMs = 2500;
  * The ways in which the node's program can use the Raft library:
  *
  * - `memory`: an in-memory state machine. Each snapshot is a single buffer.
- * - `disk`: a state machine with its own on-disk storage. Snapshots are streamed in chunks, and their bytes differ between nodes. Messages are sent
- *   in a session, which deduplicates retries.
- * - `deliveries`: no state machine. The program reads committed messages from `Raft.deliveries`, stores them itself, and calls `trim` to shorten the
- *   log.
+ * - `disk`: a state machine with its own on-disk storage. Snapshots are streamed in chunks, and
+ *   their bytes differ between nodes. Messages are sent in a session, which deduplicates retries.
+ * - `deliveries`: no state machine. The program reads committed messages from `Raft.deliveries`,
+ *   stores them itself, and calls `trim` to shorten the log.
  */
 export const applications = ['memory', 'disk', 'deliveries'] as const;
 export type ApplicationKind = (typeof applications)[number];
 
-/** The maximum padding per message, in bytes. The Raft library limits messages to 4 MiB, and the command itself needs some of that space. */
+/**
+ * The maximum padding per message, in bytes. The Raft library limits messages to 4 MiB, and the
+ * command itself needs some of that space.
+ */
 export const maxPaddingBytes = 3_000_000;
 
 /** The nodes' election timeout, heartbeat interval and lease settings. */
 export interface NodeTiming extends Timing {
-  /** The maximum clock drift between nodes, as a fraction. If set, leaders serve reads under leases. Leases are disabled by default. */
+  /**
+   * The maximum clock drift between nodes, as a fraction. If set, leaders serve reads under leases.
+   * Leases are disabled by default.
+   */
   readonly leaseClockDrift?: number;
 }
 
@@ -46,13 +57,19 @@ export interface NodeSettings {
   readonly members: readonly { readonly name: string; readonly host: string }[];
   /** The cluster ID. Nodes refuse connections from other clusters. */
   readonly clusterId: string;
-  /** The seed for the node's random choices, such as election timeouts. It is combined with the node's name and boot count. */
+  /**
+   * The seed for the node's random choices, such as election timeouts. It is combined with the
+   * node's name and boot count.
+   */
   readonly seed: number;
   /** The name of a planted bug, or null. */
   readonly bug: string | null;
   readonly timing: NodeTiming;
   readonly application: ApplicationKind;
-  /** The maximum padding per message, in bytes. The actual amount is random and usually much smaller. */
+  /**
+   * The maximum padding per message, in bytes. The actual amount is random and usually much
+   * smaller.
+   */
   readonly paddingBytes: number;
   /** The log compaction settings. Null disables compaction. */
   readonly compaction: Compaction | null;
@@ -62,7 +79,10 @@ export interface NodeSettings {
   readonly dataDirectory: string;
 }
 
-/** The minimum value of each limit at which a node still works. Client messages are about 100 bytes long. */
+/**
+ * The minimum value of each limit at which a node still works. Client messages are about 100 bytes
+ * long.
+ */
 const minLimits: NodeLimits = {
   maxEntriesPerMessage: 1,
   maxBytesPerMessage: 1,
@@ -80,7 +100,10 @@ export function formatLimits(limits: Partial<NodeLimits>): string {
     .join(',');
 }
 
-/** Parses limits from a string such as `segmentBytes=4096,chunkBytes=100`. Throws a ChaosError if a name is unknown or a limit is too low. */
+/**
+ * Parses limits from a string such as `segmentBytes=4096,chunkBytes=100`. Throws a ChaosError if a
+ * name is unknown or a limit is too low.
+ */
 export function limitsFromText(text: string): Partial<NodeLimits> {
   const pairs = text.split(',').filter((pair) => pair !== '');
   return Object.fromEntries(

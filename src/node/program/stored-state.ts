@@ -7,7 +7,10 @@ import { checksum } from '../../raft/checksum.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { NodeState } from './node-state.ts';
 
-/** How long changes are batched before being written, in milliseconds. As in many databases, a crash loses the most recent changes. */
+/**
+ * How long changes are batched before being written, in milliseconds. As in many databases, a crash
+ * loses the most recent changes.
+ */
 const batchWindowMs = 100;
 
 interface StoredStateOptions {
@@ -23,8 +26,9 @@ interface StoredStateOptions {
 }
 
 /**
- * Persists a node's state in a dedicated file, as a database would. The file starts with a full copy of the state, followed by all later messages.
- * Each record consists of a checksum, a position, a length and the payload.
+ * Persists a node's state in a dedicated file, as a database would. The file starts with a full
+ * copy of the state, followed by all later messages. Each record consists of a checksum, a
+ * position, a length and the payload.
  */
 export class StoredState {
   /** The position of the last durable message. */
@@ -65,7 +69,8 @@ export class StoredState {
     }
     assert(stored.#endOffset > 0, () => `${stored.#path} must start with a full copy of the state`);
     const file = await stored.#open();
-    // A crash may have left a partial record at the end of the file, so truncate after the last complete one.
+    // A crash may have left a partial record at the end of the file, so truncate after the last
+    // complete one.
     await toPromise<void>(clock, (done) => file.truncate(stored.#endOffset, done));
     return stored;
   }

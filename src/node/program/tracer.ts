@@ -14,7 +14,10 @@ export interface TraceSink {
   append(lines: string): void;
 }
 
-/** Writes a node's trace: one line per message, and one per change in role, term, leader, log or membership. */
+/**
+ * Writes a node's trace: one line per message, and one per change in role, term, leader, log or
+ * membership.
+ */
 export class Tracer implements DriverTrace {
   readonly #sink: TraceSink;
   readonly #node: string;
@@ -22,7 +25,10 @@ export class Tracer implements DriverTrace {
   readonly #formatPayload: (payload: Uint8Array) => string;
   #hasStepped = false;
 
-  /** `formatPayload` describes a message's payload. It must always return the same description for the same payload. */
+  /**
+   * `formatPayload` describes a message's payload. It must always return the same description for
+   * the same payload.
+   */
   constructor(sink: TraceSink, node: string, boot: number, formatPayload: (payload: Uint8Array) => string) {
     this.#sink = sink;
     this.#node = node;
@@ -46,8 +52,9 @@ export class Tracer implements DriverTrace {
         this.#write({ event: 'role', ...current, term: after.term });
       }
     }
-    // Write the `snapshot` line before any `truncate` or `append` line. Entries appended in the same step may continue from the snapshot's last
-    // index, so a reader must see the snapshot first.
+    // Write the `snapshot` line before any `truncate` or `append` line. Entries appended in the
+    // same step may continue from the snapshot's last index, so a reader must see the snapshot
+    // first.
     if (before.snapshot !== after.snapshot && after.snapshot !== null) {
       const { index, term, configuration, position } = after.snapshot;
       const installed = index > before.commitIndex && index <= after.commitIndex;
@@ -100,8 +107,8 @@ export class Tracer implements DriverTrace {
   }
 
   /**
-   * Traces removed and appended log entries. Scans both logs backward and stops at the first entry object they share, because all earlier entries
-   * must be identical too.
+   * Traces removed and appended log entries. Scans both logs backward and stops at the first entry
+   * object they share, because all earlier entries must be identical too.
    */
   #traceLogChange({ log: previous }: State, { log }: State): void {
     let last = log.last;

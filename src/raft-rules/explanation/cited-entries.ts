@@ -9,8 +9,8 @@ export interface CitedEntry {
   readonly index: number;
   readonly term: number;
   /**
-   * The client operation that wrote the entry. Null if the entry was found through a log index or message in the anomaly, rather than through an
-   * operation.
+   * The client operation that wrote the entry. Null if the entry was found through a log index or
+   * message in the anomaly, rather than through an operation.
    */
   readonly operation: Pair | null;
 }
@@ -22,34 +22,39 @@ interface EntryQuery {
   readonly untilNs: number;
   remainingMatches: number;
   /**
-   * The JSON-encoded values to look for, one group per write. For example, writing 5 to key `x` gives the group `"x"`, `5`. An entry matches if its
-   * command contains every value in some group.
+   * The JSON-encoded values to look for, one group per write. For example, writing 5 to key `x`
+   * gives the group `"x"`, `5`. An entry matches if its command contains every value in some group.
    */
   readonly groups: readonly (readonly string[])[];
   /**
-   * The operation's JSON-encoded key, used as a fallback for entries whose values match no operation. A node may log a value that it computed, such
-   * as a counter's new total, instead of the value that the client sent.
+   * The operation's JSON-encoded key, used as a fallback for entries whose values match no
+   * operation. A node may log a value that it computed, such as a counter's new total, instead of
+   * the value that the client sent.
    */
   readonly key: string | null;
 }
 
-/** The maximum number of log entries per operation. An operation that was retried or split has several entries. */
+/**
+ * The maximum number of log entries per operation. An operation that was retried or split has
+ * several entries.
+ */
 const maxEntriesPerOperation = 4;
 
 /**
- * Finds the log entries involved in an anomaly. Operations do not record their log indices, so entries are matched by the values they contain. The
- * same command may appear in the log more than once.
+ * Finds the log entries involved in an anomaly. Operations do not record their log indices, so
+ * entries are matched by the values they contain. The same command may appear in the log more than
+ * once.
  */
 export class CitedEntries {
   readonly all: CitedEntry[] = [];
   /**
-   * The subset of `all` that the anomaly cites, either directly or through one of its operations. For these entries, the explanation also shows each
-   * replication step.
+   * The subset of `all` that the anomaly cites, either directly or through one of its operations.
+   * For these entries, the explanation also shows each replication step.
    */
   readonly primary: CitedEntry[] = [];
   /**
-   * For each operation, the entries that matched it by value rather than only by key. An entry is listed under several operations if they ran
-   * concurrently and wrote the same values.
+   * For each operation, the entries that matched it by value rather than only by key. An entry is
+   * listed under several operations if they ran concurrently and wrote the same values.
    */
   readonly #exact = new Map<Pair, CitedEntry[]>();
   readonly #cited: ReadonlySet<number>;
@@ -125,8 +130,8 @@ export class CitedEntries {
   }
 
   /**
-   * The entries that an operation may have written. Empty if the operation reached the limit on matching entries, because the match is then too
-   * ambiguous to trust.
+   * The entries that an operation may have written. Empty if the operation reached the limit on
+   * matching entries, because the match is then too ambiguous to trust.
    */
   writtenBy(operation: Pair): readonly CitedEntry[] {
     const isAmbiguous = this.#queries.some((query) => query.operation === operation && query.remainingMatches === 0);
@@ -135,8 +140,9 @@ export class CitedEntries {
 }
 
 /**
- * Returns an operation's JSON-encoded key, for matching log entries by key alone. Returns null unless the operation succeeded. Without a completion
- * time to bound the search, every later entry with that key would match.
+ * Returns an operation's JSON-encoded key, for matching log entries by key alone. Returns null
+ * unless the operation succeeded. Without a completion time to bound the search, every later entry
+ * with that key would match.
  */
 function keyOf({ invocation, completion }: Pair): string | null {
   return invocation.key === undefined || completion?.type !== 'ok' ? null : JSON.stringify(invocation.key);

@@ -12,9 +12,15 @@ export interface NodeView {
   commit: number;
   /** The index up to which the log is known to match the leader's. */
   matchedIndex: number;
-  /** The sender and last index of the latest snapshot that the node has received but not yet acknowledged. */
+  /**
+   * The sender and last index of the latest snapshot that the node has received but not yet
+   * acknowledged.
+   */
   pendingSnapshot: { readonly from: string; readonly index: number } | null;
-  /** The node's votes by term, including votes it sent, votes recovered from disk, and votes for itself as a candidate. */
+  /**
+   * The node's votes by term, including votes it sent, votes recovered from disk, and votes for
+   * itself as a candidate.
+   */
   readonly votes: Map<number, string>;
   /** The voters known to the node. Null until they appear in the trace. */
   voters: readonly string[] | null;
@@ -37,11 +43,11 @@ const followerResponseKinds: readonly string[] = ['append-accepted', 'append-rej
 export class ClusterView {
   readonly #nodes: ReadonlyMap<string, NodeView>;
   /**
-   * For each follower, the highest index that a leader has seen it acknowledge, and the term. Heartbeat responses may carry a lower index, so the
-   * maximum within the term is kept.
+   * For each follower, the highest index that a leader has seen it acknowledge, and the term.
+   * Heartbeat responses may carry a lower index, so the maximum within the term is kept.
    *
-   * This serves as proof that the follower has an entry. With clock skew, the follower's own trace may show the entry being stored only after the
-   * leader received the acknowledgement.
+   * This serves as proof that the follower has an entry. With clock skew, the follower's own trace
+   * may show the entry being stored only after the leader received the acknowledgement.
    */
   readonly #accepted = new Map<string, { readonly term: number; readonly index: number }>();
   readonly isExact: boolean;
@@ -61,8 +67,9 @@ export class ClusterView {
   }
 
   /**
-   * Returns the nodes that have stored this entry or a snapshot that covers it. Outside a simulation, a node counts as soon as the entry is in its
-   * log, because a killed node may lose the trace line that reports the entry as durable.
+   * Returns the nodes that have stored this entry or a snapshot that covers it. Outside a
+   * simulation, a node counts as soon as the entry is in its log, because a killed node may lose
+   * the trace line that reports the entry as durable.
    */
   replicasOf(index: number, term: number): string[] {
     const hasEntry = ({ name, log, durable, commit }: NodeView): boolean => {
@@ -126,7 +133,8 @@ export class ClusterView {
       case 'snapshot':
         node.last = Math.max(node.last, event.index);
         if (event.installed) {
-          // A snapshot from the leader replaces the node's own entries, because they may differ from the leader's.
+          // A snapshot from the leader replaces the node's own entries, because they may differ
+          // from the leader's.
           for (const index of node.log.keys()) {
             if (index <= event.index) {
               node.log.delete(index);
@@ -179,7 +187,10 @@ export class ClusterView {
     }
   }
 
-  /** Returns the first index up to `upTo` at which the node's log and the leader's log have different terms, or null if there is none. */
+  /**
+   * Returns the first index up to `upTo` at which the node's log and the leader's log have
+   * different terms, or null if there is none.
+   */
   findConflict(node: NodeView, leader: NodeView, upTo: number): number | null {
     for (let index = Math.max(node.matchedIndex, upTo - maxEntries) + 1; index <= upTo; index++) {
       const nodeEntry = node.log.get(index);
@@ -193,8 +204,9 @@ export class ClusterView {
   }
 
   /**
-   * Resets a node's state to what it recovered from disk at startup. The recovered log may be shorter than the previous in-memory log. It may also be
-   * longer than the trace has shown so far, if the last lines before the restart were lost.
+   * Resets a node's state to what it recovered from disk at startup. The recovered log may be
+   * shorter than the previous in-memory log. It may also be longer than the trace has shown so far,
+   * if the last lines before the restart were lost.
    */
   #recover(node: NodeView, { term, votedFor, index: last, snapshot, terms }: RecoveredTrace): void {
     truncate(node, last);
@@ -212,7 +224,10 @@ export class ClusterView {
     }
   }
 
-  /** Returns the entry with this index and term from any node that has it. A `recovered` trace line contains only the entries' terms. */
+  /**
+   * Returns the entry with this index and term from any node that has it. A `recovered` trace line
+   * contains only the entries' terms.
+   */
   #entry(index: number, term: number): TracedEntry {
     const replica = this.nodes.find(({ log }) => log.get(index)?.term === term);
     return replica?.log.get(index) ?? { term, summary: 'recovered from disk' };
@@ -252,8 +267,8 @@ function truncate(node: NodeView, after: number): void {
 }
 
 /**
- * Returns the names of the voters. During a membership change, this is the union of the old and new voters. As a simplification, explanations refer to a
- * single majority of that union.
+ * Returns the names of the voters. During a membership change, this is the union of the old and new
+ * voters. As a simplification, explanations refer to a single majority of that union.
  */
 export function votingMembers(members: MembersTrace['members']): string[] {
   return members.filter(({ role }) => role !== 'learner').map(({ id }) => id);

@@ -2,7 +2,10 @@ import { formatList } from '../../checker/verdict.ts';
 import type { CitedEntries } from './cited-entries.ts';
 import type { ClusterView, NodeView } from './cluster-view.ts';
 
-/** The state kept while traces are replayed to explain an anomaly: the nodes' current states and the log entries involved. */
+/**
+ * The state kept while traces are replayed to explain an anomaly: the nodes' current states and the
+ * log entries involved.
+ */
 export class ExplanationContext {
   readonly view: ClusterView;
   readonly cited: CitedEntries;
@@ -12,8 +15,8 @@ export class ExplanationContext {
   readonly startedNs = new Map<string, number>();
   readonly #mentioned = new Set<string>();
   /**
-   * The log entries that were durable on a majority at some point, keyed by index and term. They stay in this set even if the membership changes
-   * later.
+   * The log entries that were durable on a majority at some point, keyed by index and term. They
+   * stay in this set even if the membership changes later.
    */
   readonly #replicated = new Set<string>();
 
@@ -22,7 +25,10 @@ export class ExplanationContext {
     this.cited = cited;
   }
 
-  /** Returns true only the first time it is called with a given string. This keeps the explanation from repeating itself. */
+  /**
+   * Returns true only the first time it is called with a given string. This keeps the explanation
+   * from repeating itself.
+   */
   isFirstMention(key: string): boolean {
     if (this.#mentioned.has(key)) {
       return false;
@@ -32,8 +38,10 @@ export class ExplanationContext {
   }
 
   /**
-   * Returns a clause saying that too few nodes have stored an entry, such as `, although only n1 has entry 7 on disk`. Returns an empty string if a
-   * majority has stored it. Nodes may disagree about who the voters are, and a majority according to any one node is enough.
+   * Returns a clause saying that too few nodes have stored an entry, such as
+   * `, although only n1 has entry 7 on disk`. Returns an empty string if a majority has stored it.
+   * Nodes may disagree about who the voters are, and a majority according to any one node is
+   * enough.
    */
   describeMissingQuorum(index: number, term: number): string {
     const replicas = this.view.replicasOf(index, term);
@@ -48,12 +56,13 @@ export class ExplanationContext {
   }
 
   /**
-   * Returns a clause, starting with `, although`, that explains why a read on this node is stale. A read is stale if the node has not yet committed
-   * an entry that was committed elsewhere before the read began at `sinceNs`. Returns an empty string otherwise.
+   * Returns a clause, starting with `, although`, that explains why a read on this node is stale. A
+   * read is stale if the node has not yet committed an entry that was committed elsewhere before
+   * the read began at `sinceNs`. Returns an empty string otherwise.
    */
   describeStaleRead(node: NodeView, sinceNs: number): string {
-    // Do not call the read stale if the node has restarted since the read began. It may have responded before the restart, so its current commit
-    // index proves nothing.
+    // Do not call the read stale if the node has restarted since the read began. It may have
+    // responded before the restart, so its current commit index proves nothing.
     if ((this.startedNs.get(node.name) ?? 0) > sinceNs) {
       return '';
     }

@@ -14,7 +14,10 @@ export function formatTracedEntry(index: number, { term, summary }: TracedEntry)
   return `entry ${index} of term ${term} (${truncateText(summary, maxEntryLength)})`;
 }
 
-/** Returns a clause saying that an entry holds some, but not all, of a client's transaction, which is then not atomic. Otherwise, returns an empty string. */
+/**
+ * Returns a clause saying that an entry holds some, but not all, of a client's transaction, which
+ * is then not atomic. Otherwise, returns an empty string.
+ */
 export function describeSplit({ summary }: TracedEntry, operation: Pair | null): string {
   const { f, value, process } = operation?.invocation ?? {};
   if (f !== 'txn' || !Array.isArray(value) || !value.every(Array.isArray)) {

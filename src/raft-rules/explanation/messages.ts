@@ -13,7 +13,10 @@ interface InFlight {
   description: MessageDescription;
 }
 
-/** The delay after which a message counts as slow, in nanoseconds. A slow message that has not arrived by the end of the traces counts as lost. */
+/**
+ * The delay after which a message counts as slow, in nanoseconds. A slow message that has not
+ * arrived by the end of the traces counts as lost.
+ */
 const slowAfterNs = 200e6;
 
 /** Follows each message from its sender to its receiver. */
@@ -21,11 +24,13 @@ export class MessageTracker {
   readonly #context: ExplanationContext;
   readonly #inFlight = new Map<string, InFlight>();
   /**
-   * The acknowledgements sent at the explanation's current timestamp. Checking them is deferred, because another trace line with the same timestamp may
-   * report that the entries are on disk.
+   * The acknowledgements sent at the explanation's current timestamp. Checking them is deferred,
+   * because another trace line with the same timestamp may report that the entries are on disk.
    */
   #uncheckedAcks: InFlight[] = [];
-  /** Messages that appear to arrive before they were sent because of clock skew between machines. */
+  /**
+   * Messages that appear to arrive before they were sent because of clock skew between machines.
+   */
   readonly #receivedEarly = new Set<string>();
 
   constructor(context: ExplanationContext) {
@@ -58,7 +63,10 @@ export class MessageTracker {
     return [];
   }
 
-  /** Checks the AppendEntries acknowledgements sent before `timeNs`. By now, all trace lines that share their timestamp have been seen. */
+  /**
+   * Checks the AppendEntries acknowledgements sent before `timeNs`. By now, all trace lines that
+   * share their timestamp have been seen.
+   */
   advanceTo(timeNs: number): void {
     const [oldestAck] = this.#uncheckedAcks;
     if (oldestAck === undefined || oldestAck.sentNs >= timeNs) {
@@ -99,8 +107,8 @@ function deliveredStep(
 }
 
 /**
- * Describes a message that never arrives. A lost vote or prevote request gets a higher priority in the explanation than a delivered one, because its loss
- * may prevent an election.
+ * Describes a message that never arrives. A lost vote or prevote request gets a higher priority in
+ * the explanation than a delivered one, because its loss may prevent an election.
  */
 function lostStep(timeNs: number, { kind, from, to }: MessageTrace, description: MessageDescription): ExplanationStep {
   const priority = kind.startsWith('request-') ? 3 : description.priority;
@@ -191,7 +199,10 @@ function describeAppend(
   return { text: `${from} sends ${to} ${formatEntryRange(last - entries + 1, last)}`, priority: isCited ? 2 : 5 };
 }
 
-/** Describes why a follower rejects entries: either they come from a stale leader, or the follower lacks the entry that precedes them. */
+/**
+ * Describes why a follower rejects entries: either they come from a stale leader, or the follower
+ * lacks the entry that precedes them.
+ */
 function describeRejection(
   { view }: ExplanationContext,
   { last, log }: NodeView,
@@ -213,8 +224,9 @@ function describeRejection(
 }
 
 /**
- * Describes a follower's acknowledgement of entries. Most acknowledgements get a low priority in the explanation. Two kinds get a high one: a response to a
- * snapshot, and a follower's first acknowledgement of an uncommitted entry that the anomaly cites.
+ * Describes a follower's acknowledgement of entries. Most acknowledgements get a low priority in
+ * the explanation. Two kinds get a high one: a response to a snapshot, and a follower's first
+ * acknowledgement of an uncommitted entry that the anomaly cites.
  */
 function describeAck(context: ExplanationContext, sender: NodeView, message: MessageTrace): MessageDescription {
   const { log, pendingSnapshot } = sender;
@@ -244,10 +256,11 @@ function describeAck(context: ExplanationContext, sender: NodeView, message: Mes
 }
 
 /**
- * Checks whether a follower really has the entries that it acknowledges. Returns the discrepancy, such as `its log ends at 7`, or null if none is
- * found.
+ * Checks whether a follower really has the entries that it acknowledges. Returns the discrepancy,
+ * such as `its log ends at 7`, or null if none is found.
  *
- * An acknowledgement from an earlier term is not checked. The log may have changed while that message was waiting for a disk write.
+ * An acknowledgement from an earlier term is not checked. The log may have changed while that
+ * message was waiting for a disk write.
  */
 function findAckDiscrepancy(
   { view }: ExplanationContext,
@@ -273,8 +286,9 @@ function findAckDiscrepancy(
 }
 
 /**
- * Describes an acknowledgement of entries that the follower has not actually stored. Nodes often repeat these, so only two kinds are highlighted: a
- * follower's first in a term, and its first that covers each entry cited by the anomaly.
+ * Describes an acknowledgement of entries that the follower has not actually stored. Nodes often
+ * repeat these, so only two kinds are highlighted: a follower's first in a term, and its first that
+ * covers each entry cited by the anomaly.
  */
 function describeFalseAck(
   context: ExplanationContext,

@@ -17,27 +17,36 @@ import { describeSplit, formatEntryRange, formatTracedEntry } from './format.ts'
 import { MessageTracker } from './messages.ts';
 
 /**
- * How long a node may take to start an election after receiving prevotes from a majority, in nanoseconds. The explanation reports a longer delay as a
- * violation.
+ * How long a node may take to start an election after receiving prevotes from a majority, in
+ * nanoseconds. The explanation reports a longer delay as a violation.
  */
 const slowAfterNs = 200e6;
 
 /**
- * Explains an anomaly using the traces of the built-in Raft nodes. Checks each event against the state of all nodes and points out events that
- * violate Raft.
+ * Explains an anomaly using the traces of the built-in Raft nodes. Checks each event against the
+ * state of all nodes and points out events that violate Raft.
  */
 export class RaftExplainer implements TraceExplainer {
   readonly #emit: (step: ExplanationStep) => void;
   readonly #electionTimeoutNs: number;
   readonly #context: ExplanationContext;
   readonly #messages: MessageTracker;
-  /** The operations that were acknowledged to clients, keyed by the index and term of their log entries. */
+  /**
+   * The operations that were acknowledged to clients, keyed by the index and term of their log
+   * entries.
+   */
   readonly #acknowledged = new Map<string, Pair>();
-  /** The time at which each node reached a majority of prevotes. Includes only nodes that have not yet started an election. */
+  /**
+   * The time at which each node reached a majority of prevotes. Includes only nodes that have not
+   * yet started an election.
+   */
   readonly #electable = new Map<string, number>();
   #nowNs = 0;
 
-  /** `electionTimeoutMs` is the minimum election timeout. `view` starts out empty and is updated from the traces. */
+  /**
+   * `electionTimeoutMs` is the minimum election timeout. `view` starts out empty and is updated
+   * from the traces.
+   */
   constructor(
     view: ClusterView,
     electionTimeoutMs: number,
@@ -59,7 +68,8 @@ export class RaftExplainer implements TraceExplainer {
     this.#messages.advanceTo(timeNs);
     if (event.event === 'start') {
       this.#context.startedNs.set(node.name, timeNs);
-      // A node cannot start an election while it is down, so forget when it reached a majority of prevotes.
+      // A node cannot start an election while it is down, so forget when it reached a majority of
+      // prevotes.
       this.#electable.delete(node.name);
     } else {
       this.#checkElectionStarts(node);
@@ -79,14 +89,16 @@ export class RaftExplainer implements TraceExplainer {
   }
 
   /**
-   * Describes what is wrong with an operation that was acknowledged to a client, or returns an empty string. A write's entries must be durable on a
-   * majority of nodes. A read must see everything committed before it began.
+   * Describes what is wrong with an operation that was acknowledged to a client, or returns an
+   * empty string. A write's entries must be durable on a majority of nodes. A read must see
+   * everything committed before it began.
    */
   describeConflict(pair: Pair): string {
     const { invocation, completion } = pair;
     const entries = this.#context.cited.writtenBy(pair);
-    // A retry after a leader change can put one request in the log several times. Treat the copies that a majority holds as the ones acknowledged to
-    // the client. If there is no such copy, use them all.
+    // A retry after a leader change can put one request in the log several times. Treat the copies
+    // that a majority holds as the ones acknowledged to the client. If there is no such copy, use
+    // them all.
     const replicated = entries.filter(({ index, term }) => this.#context.describeMissingQuorum(index, term) === '');
     for (const { index, term } of replicated.length > 0 ? replicated : entries) {
       this.#acknowledged.set(`${index} ${term}`, pair);
@@ -177,7 +189,10 @@ export class RaftExplainer implements TraceExplainer {
     }
   }
 
-  /** Reports a node that has received prevotes from a majority but does not start an election. Called before and after each of the node's events. */
+  /**
+   * Reports a node that has received prevotes from a majority but does not start an election.
+   * Called before and after each of the node's events.
+   */
   #checkElectionStarts(node: NodeView): void {
     const { name, role, isJoint, prevotesFor, term } = node;
     const last = this.#electable.get(name);
@@ -200,8 +215,10 @@ export class RaftExplainer implements TraceExplainer {
   }
 
   /**
-   * Describes the votes that a node received in a term. `text` is the tally, such as ` with 2 of 5 votes`. `violation` is `, although that is not a majority`
-   * if the votes fall short, and empty otherwise. Both are empty in a joint configuration, where one tally cannot express the two majorities needed.
+   * Describes the votes that a node received in a term. `text` is the tally, such as
+   * ` with 2 of 5 votes`. `violation` is `, although that is not a majority` if the votes fall
+   * short, and empty otherwise. Both are empty in a joint configuration, where one tally cannot
+   * express the two majorities needed.
    */
   #describeVotes(node: NodeView, term: number): { readonly text: string; readonly violation: string } {
     const voters = node.voters ?? this.#context.view.nodes.map(({ name }) => name);
@@ -236,8 +253,8 @@ export class RaftExplainer implements TraceExplainer {
   }
 
   /**
-   * Explains why a leader should not have stepped down, or returns an empty string. A leader that hears from a majority must not step down unless it
-   * has been removed.
+   * Explains why a leader should not have stepped down, or returns an empty string. A leader that
+   * hears from a majority must not step down unless it has been removed.
    */
   #stepDownViolation(node: NodeView, atNs: number): string {
     const responders = [...node.lastResponseNs]
@@ -245,8 +262,9 @@ export class RaftExplainer implements TraceExplainer {
       .map(([id]) => id);
     const hasQuorum = this.#context.view.isMajority([node.name, ...responders], node);
     const isVoter = node.voters?.includes(node.name) ?? true;
-    // Do not flag a leader that steps down in a joint configuration. It needs separate majorities of the old and the new voters, so the single
-    // majority counted here does not prove that it had a quorum.
+    // Do not flag a leader that steps down in a joint configuration. It needs separate majorities
+    // of the old and the new voters, so the single majority counted here does not prove that it had
+    // a quorum.
     return hasQuorum && isVoter && !node.isJoint
       ? `, although ${formatList(responders)} ${responders.length > 1 ? 'have' : 'has'} just responded, which makes a majority`
       : '';
@@ -291,8 +309,9 @@ export class RaftExplainer implements TraceExplainer {
       if (isFirst) {
         committedNs.set(index, this.#nowNs);
       }
-      // Flag the commit as a violation if the entry is not durable on a majority. Do so only when all timestamps come from a single clock. With clock
-      // skew, a correct commit may appear to happen before the other nodes stored the entry.
+      // Flag the commit as a violation if the entry is not durable on a majority. Do so only when
+      // all timestamps come from a single clock. With clock skew, a correct commit may appear to
+      // happen before the other nodes stored the entry.
       const missingQuorum = isFirst ? this.#context.describeMissingQuorum(index, entry.term) : '';
       const violation = this.#context.view.isExact ? missingQuorum : '';
       const text = `${node.name} commits ${formatTracedEntry(index, entry)}${violation}`;
@@ -331,8 +350,8 @@ export class RaftExplainer implements TraceExplainer {
   }
 
   /**
-   * Describes a membership change. If more than one voter changes, Raft requires a joint configuration, in which both the old and the new majority
-   * must agree.
+   * Describes a membership change. If more than one voter changes, Raft requires a joint
+   * configuration, in which both the old and the new majority must agree.
    */
   #explainConfigChange({ name, role, voters, isJoint }: NodeView, { members }: MembersTrace): void {
     const next = votingMembers(members);
@@ -341,8 +360,8 @@ export class RaftExplainer implements TraceExplainer {
     const isSettled = members.every(({ role }) => role === 'voter' || role === 'learner');
     const skipsJointConsensus = role === 'leader' && isSettled && !isJoint && changed.length > 1;
     const violation = skipsJointConsensus ? `, without joint consensus with ${before.join(', ')}` : '';
-    // Whether this node is the first to switch to these members. Followers that switch later get a lower priority in the explanation, because they only
-    // repeat the same change.
+    // Whether this node is the first to switch to these members. Followers that switch later get a
+    // lower priority in the explanation, because they only repeat the same change.
     const isFirst = this.#context.isFirstMention(`members ${JSON.stringify(members)}`);
     const text = `${name} applies a new configuration: ${formatTracedMembers(members)}${violation}`;
     this.#emitEvent(name, role === 'leader' || isFirst ? 2 : 4, text, { isViolation: skipsJointConsensus });

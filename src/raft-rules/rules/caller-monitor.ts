@@ -22,26 +22,37 @@ import {
 export class CallerMonitor {
   readonly #check: (violation: RuleViolation | null) => void;
   readonly #incarnations = new Map<NodeId, Incarnation>();
-  /** For each node, the last message position that its application has saved, and whether the application has failed since the node started. */
+  /**
+   * For each node, the last message position that its application has saved, and whether the
+   * application has failed since the node started.
+   */
   readonly #applications = new Map<NodeId, { persistedPosition: number; hasFailed: boolean }>();
   /**
-   * When each node last sent a response to a leader, keyed first by that leader and its term, then by the responding node. Times are logical: they
-   * come from a counter of observed steps and responses.
+   * When each node last sent a response to a leader, keyed first by that leader and its term, then
+   * by the responding node. Times are logical: they come from a counter of observed steps and
+   * responses.
    */
   readonly #responseTimes = new Map<string, Map<NodeId, number>>();
   /** The latest term in which any node has responded to a leader. */
   #latestTerm = 0;
-  /** The number of steps and responses observed so far across all nodes. Used as a logical clock to order events. */
+  /**
+   * The number of steps and responses observed so far across all nodes. Used as a logical clock to
+   * order events.
+   */
   #logicalTime = 0;
   /** The position of the last message committed on any node. */
   #committedPosition = 0;
   /** The fingerprints of all delivered messages, in position order. Positions are one-based. */
   readonly #delivered: number[] = [];
-  /** The position at which each session message was delivered, keyed by its session ID and sequence number packed into one number. */
+  /**
+   * The position at which each session message was delivered, keyed by its session ID and sequence
+   * number packed into one number.
+   */
   readonly #sessionPositions = new Map<number, number>();
   /**
-   * How many more times each message may be delivered, keyed by a hash of the message. Each broadcast adds one. Each delivery subtracts one, and so
-   * does each failure that is reported as having had no effect. A negative count is a violation.
+   * How many more times each message may be delivered, keyed by a hash of the message. Each
+   * broadcast adds one. Each delivery subtracts one, and so does each failure that is reported as
+   * having had no effect. A negative count is a violation.
    */
   readonly #allowedDeliveries = new Map<number, number>();
 
@@ -51,8 +62,9 @@ export class CallerMonitor {
   }
 
   /**
-   * Records that a node has started. `isNew` means that this monitor has not seen the node before. Its log may then hold messages whose broadcasts
-   * were never observed, so each of them is allowed one delivery.
+   * Records that a node has started. `isNew` means that this monitor has not seen the node before.
+   * Its log may then hold messages whose broadcasts were never observed, so each of them is allowed
+   * one delivery.
    */
   started(node: NodeId, { log }: State, isNew: boolean): void {
     if (isNew) {
@@ -140,8 +152,8 @@ export class CallerMonitor {
   }
 
   /**
-   * Records that a caller on this node is broadcasting the message `request`, or reading if `request` is null. Returns a function that checks the
-   * response to the caller.
+   * Records that a caller on this node is broadcasting the message `request`, or reading if
+   * `request` is null. Returns a function that checks the response to the caller.
    */
   onRequest(node: NodeId, request: BroadcastInfo | null): (result: RequestResult, applied: number) => void {
     const committed = this.#committedPosition;
@@ -172,7 +184,10 @@ export class CallerMonitor {
     this.#applicationOf(node).hasFailed = false;
   }
 
-  /** Whether the message was delivered at this position. Payloads are not compared for session messages, because they may differ between retries. */
+  /**
+   * Whether the message was delivered at this position. Payloads are not compared for session
+   * messages, because they may differ between retries.
+   */
   #isDeliveredAt(position: number, message: number, stamp: SessionStamp | null): boolean {
     const delivered = this.#delivered[position - 1];
     if (stamp === null) {
@@ -226,8 +241,8 @@ export class CallerMonitor {
   }
 
   /**
-   * Checks a read that a leader has finished handling. If the read was served, a majority or a lease must have confirmed that the node was still the
-   * leader.
+   * Checks a read that a leader has finished handling. If the read was served, a majority or a
+   * lease must have confirmed that the node was still the leader.
    */
   #checkReadCompletion(incarnation: Incarnation, read: string, isServed: boolean, before: State, after: State): void {
     const arrival = incarnation.reads.get(read);
@@ -237,8 +252,9 @@ export class CallerMonitor {
       return;
     }
     const leases = [before, after].map((state) => (state.role.name === 'leader' ? (state.role.leaseUntilMs ?? 0) : 0));
-    // A read that arrived during the leader's lease needs no confirmation, because no other node can have been leader at that time. This holds even
-    // if the read was served after the lease expired.
+    // A read that arrived during the leader's lease needs no confirmation, because no other node
+    // can have been leader at that time. This holds even if the read was served after the lease
+    // expired.
     if (arrival.nowMs < Math.max(...leases)) {
       return;
     }
@@ -252,8 +268,9 @@ export class CallerMonitor {
   }
 
   /**
-   * Whether the node has forgotten a request whose caller is still waiting. The check is expensive, so most steps skip it. Checking occasionally is
-   * enough, because a forgotten request stays forgotten.
+   * Whether the node has forgotten a request whose caller is still waiting. The check is expensive,
+   * so most steps skip it. Checking occasionally is enough, because a forgotten request stays
+   * forgotten.
    */
   #hasDroppedRequest(incarnation: Incarnation, before: State, after: State): boolean {
     const hasNewTermOrRole = before.term !== after.term || before.role.name !== after.role.name;
@@ -284,19 +301,25 @@ function stuckReason({ role, waitingReads, commitIndex }: State): string | null 
 /** State tracked for a node since it last started. */
 interface Incarnation {
   steps: number;
-  /** The highest request ID that the node has used so far, and the highest before its last restart. */
+  /**
+   * The highest request ID that the node has used so far, and the highest before its last restart.
+   */
   highestId: number;
   readonly highestIdBefore: number;
   /** Unanswered requests from the node's callers. */
   readonly waiting: Set<number>;
   /**
-   * The reads that this node received as leader, keyed by originating node and request ID. Each has two arrival times: `logicalTime` on the monitor's logical
-   * clock, and `nowMs` on this node's clock.
+   * The reads that this node received as leader, keyed by originating node and request ID. Each has
+   * two arrival times: `logicalTime` on the monitor's logical clock, and `nowMs` on this node's
+   * clock.
    */
   readonly reads: Map<string, { readonly logicalTime: number; readonly nowMs: number }>;
 }
 
-/** Returns the requests from this node's callers that the protocol has yet to answer and is still tracking. */
+/**
+ * Returns the requests from this node's callers that the protocol has yet to answer and is still
+ * tracking.
+ */
 function trackedRequests({ role, waitingReads, draining, config }: State): ReadonlySet<number> {
   const tracked = new Set([...waitingReads.map(({ requestId }) => requestId), ...(draining?.requestIds ?? [])]);
   if (role.name === 'follower') {
@@ -320,12 +343,18 @@ function trackedRequests({ role, waitingReads, draining, config }: State): Reado
   return tracked;
 }
 
-/** Packs a message's session and sequence number into a single number. The result is unique because no session in a run reaches 2^20 messages. */
+/**
+ * Packs a message's session and sequence number into a single number. The result is unique because
+ * no session in a run reaches 2^20 messages.
+ */
 function sessionKey({ session, sequence }: SessionStamp): number {
   return session * 1_048_576 + sequence;
 }
 
-/** Hashes a message's length and up to 64 of its bytes. A collision can hide a bug but cannot cause a false positive. */
+/**
+ * Hashes a message's length and up to 64 of its bytes. A collision can hide a bug but cannot cause
+ * a false positive.
+ */
 function fingerprintOf(payload: Uint8Array): number {
   let hash = 0x811c9dc5 ^ payload.length;
   const add = (from: number, to: number): void => {

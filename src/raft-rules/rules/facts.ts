@@ -15,7 +15,8 @@ import {
 } from './rules.ts';
 
 /**
- * Functions for inspecting one representation of log entries. There are two: full entries from a node's log, and the abbreviated entries in a trace.
+ * Functions for inspecting one representation of log entries. There are two: full entries from a
+ * node's log, and the abbreviated entries in a trace.
  */
 export interface EntryKind<E> {
   readonly isSame: SameEntry<E>;
@@ -24,11 +25,12 @@ export interface EntryKind<E> {
 }
 
 /**
- * Collects facts that no node may contradict: each term's leader, the entry at each index and term, and the committed entries. Reports a violation
- * when two observations conflict.
+ * Collects facts that no node may contradict: each term's leader, the entry at each index and term,
+ * and the committed entries. Reports a violation when two observations conflict.
  *
- * Once true, such a fact stays true, so the order of observations does not matter. A missing observation can only hide a conflict. Clock skew and
- * lost trace lines therefore cause no false positives.
+ * Once true, such a fact stays true, so the order of observations does not matter. A missing
+ * observation can only hide a conflict. Clock skew and lost trace lines therefore cause no false
+ * positives.
  */
 export class ProtocolHistory<E extends { readonly term: number }> {
   readonly #kind: EntryKind<E>;
@@ -50,7 +52,10 @@ export class ProtocolHistory<E extends { readonly term: number }> {
   /** The committed configurations by index. Index 0 holds the initial configuration. */
   readonly #configurations = new Map<number, readonly TracedMember[]>();
 
-  /** Calls `onViolation` at most once per rule, because later violations may just be consequences of the first. */
+  /**
+   * Calls `onViolation` at most once per rule, because later violations may just be consequences of
+   * the first.
+   */
   constructor(kind: EntryKind<E>, onViolation: (rule: RuleViolation) => void) {
     this.#kind = kind;
     this.#onViolation = onViolation;
@@ -67,7 +72,10 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
-  /** Records that a node has voted for `candidate`. The node persists its vote before replying to the candidate. */
+  /**
+   * Records that a node has voted for `candidate`. The node persists its vote before replying to
+   * the candidate.
+   */
   recordVote(node: string, candidate: string, term: number): void {
     const key = `${node} ${term}`;
     const earlier = this.#votes.get(key);
@@ -115,7 +123,10 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
-  /** Records that a node has delivered `position` messages up to a log index, or has a snapshot that covers them. */
+  /**
+   * Records that a node has delivered `position` messages up to a log index, or has a snapshot that
+   * covers them.
+   */
   recordDelivery(node: string, index: number, position: number): void {
     const existing = this.#positions.get(index);
     if (existing === undefined) {
@@ -131,7 +142,8 @@ export class ProtocolHistory<E extends { readonly term: number }> {
       return;
     }
     this.check(checkSnapshotTerm(node, index, term, entry.term));
-    // Check the members only if all committed entries up to the snapshot are known, because an unknown entry could be a configuration.
+    // Check the members only if all committed entries up to the snapshot are known, because an
+    // unknown entry could be a configuration.
     if (this.#contiguousIndex < index || members.length === 0) {
       return;
     }
@@ -142,7 +154,10 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
-  /** Drops the entries before `minIndex`. Every node has compacted them into its snapshot, so they will never be compared again. */
+  /**
+   * Drops the entries before `minIndex`. Every node has compacted them into its snapshot, so they
+   * will never be compared again.
+   */
   compact(minIndex: number): void {
     for (const facts of [this.#committed, this.#positions]) {
       for (const index of facts.keys()) {
@@ -168,7 +183,10 @@ export class ProtocolHistory<E extends { readonly term: number }> {
   }
 }
 
-/** Packs a log index and a term into a single number that increases with the index. The result is unique because no run reaches 2^20 terms. */
+/**
+ * Packs a log index and a term into a single number that increases with the index. The result is
+ * unique because no run reaches 2^20 terms.
+ */
 function entryKey(index: number, term: number): number {
   return index * 1_048_576 + term;
 }

@@ -4,13 +4,14 @@ import type { Verdict } from './rules.ts';
 import { missingMajority } from './rules.ts';
 
 /*
- * The Raft library's guarantees to its callers. As in rules.ts, each function takes an observation and the relevant history, and
- * returns the violation, or null. Positions number the delivered messages, from 1.
+ * The Raft library's guarantees to its callers. As in rules.ts, each function takes an observation
+ * and the relevant history, and returns the violation, or null. Positions number the delivered
+ * messages, from 1.
  */
 
 /**
- * Checks that a read sees every message that had been committed on any node when the read was requested. `committed` is the position of the last such
- * message.
+ * Checks that a read sees every message that had been committed on any node when the read was
+ * requested. `committed` is the position of the last such message.
  */
 export function checkReadFreshness(node: string, position: number, committed: number): Verdict {
   if (position >= committed) {
@@ -20,7 +21,9 @@ export function checkReadFreshness(node: string, position: number, committed: nu
   return { rule: 'fresh-read', nodes: [node], sentence };
 }
 
-/** Checks that a node answers a read only after it has applied everything that the read must see. */
+/**
+ * Checks that a node answers a read only after it has applied everything that the read must see.
+ */
 export function checkReadApplied(node: string, position: number, applied: number): Verdict {
   if (applied >= position) {
     return null;
@@ -30,11 +33,11 @@ export function checkReadApplied(node: string, position: number, applied: number
 }
 
 /**
- * Checks that a leader without a lease serves a read only after hearing from a majority since the read was requested. `responders` lists the leader and
- * the nodes it has heard from.
+ * Checks that a leader without a lease serves a read only after hearing from a majority since the
+ * read was requested. `responders` lists the leader and the nodes it has heard from.
  *
- * The step that served the read may have changed the membership. `configurations` therefore holds the membership before and after that step, and a
- * majority in either one is enough.
+ * The step that served the read may have changed the membership. `configurations` therefore holds
+ * the membership before and after that step, and a majority in either one is enough.
  */
 export function checkReadQuorum(
   node: string,
@@ -60,8 +63,8 @@ export function overlappingLeaseViolation(node: string, term: number, next: stri
 }
 
 /**
- * Checks that a session message is delivered only once, no matter how many times it is sent. `earlier` is the position of its previous delivery, if
- * any.
+ * Checks that a session message is delivered only once, no matter how many times it is sent.
+ * `earlier` is the position of its previous delivery, if any.
  */
 export function checkDeliveredOnce(node: string, position: number, earlier: number | undefined): Verdict {
   if (earlier === undefined || earlier === position) {
@@ -72,8 +75,9 @@ export function checkDeliveredOnce(node: string, position: number, earlier: numb
 }
 
 /**
- * Checks that a session's highest acknowledged sequence number never decreases, even if an old message is resent. Messages up to that number are
- * rejected as duplicates, so lowering it could let one be delivered twice. `before` and `after` are its values before and after a step.
+ * Checks that a session's highest acknowledged sequence number never decreases, even if an old
+ * message is resent. Messages up to that number are rejected as duplicates, so lowering it could
+ * let one be delivered twice. `before` and `after` are its values before and after a step.
  */
 export function checkSessionAckMonotonic(node: string, session: number, before: number, after: number): Verdict {
   if (after >= before) {
@@ -83,7 +87,10 @@ export function checkSessionAckMonotonic(node: string, session: number, before: 
   return { rule: 'delivered-once', nodes: [node], sentence };
 }
 
-/** Reports a session that has expired, although it is among the `maxSessions` most recently used ones. */
+/**
+ * Reports a session that has expired, although it is among the `maxSessions` most recently used
+ * ones.
+ */
 export function checkSessionEviction(node: string, evicted: number | undefined, maxSessions: number): Verdict {
   if (evicted === undefined) {
     return null;
@@ -102,8 +109,8 @@ export function checkAckDelivered(node: string, position: number, isDelivered: b
 }
 
 /**
- * Checks that a message is delivered no more often than it was broadcast. A broadcast that was reported to its caller as a definite failure must
- * never be delivered.
+ * Checks that a message is delivered no more often than it was broadcast. A broadcast that was
+ * reported to its caller as a definite failure must never be delivered.
  */
 export function checkRejectedNotDelivered(node: string, isRejected: boolean): Verdict {
   if (!isRejected) {
@@ -113,7 +120,10 @@ export function checkRejectedNotDelivered(node: string, isRejected: boolean): Ve
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 
-/** Checks that a node discards messages only after its application has saved them, either in a complete snapshot or in its own database. */
+/**
+ * Checks that a node discards messages only after its application has saved them, either in a
+ * complete snapshot or in its own database.
+ */
 export function checkCompaction(node: string, position: number, persisted: number): Verdict {
   if (position <= persisted) {
     return null;
@@ -122,7 +132,10 @@ export function checkCompaction(node: string, position: number, persisted: numbe
   return { rule: 'application', nodes: [node], sentence };
 }
 
-/** Checks that a leader has no lease once it has sent TimeoutNow to another node. The others vote for that node without waiting for the lease. */
+/**
+ * Checks that a leader has no lease once it has sent TimeoutNow to another node. The others vote
+ * for that node without waiting for the lease.
+ */
 export function checkNoLeaseAfterTransfer(node: string, term: number, hasLease: boolean): Verdict {
   if (!hasLease) {
     return null;
@@ -131,7 +144,10 @@ export function checkNoLeaseAfterTransfer(node: string, term: number, hasLease: 
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 
-/** Checks that a node does not vote while a lease that it may have granted is still running. `leaseMs` is null if the cluster has no leases. */
+/**
+ * Checks that a node does not vote while a lease that it may have granted is still running.
+ * `leaseMs` is null if the cluster has no leases.
+ */
 export function checkLeaseExpired(node: string, term: number, waitedMs: number, leaseMs: number | null): Verdict {
   if (leaseMs === null || waitedMs >= leaseMs) {
     return null;
@@ -141,7 +157,10 @@ export function checkLeaseExpired(node: string, term: number, waitedMs: number, 
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 
-/** Checks that a restarted node does not reuse the ID of a request. A late response to the old request would be mistaken for the response to the new one. */
+/**
+ * Checks that a restarted node does not reuse the ID of a request. A late response to the old
+ * request would be mistaken for the response to the new one.
+ */
 export function checkRequestIdUnique(node: string, requestId: number, highestBefore: number): Verdict {
   if (requestId > highestBefore) {
     return null;
@@ -150,7 +169,9 @@ export function checkRequestIdUnique(node: string, requestId: number, highestBef
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 
-/** Checks that a node neither applies a message nor takes a step after its state machine has failed. */
+/**
+ * Checks that a node neither applies a message nor takes a step after its state machine has failed.
+ */
 export function checkStopsAfterFailure(node: string, hasFailed: boolean): Verdict {
   if (!hasFailed) {
     return null;

@@ -12,18 +12,28 @@ export function hasMajority(configuration: Configuration, nodes: Iterable<NodeId
 }
 
 /**
- * Checks that one incarnation of a node makes progress when it can and causes no spurious elections. A bug of this kind loses no data. Clients
- * notice it only as a delay, and only if the right fault happens to be active.
+ * Checks that one incarnation of a node makes progress when it can and causes no spurious
+ * elections. A bug of this kind loses no data. Clients notice it only as a delay, and only if the
+ * right fault happens to be active.
  */
 export class LivenessMonitor {
   readonly #node: NodeId;
   readonly #check: (violation: RuleViolation) => void;
-  /** The last time that a leader was heard, on the node's clock. Null after an election timeout, undefined before the first step. */
+  /**
+   * The last time that a leader was heard, on the node's clock. Null after an election timeout,
+   * undefined before the first step.
+   */
   #lastLeaderContactMs: number | null | undefined;
-  /** The nodes that have granted a prevote since the last election timeout, and a vote in the current term. */
+  /**
+   * The nodes that have granted a prevote since the last election timeout, and a vote in the
+   * current term.
+   */
   readonly #prevotes = new Set<NodeId>();
   readonly #votes = new Set<NodeId>();
-  /** The followers that have responded since the leader's last quorum check, and the number of consecutive checks without a majority. */
+  /**
+   * The followers that have responded since the leader's last quorum check, and the number of
+   * consecutive checks without a majority.
+   */
   readonly #responders = new Set<NodeId>();
   #failedQuorumChecks = 0;
 
@@ -54,7 +64,8 @@ export class LivenessMonitor {
     for (const event of events) {
       this.#record(event, step);
     }
-    // If a step handled several events and changed the term, only the node knows when it last heard from a leader, so use its own value.
+    // If a step handled several events and changed the term, only the node knows when it last heard
+    // from a leader, so use its own value.
     if (events.length > 1 && after.term !== before.term) {
       this.#lastLeaderContactMs = after.lastContactMs;
     }
@@ -182,7 +193,10 @@ export class LivenessMonitor {
     }
   }
 
-  /** Checks that a leader never promotes a node to voter before it has acknowledged an entry. Commits would stall (dissertation, section 4.2.1). */
+  /**
+   * Checks that a leader never promotes a node to voter before it has acknowledged an entry.
+   * Commits would stall (dissertation, section 4.2.1).
+   */
   #checkPromotion({ before, after }: ObservedStep, role: Leader): void {
     const isAppended = (after.configurations.at(-1)?.index ?? 0) > Math.max(before.log.last, role.termStart);
     const lagging = latestConfiguration(after).find(
@@ -237,7 +251,9 @@ export class LivenessMonitor {
     }
   }
 
-  /** Checks that a request fails with an indefinite error only if it may really have taken effect. */
+  /**
+   * Checks that a request fails with an indefinite error only if it may really have taken effect.
+   */
   #checkOutcome(reply: RequestReply, { before, after, events }: ObservedStep): void {
     if (
       reply.ok ||

@@ -30,8 +30,9 @@ import { StateLog } from './state-log.ts';
 import { StepMonitor } from './step-monitor.ts';
 
 /**
- * Compares the nodes of a simulated cluster after every step and reports the first step that breaks a Raft rule. Clients would notice the effects
- * much later, if at all. Only the state that a step changed is checked.
+ * Compares the nodes of a simulated cluster after every step and reports the first step that breaks
+ * a Raft rule. Clients would notice the effects much later, if at all. Only the state that a step
+ * changed is checked.
  */
 export class ProtocolMonitor {
   readonly coverage = new StateCoverage();
@@ -39,13 +40,19 @@ export class ProtocolMonitor {
   readonly #callers: CallerMonitor;
   /** The latest state of each node. A node that is down keeps its last state. */
   readonly #states = new Map<NodeId, State>();
-  /** The nodes that have started but not yet taken a step. `#states` still holds their state from before the restart. */
+  /**
+   * The nodes that have started but not yet taken a step. `#states` still holds their state from
+   * before the restart.
+   */
   readonly #starting = new Set<NodeId>();
   readonly #clocks = new Map<NodeId, () => number>();
   /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
 
-  /** The client sessions expected to be open after the log entry at `index` is applied, least recently used first. */
+  /**
+   * The client sessions expected to be open after the log entry at `index` is applied, least
+   * recently used first.
+   */
   readonly #sessions = { index: 0, open: new Set<number>() };
 
   /** Calls `onViolation` at most once per rule. */
@@ -59,7 +66,10 @@ export class ProtocolMonitor {
     this.#history.check(violation);
   }
 
-  /** Returns the leader with the highest term among these nodes, or null if none of them is a leader. */
+  /**
+   * Returns the leader with the highest term among these nodes, or null if none of them is a
+   * leader.
+   */
   findLeader(nodes: readonly NodeId[]): NodeId | null {
     let latest: { readonly node: NodeId; readonly term: number } | null = null;
     for (const node of nodes) {
@@ -71,7 +81,10 @@ export class ProtocolMonitor {
     return latest?.node ?? null;
   }
 
-  /** Creates the observer for a node that is starting. `nowMs` reads the node's clock, and `storedLog` the log on its disk, if that is readable. */
+  /**
+   * Creates the observer for a node that is starting. `nowMs` reads the node's clock, and
+   * `storedLog` the log on its disk, if that is readable.
+   */
   observer(node: NodeId, nowMs: () => number, storedLog: () => LogView | null = () => null): ProtocolObserver {
     const steps = new StepMonitor(node, nowMs(), (violation) => this.#history.check(violation), storedLog);
     const liveness = new LivenessMonitor(node, (violation) => this.#history.check(violation));
@@ -107,8 +120,9 @@ export class ProtocolMonitor {
           return;
         }
         const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
-        // If the sender already has a vote in this term, record that vote first. It may be a candidate's vote for itself, which appears in no
-        // message. Granting a second vote would otherwise go unnoticed.
+        // If the sender already has a vote in this term, record that vote first. It may be a
+        // candidate's vote for itself, which appears in no message. Granting a second vote would
+        // otherwise go unnoticed.
         if (term === message.term && votedFor !== null) {
           this.#history.recordVote(from, votedFor, term);
         }
@@ -134,8 +148,9 @@ export class ProtocolMonitor {
     if (votedFor !== null && recovered.term === term && this.#hasStoredVote(node, last)) {
       this.#history.check(checkDurableVote(node, last, recovered));
     }
-    // Compare the old and new logs only if the new one starts at or before the old commit index. A later start means that the node restarted from a
-    // leader's snapshot, which it had stored but not yet installed. That snapshot legitimately replaces the log.
+    // Compare the old and new logs only if the new one starts at or before the old commit index. A
+    // later start means that the node restarted from a leader's snapshot, which it had stored but
+    // not yet installed. That snapshot legitimately replaces the log.
     if (recovered.logStart.index <= last.commitIndex) {
       this.#history.check(checkDurableLog(node, durableIndex, new StateLog(last), new StateLog(recovered)));
     }
@@ -181,8 +196,8 @@ export class ProtocolMonitor {
       this.#history.check(checkSingleVote(voter, term, votedFor, before.votedFor));
     }
     const candidate = votedFor === null ? undefined : this.#states.get(votedFor);
-    // Skip the check that the candidate's log is at least as up-to-date if this step also changed the voter's log. It is then unknown which version
-    // of that log the vote was based on.
+    // Skip the check that the candidate's log is at least as up-to-date if this step also changed
+    // the voter's log. It is then unknown which version of that log the vote was based on.
     if (votedFor === null || candidate?.role.name !== 'candidate' || candidate.term !== term || log !== before.log) {
       return;
     }
@@ -191,12 +206,15 @@ export class ProtocolMonitor {
     this.#history.check(checkElectionRestriction(voter, voterLog, votedFor, candidateLog, term));
   }
 
-  /** Checks a leader's election. Votes are checked first, because missing votes may be the root cause of a second leader or of missing entries. */
+  /**
+   * Checks a leader's election. Votes are checked first, because missing votes may be the root
+   * cause of a second leader or of missing entries.
+   */
   #checkElection(node: NodeId, before: State, after: State): void {
     const { term } = after;
     const voters = this.#nodesWhere((state, voter) => {
-      // A node that has moved on to a later term no longer records its vote in this one. Assume that it voted for this leader, to avoid a false
-      // alarm.
+      // A node that has moved on to a later term no longer records its vote in this one. Assume
+      // that it voted for this leader, to avoid a false alarm.
       if (state.term !== term) {
         return state.term > term;
       }
@@ -231,8 +249,9 @@ export class ProtocolMonitor {
     if (previous === current) {
       return;
     }
-    // Whether the configuration is unchanged. A leader stores follower progress in an array in configuration order, so only then does an array index
-    // refer to the same member before and after the step.
+    // Whether the configuration is unchanged. A leader stores follower progress in an array in
+    // configuration order, so only then does an array index refer to the same member before and
+    // after the step.
     const hasSameConfiguration = latestConfiguration(before) === members;
     for (const [index, { id }] of members.entries()) {
       const match = current[index]?.match ?? 0;
@@ -246,8 +265,9 @@ export class ProtocolMonitor {
   #checkMatch(leader: NodeId, state: State, follower: NodeId, match: number): void {
     const other = this.#states.get(follower);
     const { term } = state;
-    // Skip a follower that has moved on to a later term, because it may legitimately have dropped entries that it had acknowledged. A follower in an
-    // earlier term is still checked: it cannot have acknowledged anything to this leader.
+    // Skip a follower that has moved on to a later term, because it may legitimately have dropped
+    // entries that it had acknowledged. A follower in an earlier term is still checked: it cannot
+    // have acknowledged anything to this leader.
     if (other === undefined || other.term > term) {
       return;
     }
@@ -273,8 +293,9 @@ export class ProtocolMonitor {
   }
 
   /**
-   * Checks each entry that a step added against every entry seen so far with the same index and term, on any node. Comparing with one leader's log
-   * would not be enough, because a single step may accept entries from the leaders of several terms.
+   * Checks each entry that a step added against every entry seen so far with the same index and
+   * term, on any node. Comparing with one leader's log would not be enough, because a single step
+   * may accept entries from the leaders of several terms.
    */
   #checkEntries(node: NodeId, before: State | null, after: State): void {
     const log = new StateLog(after);
@@ -288,7 +309,10 @@ export class ProtocolMonitor {
     }
   }
 
-  /** Checks that any entries retained after installing a leader's snapshot are a valid continuation of that snapshot. */
+  /**
+   * Checks that any entries retained after installing a leader's snapshot are a valid continuation
+   * of that snapshot.
+   */
   #checkSnapshotBoundary(node: NodeId, { log, logStart }: State): void {
     if (log.length > 0) {
       this.#history.recordEntry(node, log.first, log.get(log.first), logStart.term);
@@ -315,8 +339,9 @@ export class ProtocolMonitor {
     if (log.last >= match) {
       return;
     }
-    // The node's log is shorter than the leader's matchIndex for it. If the node had that entry earlier in this term, blame the node for dropping an
-    // acknowledged entry. Otherwise, it cannot have acknowledged the entry, so blame the leader's matchIndex.
+    // The node's log is shorter than the leader's matchIndex for it. If the node had that entry
+    // earlier in this term, blame the node for dropping an acknowledged entry. Otherwise, it cannot
+    // have acknowledged the entry, so blame the leader's matchIndex.
     if (before.term === term && before.log.last >= match) {
       this.#history.check(checkAcknowledgedRetained(node, log.last, { leader, match, term }));
     } else {
@@ -324,7 +349,10 @@ export class ProtocolMonitor {
     }
   }
 
-  /** Checks that a node has a valid reason to reject a vote request or entries. A needless rejection loses no data, but it can stall the cluster. */
+  /**
+   * Checks that a node has a valid reason to reject a vote request or entries. A needless rejection
+   * loses no data, but it can stall the cluster.
+   */
   #checkRejection(
     node: NodeId,
     before: State,
@@ -338,7 +366,8 @@ export class ProtocolMonitor {
     }
     const { term } = message;
     const other = this.#states.get(to);
-    // Whether the rejected message may be from an earlier term. Rejecting such a message is always correct, so the check is skipped.
+    // Whether the rejected message may be from an earlier term. Rejecting such a message is always
+    // correct, so the check is skipped.
     const isStale = events.some((event) => event.type === 'receive' && event.from === to && event.message.term < term);
     if (other?.term !== term || after.term !== term || isStale) {
       return;
@@ -359,8 +388,9 @@ export class ProtocolMonitor {
   #checkCommit(node: NodeId, before: State, after: State): void {
     const { log, commitIndex, term } = after;
     const isCounted = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
-    // Verify that a majority stores the entry in two cases: this node committed it as leader, or no node has committed it before. Otherwise, the node
-    // is a follower that merely learned of an earlier commit.
+    // Verify that a majority stores the entry in two cases: this node committed it as leader, or no
+    // node has committed it before. Otherwise, the node is a follower that merely learned of an
+    // earlier commit.
     if (isCounted || commitIndex > this.#history.lastCommitted) {
       this.#checkCommitQuorum(node, before, after, isCounted);
     }
@@ -371,7 +401,9 @@ export class ProtocolMonitor {
     this.#checkOpenSessions(node, after);
   }
 
-  /** Checks that a session expires only when there are too many and it is the least recently used. */
+  /**
+   * Checks that a session expires only when there are too many and it is the least recently used.
+   */
   #checkOpenSessions(node: NodeId, { log, commitIndex, config, applied }: State): void {
     const { index: checkedIndex, open } = this.#sessions;
     if (checkedIndex >= commitIndex || checkedIndex < log.first - 1) {
@@ -401,8 +433,8 @@ export class ProtocolMonitor {
   }
 
   /**
-   * Checks that a majority has stored a committed entry. `isCounted` means that the node was leader of the same term before and after the step, so it
-   * committed the entry by counting replicas.
+   * Checks that a majority has stored a committed entry. `isCounted` means that the node was leader
+   * of the same term before and after the step, so it committed the entry by counting replicas.
    */
   #checkCommitQuorum(node: NodeId, before: State, after: State, isCounted: boolean): void {
     const { commitIndex, term } = after;
@@ -416,9 +448,10 @@ export class ProtocolMonitor {
         (commitIndex <= state.durableIndex && new StateLog(state).termAt(commitIndex) === entryTerm),
     );
     const configurations = [before, after].map(latestConfiguration);
-    // A leader that commits a joint configuration switches to the final one in the same step, and may commit more entries under it. If that step also
-    // deposes the leader, the final configuration may already be gone from its log. Reconstruct it, so that a majority of the new voters is accepted
-    // too.
+    // A leader that commits a joint configuration switches to the final one in the same step, and
+    // may commit more entries under it. If that step also deposes the leader, the final
+    // configuration may already be gone from its log. Reconstruct it, so that a majority of the new
+    // voters is accepted too.
     if (before.role.name === 'leader' && term > before.term) {
       configurations.push(finalConfiguration(latestConfiguration(before)));
     }
@@ -442,12 +475,18 @@ const entryKind = {
 
 const noProgress: readonly Progress[] = [];
 
-/** Returns a leader's replication progress for each member, in the order of the latest configuration. Empty if the node is not a leader. */
+/**
+ * Returns a leader's replication progress for each member, in the order of the latest
+ * configuration. Empty if the node is not a leader.
+ */
 function progressOf({ role }: State): readonly Progress[] {
   return role.name === 'leader' ? role.progress : noProgress;
 }
 
-/** Returns the index of the last entry that the leader believes the member has stored, or 0 if there is none. */
+/**
+ * Returns the index of the last entry that the leader believes the member has stored, or 0 if there
+ * is none.
+ */
 function matchIndexOf(leader: State, member: NodeId): number {
   const index = latestConfiguration(leader).findIndex(({ id }) => id === member);
   return progressOf(leader)[index]?.match ?? 0;

@@ -3,9 +3,11 @@ import { formatList } from '../../checker/verdict.ts';
 import { formatTracedMembers, type TracedMember } from '../trace.ts';
 
 /*
- * Raft's invariants. Each function takes an observation and the relevant history, and returns the violation, or null. The model checker,
- * the simulation and trace monitors, and the tests of the protocol all use them. None calls a function of the protocol, so a bug in
- * the protocol cannot mask its own detection. The two that also apply to any system's `status` are in checker/protocol.ts.
+ * Raft's invariants. Each function takes an observation and the relevant history, and returns the
+ * violation, or null. The model checker, the simulation and trace monitors, and the tests of the
+ * protocol all use them. None calls a function of the protocol, so a bug in the protocol cannot
+ * mask its own detection. The two that also apply to any system's `status` are in
+ * checker/protocol.ts.
  */
 
 export type Verdict = RuleViolation | null;
@@ -32,10 +34,16 @@ export interface CommittedEntry<E> {
   readonly term: number;
 }
 
-/** Whether two entries have the same term and content. If the content of either is unknown, only the terms are compared. */
+/**
+ * Whether two entries have the same term and content. If the content of either is unknown, only the
+ * terms are compared.
+ */
 export type SameEntry<E> = (a: E, b: E) => boolean;
 
-/** Checks that a node votes for at most one candidate per term. `earlier` is the candidate it previously voted for. */
+/**
+ * Checks that a node votes for at most one candidate per term. `earlier` is the candidate it
+ * previously voted for.
+ */
 export function checkSingleVote(node: string, term: number, candidate: string | null, earlier: string | null): Verdict {
   if (earlier === null || earlier === candidate) {
     return null;
@@ -44,7 +52,10 @@ export function checkSingleVote(node: string, term: number, candidate: string | 
   return { rule: 'one-vote', nodes: [node], sentence, term };
 }
 
-/** Checks that a node votes only for candidates whose logs are at least as up-to-date as its own (section 5.4.1 of the Raft paper). */
+/**
+ * Checks that a node votes only for candidates whose logs are at least as up-to-date as its own
+ * (section 5.4.1 of the Raft paper).
+ */
 export function checkElectionRestriction(
   voter: string,
   voterLog: LogView,
@@ -63,8 +74,8 @@ export function checkElectionRestriction(
 }
 
 /**
- * Checks that a node denies its vote only if it has voted for another candidate or its own log is more up-to-date. `mayVote` is true if neither
- * applies.
+ * Checks that a node denies its vote only if it has voted for another candidate or its own log is
+ * more up-to-date. `mayVote` is true if neither applies.
  */
 export function checkVoteRejection(voter: string, candidate: string, term: number, mayVote: boolean): Verdict {
   if (!mayVote) {
@@ -75,8 +86,8 @@ export function checkVoteRejection(voter: string, candidate: string, term: numbe
 }
 
 /**
- * Checks that a follower rejects its leader's entries only if the two logs differ at `index`, the index just before those entries. `logs` holds the
- * follower's log before and after the step.
+ * Checks that a follower rejects its leader's entries only if the two logs differ at `index`, the
+ * index just before those entries. `logs` holds the follower's log before and after the step.
  */
 export function checkAppendRejection(
   node: string,
@@ -94,8 +105,9 @@ export function checkAppendRejection(
 }
 
 /**
- * Checks that a majority has persisted a vote for the new leader. `voters` are the nodes that have done so. `configurations` holds the membership
- * before and after the step that elected the leader, and a majority in either one is enough.
+ * Checks that a majority has persisted a vote for the new leader. `voters` are the nodes that have
+ * done so. `configurations` holds the membership before and after the step that elected the leader,
+ * and a majority in either one is enough.
  */
 export function checkVoteQuorum(
   node: string,
@@ -111,7 +123,10 @@ export function checkVoteQuorum(
   return { rule: 'vote-majority', nodes: [node], sentence, term };
 }
 
-/** Checks that a leader has every entry that was committed before its term. `otherNode` is the node that first committed the entry at `index`. */
+/**
+ * Checks that a leader has every entry that was committed before its term. `otherNode` is the node
+ * that first committed the entry at `index`.
+ */
 export function checkLeaderCompleteness<E extends { readonly term: number }>(
   node: string,
   term: number,
@@ -133,8 +148,8 @@ export function checkLeaderCompleteness<E extends { readonly term: number }>(
 }
 
 /**
- * Checks that two entries with the same index and term have the same content, and that their preceding entries have the same term. By induction, the
- * two logs are identical up to that index.
+ * Checks that two entries with the same index and term have the same content, and that their
+ * preceding entries have the same term. By induction, the two logs are identical up to that index.
  */
 export function checkLogMatching<E extends { readonly term: number }>(
   index: number,
@@ -155,7 +170,10 @@ export function checkLogMatching<E extends { readonly term: number }>(
   return { rule: 'log-matching', nodes: [actual.node, expected.node], sentence, entry: index, term };
 }
 
-/** Checks that a node drops entries only if they conflict with its leader's log. The node was in `term` both before and after the step. */
+/**
+ * Checks that a node drops entries only if they conflict with its leader's log. The node was in
+ * `term` both before and after the step.
+ */
 export function checkTruncation(node: string, term: number, before: LogView, after: LogView): Verdict {
   const { last } = after;
   // Whether a snapshot has replaced the entire log, which is allowed even without a conflict.
@@ -167,7 +185,10 @@ export function checkTruncation(node: string, term: number, before: LogView, aft
   return { rule: 'log-matching', nodes: [node], sentence, entry: last + 1, term };
 }
 
-/** Checks that a leader never truncates its own log. The node was leader of `term` both before and after the step. */
+/**
+ * Checks that a leader never truncates its own log. The node was leader of `term` both before and
+ * after the step.
+ */
 export function checkLeaderAppendOnly(node: string, term: number, before: LogView, after: LogView): Verdict {
   const { last } = before;
   if (isRetained(last, before, after)) {
@@ -199,8 +220,8 @@ export function checkAcknowledgedRetained(
 }
 
 /**
- * Checks that a follower has persisted its log up to the matchIndex that the leader has recorded for it. `stored` is the index of the follower's last
- * persisted entry.
+ * Checks that a follower has persisted its log up to the matchIndex that the leader has recorded
+ * for it. `stored` is the index of the follower's last persisted entry.
  */
 export function checkMatchIndex(
   leader: string,
@@ -229,7 +250,10 @@ export function checkAckInLog(node: string, leader: string, match: number, last:
   return { rule: 'follower-progress', nodes: [node, leader], sentence, entry: match, term };
 }
 
-/** Checks that all nodes commit the same entry at a given index. `expected` is the entry that node `otherNode` committed there. */
+/**
+ * Checks that all nodes commit the same entry at a given index. `expected` is the entry that node
+ * `otherNode` committed there.
+ */
 export function checkStateMachineSafety<E>(
   node: string,
   index: number,
@@ -245,7 +269,10 @@ export function checkStateMachineSafety<E>(
   return { rule: 'state-machine-safety', nodes: [node, otherNode], sentence, entry: index };
 }
 
-/** Checks that all nodes deliver the same number of messages up to a given log index. `expected` is the number that node `otherNode` delivered. */
+/**
+ * Checks that all nodes deliver the same number of messages up to a given log index. `expected` is
+ * the number that node `otherNode` delivered.
+ */
 export function checkDeliveryCount(
   node: string,
   index: number,
@@ -261,8 +288,9 @@ export function checkDeliveryCount(
 }
 
 /**
- * Checks that a majority has stored a committed entry. `replicas` are the nodes that have stored it. The step that committed the entry may have
- * changed the membership, so `configurations` lists each membership that may have applied. A majority in any one of them is enough.
+ * Checks that a majority has stored a committed entry. `replicas` are the nodes that have stored
+ * it. The step that committed the entry may have changed the membership, so `configurations` lists
+ * each membership that may have applied. A majority in any one of them is enough.
  */
 export function checkCommitQuorum(
   node: string,
@@ -298,8 +326,9 @@ export function checkDurableLog(node: string, index: number, stored: LogView, re
 }
 
 /**
- * Checks that the log on a node's disk is the one in its memory, at a moment when all writes are durable. The two are compared at the first and the
- * last index. So a log that would not survive a restart is noticed without a restart at the right time.
+ * Checks that the log on a node's disk is the one in its memory, at a moment when all writes are
+ * durable. The two are compared at the first and the last index. So a log that would not survive a
+ * restart is noticed without a restart at the right time.
  */
 export function checkLogOnDisk(node: string, inMemory: LogView, onDisk: LogView): Verdict {
   const { start, last } = inMemory;
@@ -326,7 +355,10 @@ interface MessageHeader {
   readonly term: number;
 }
 
-/** Checks that a message from an earlier term changes nothing (section 5.1 of the Raft paper), and that a request for a prevote does not either. */
+/**
+ * Checks that a message from an earlier term changes nothing (section 5.1 of the Raft paper), and
+ * that a request for a prevote does not either.
+ */
 export function checkMessageIgnored(
   node: string,
   term: number,
@@ -341,18 +373,27 @@ export function checkMessageIgnored(
   return { rule: 'current-term', nodes: [node, from], sentence, term };
 }
 
-/** Reports a node that stays in `term`, although a message has shown it a later one (section 5.1 of the Raft paper). */
+/**
+ * Reports a node that stays in `term`, although a message has shown it a later one (section 5.1 of
+ * the Raft paper).
+ */
 export function staleTermViolation(node: string, term: number, from: string, message: MessageHeader): Verdict {
   const sentence = `${node} stays in term ${term}, although ${from} sent it a ${message.kind} message for term ${message.term}`;
   return { rule: 'current-term', nodes: [node, from], sentence, term };
 }
 
-/** Reports a misuse of the election timer, which causes needless elections or prevents needed ones (figure 2 of the Raft paper). */
+/**
+ * Reports a misuse of the election timer, which causes needless elections or prevents needed ones
+ * (figure 2 of the Raft paper).
+ */
 export function electionTimerViolation(node: string, term: number, problem: string): Verdict {
   return { rule: 'election-timer', nodes: [node], sentence: `${node} ${problem}`, term };
 }
 
-/** Checks that a leader appends a configuration only after the one before is committed. `uncommitted` includes the new one. */
+/**
+ * Checks that a leader appends a configuration only after the one before is committed.
+ * `uncommitted` includes the new one.
+ */
 export function checkSingleConfigChange(node: string, term: number, uncommitted: number): Verdict {
   if (uncommitted <= 1) {
     return null;
@@ -361,7 +402,10 @@ export function checkSingleConfigChange(node: string, term: number, uncommitted:
   return { rule: 'one-change', nodes: [node], sentence, term };
 }
 
-/** Checks that all chunks of a snapshot come from one node. Snapshots of the same state may differ in their bytes. */
+/**
+ * Checks that all chunks of a snapshot come from one node. Snapshots of the same state may differ
+ * in their bytes.
+ */
 export function checkSingleSnapshotSender(node: string, index: number, first: string, sender: string): Verdict {
   if (first === sender) {
     return null;
@@ -405,7 +449,10 @@ function differAt(first: LogView, other: LogView, index: number): boolean {
   return a !== null && b !== null && a !== b;
 }
 
-/** Whether the entry at this index in `before` is still present in `after`, either in the log or in a snapshot. */
+/**
+ * Whether the entry at this index in `before` is still present in `after`, either in the log or in
+ * a snapshot.
+ */
 function isRetained(index: number, before: LogView, after: LogView): boolean {
   const term = before.termAt(index);
   return term === null || index <= after.start || after.termAt(index) === term;
@@ -419,8 +466,9 @@ function describeReplicas(nodes: readonly string[]): string {
 }
 
 /**
- * Checks whether `replicas` form a majority of the voters in at least one of the configurations. Returns null if so. Otherwise, returns the names of
- * the voter set that lacks a majority. A joint configuration requires separate majorities of the old and the new voters.
+ * Checks whether `replicas` form a majority of the voters in at least one of the configurations.
+ * Returns null if so. Otherwise, returns the names of the voter set that lacks a majority. A joint
+ * configuration requires separate majorities of the old and the new voters.
  */
 export function missingMajority(
   configurations: readonly (readonly TracedMember[])[],

@@ -23,28 +23,40 @@ export interface ObservedStep {
 }
 
 /**
- * Checks how one incarnation of a node handles its events. These rules involve no other node, so they catch a bug at the first incorrect step,
- * long before it becomes visible to clients.
+ * Checks how one incarnation of a node handles its events. These rules involve no other node, so
+ * they catch a bug at the first incorrect step, long before it becomes visible to clients.
  */
 export class StepMonitor {
   readonly #node: NodeId;
   readonly #check: (violation: RuleViolation | null) => void;
   readonly #storedLog: () => LogView | null;
-  /** The time at which the node last granted a leader a lease, on its own clock. A restart counts as a grant, because earlier grants are forgotten. */
+  /**
+   * The time at which the node last granted a leader a lease, on its own clock. A restart counts as
+   * a grant, because earlier grants are forgotten.
+   */
   #leaseGrantedMs: number;
   /** The last log index after each write that is not durable yet, oldest first. */
   readonly #unsynced: { readonly write: number; lastIndex: number }[] = [];
-  /** The last log index that is durable, derived from the node's writes rather than from its own bookkeeping. Null before the first step. */
+  /**
+   * The last log index that is durable, derived from the node's writes rather than from its own
+   * bookkeeping. Null before the first step.
+   */
   #durableIndex: number | null = null;
   #isDiskCheckDue = true;
-  /** How many more snapshots trigger a comparison of the log on disk with the one in memory. They may delete the files of a truncated log. */
+  /**
+   * How many more snapshots trigger a comparison of the log on disk with the one in memory. They
+   * may delete the files of a truncated log.
+   */
   #snapshotsToCheck = 0;
   /** The sender of the first chunk of the snapshot that the node receives. */
   #snapshotSender: NodeId | null = null;
   /** The last term in which the node sent TimeoutNow. */
   #transferTerm = 0;
 
-  /** `startMs` is the time of the start on the node's clock. `storedLog` reads the log on its disk, and returns null if that is not possible. */
+  /**
+   * `startMs` is the time of the start on the node's clock. `storedLog` reads the log on its disk,
+   * and returns null if that is not possible.
+   */
   constructor(
     node: NodeId,
     startMs: number,
@@ -130,7 +142,10 @@ export class StepMonitor {
     this.#check(checkDurableIndex(this.#node, after.durableIndex, stored));
   }
 
-  /** Compares the log with the disk. Reading the disk is slow, so this is done only after a start, a truncation or a snapshot from the leader. */
+  /**
+   * Compares the log with the disk. Reading the disk is slow, so this is done only after a start, a
+   * truncation or a snapshot from the leader.
+   */
   #checkDisk({ after }: ObservedStep): void {
     if (!this.#isDiskCheckDue || after.unsynced.length > 0) {
       return;
@@ -200,8 +215,9 @@ export class StepMonitor {
 const significantFields = ['term', 'role', 'log', 'commitIndex', 'votedFor', 'lastContactMs'] as const;
 
 /**
- * The kinds of messages that are valid only in their own term. The others are exempt: prevotes name a term that has not begun, answers to forwarded
- * requests stay true, and a former leader may finish sending its snapshot.
+ * The kinds of messages that are valid only in their own term. The others are exempt: prevotes name
+ * a term that has not begun, answers to forwarded requests stay true, and a former leader may
+ * finish sending its snapshot.
  */
 const termBoundKinds: ReadonlySet<Message['kind']> = new Set([
   'request-vote',
@@ -214,7 +230,10 @@ const termBoundKinds: ReadonlySet<Message['kind']> = new Set([
   'timeout-now',
 ]);
 
-/** Whether the receiver must adopt the message's term. It need not if that term has not begun, or if it may ignore the candidate. */
+/**
+ * Whether the receiver must adopt the message's term. It need not if that term has not begun, or if
+ * it may ignore the candidate.
+ */
 function mustAdoptTerm(message: Message): boolean {
   if (message.kind === 'prevote') {
     return !message.granted;

@@ -17,8 +17,9 @@ import { TracedLog } from './traced-log.ts';
 /**
  * Detects Raft rule violations in the nodes' traces.
  *
- * The traces cannot be merged into one exact timeline, because clocks differ and a killed node loses its last lines. Each line is therefore checked
- * against the earlier lines of the same trace. Across nodes, only facts that stay true forever are compared, such as which node led a term.
+ * The traces cannot be merged into one exact timeline, because clocks differ and a killed node
+ * loses its last lines. Each line is therefore checked against the earlier lines of the same trace.
+ * Across nodes, only facts that stay true forever are compared, such as which node led a term.
  */
 export class TraceMonitor {
   readonly #history: ProtocolHistory<TracedEntry>;
@@ -37,7 +38,8 @@ export class TraceMonitor {
     if (event.event === 'recovered') {
       this.#onRecovered(event, node);
     }
-    // Checking starts only after the `recovered` line, which describes what was on the node's disk at startup.
+    // Checking starts only after the `recovered` line, which describes what was on the node's disk
+    // at startup.
     else if (node?.boot === event.boot) {
       this.#checkEvent(node, event);
     } else if (event.event !== 'start') {
@@ -46,8 +48,9 @@ export class TraceMonitor {
   }
 
   /**
-   * Suspends checking of a node until its next restart, because part of its trace is unusable. If `hasGap` is true, lines are missing, and the
-   * trace is marked as incomplete. Otherwise, one line was unreadable. That does not mark the trace, because a killed node often leaves a partial
+   * Suspends checking of a node until its next restart, because part of its trace is unusable. If
+   * `hasGap` is true, lines are missing, and the trace is marked as incomplete. Otherwise, one line
+   * was unreadable. That does not mark the trace, because a killed node often leaves a partial
    * line.
    */
   markGap(name: string, hasGap: boolean): void {
@@ -99,7 +102,9 @@ export class TraceMonitor {
     }
   }
 
-  /** Records that a node has started, and checks its state against what it had persisted earlier. */
+  /**
+   * Records that a node has started, and checks its state against what it had persisted earlier.
+   */
   #onRecovered(event: RecoveredTrace, before: TracedNode | undefined): void {
     const { node: name, boot, term, votedFor, index, terms, configurations } = event;
     const log = TracedLog.recovered(terms, index, before?.log ?? null);
@@ -139,14 +144,16 @@ export class TraceMonitor {
     if (vote !== null) {
       this.#history.check(checkDurableVote(name, vote, { term, votedFor }));
     }
-    // Skip the log comparison if the recovered log starts after the old commit index. The node then restarted from a leader's snapshot, which it had
-    // stored but not yet installed. That snapshot legitimately replaces the log.
+    // Skip the log comparison if the recovered log starts after the old commit index. The node then
+    // restarted from a leader's snapshot, which it had stored but not yet installed. That snapshot
+    // legitimately replaces the log.
     if (log.start > before.commit) {
       return;
     }
-    // Find the last entry that must have survived the restart. Entries that were durable and committed always must. Uncommitted entries count only if
-    // the node acknowledged them, or stored them as leader, in the term in which it restarts. After a term change, a new leader may have replaced
-    // them, and the trace lines showing this may be lost.
+    // Find the last entry that must have survived the restart. Entries that were durable and
+    // committed always must. Uncommitted entries count only if the node acknowledged them, or
+    // stored them as leader, in the term in which it restarts. After a term change, a new leader
+    // may have replaced them, and the trace lines showing this may be lost.
     const acknowledgedTo = acknowledged?.term === term ? acknowledged.match : 0;
     const storedAsLeader = before.isLeader && before.term === term ? before.durable : 0;
     const stored = Math.max(Math.min(before.durable, before.commit), acknowledgedTo, storedAsLeader);
@@ -173,8 +180,9 @@ export class TraceMonitor {
       node.newMembers = entry.members ?? node.newMembers;
       this.#recordEntry(node, index + offset);
     }
-    // Check an election here, at the new leader's first append, rather than at its `role` line. Both lines come from the same step, but only now does
-    // the trace show the leader's complete log.
+    // Check an election here, at the new leader's first append, rather than at its `role` line.
+    // Both lines come from the same step, but only now does the trace show the leader's complete
+    // log.
     if (!node.isElected) {
       return;
     }
@@ -199,8 +207,9 @@ export class TraceMonitor {
 
   #onCommit(node: TracedNode, { commitIndex, term, position }: CommitTrace): void {
     const { name, log, accepted, durable, members, newMembers } = node;
-    // Check for a majority only if the entry is from the leader's own term, because a leader commits no other entries by counting replicas. If the
-    // entry is older, the node committed it as a follower and was elected later in the same step.
+    // Check for a majority only if the entry is from the leader's own term, because a leader
+    // commits no other entries by counting replicas. If the entry is older, the node committed it
+    // as a follower and was elected later in the same step.
     if (node.isLeader && log.termAt(commitIndex) === term && newMembers.length > 0) {
       const replicas = [...accepted].filter(([, match]) => match >= commitIndex).map(([id]) => id);
       if (durable >= commitIndex) {
@@ -252,14 +261,23 @@ export class TraceMonitor {
 /** A node's state, reconstructed from its own trace. */
 interface TracedNode {
   readonly name: string;
-  /** The node's current boot number, starting at 1. Set to 0 after a gap in the trace, which suspends checking until the node restarts. */
+  /**
+   * The node's current boot number, starting at 1. Set to 0 after a gap in the trace, which
+   * suspends checking until the node restarts.
+   */
   boot: number;
   term: number;
   isLeader: boolean;
-  /** Whether the node has just been elected and its first entry as leader has not yet appeared in the trace. */
+  /**
+   * Whether the node has just been elected and its first entry as leader has not yet appeared in
+   * the trace.
+   */
   isElected: boolean;
   readonly log: TracedLog;
-  /** `members` is the membership before the latest step, and `newMembers` is the membership after it. */
+  /**
+   * `members` is the membership before the latest step, and `newMembers` is the membership after
+   * it.
+   */
   members: readonly TracedMember[];
   newMembers: readonly TracedMember[];
   durable: number;
@@ -268,12 +286,18 @@ interface TracedNode {
   readonly accepted: Map<string, number>;
   /** The last vote that the node sent to another node. A vote is persisted before it is sent. */
   vote: { readonly votedFor: string; readonly term: number } | null;
-  /** The last entry that the node acknowledged to a leader, in the most recent term in which it acknowledged any. */
+  /**
+   * The last entry that the node acknowledged to a leader, in the most recent term in which it
+   * acknowledged any.
+   */
   acknowledged: { readonly leader: string; readonly match: number; readonly term: number } | null;
 }
 
 const entryKind = {
-  /** Whether two entries are equal, as far as their content is known. A trace omits the content of entries recovered from disk. */
+  /**
+   * Whether two entries are equal, as far as their content is known. A trace omits the content of
+   * entries recovered from disk.
+   */
   isSame: (a: TracedEntry, b: TracedEntry) =>
     a.term === b.term && (a.summary === '' || b.summary === '' || a.summary === b.summary),
   membersOf: ({ members }: TracedEntry) => members ?? null,

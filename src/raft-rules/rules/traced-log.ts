@@ -1,7 +1,10 @@
 import type { RecoveredTrace, TracedEntry } from '../trace.ts';
 import type { LogView } from './rules.ts';
 
-/** A node's log, reconstructed from its trace. The log begins after index `start`, which is covered by a snapshot. */
+/**
+ * A node's log, reconstructed from its trace. The log begins after index `start`, which is covered
+ * by a snapshot.
+ */
 export class TracedLog implements LogView {
   start: number;
   last: number;
@@ -15,8 +18,8 @@ export class TracedLog implements LogView {
   }
 
   /**
-   * Reconstructs the log that a node recovered from disk at startup. The trace records only the entries' terms, so their content is taken from
-   * `before`, the node's log before the restart.
+   * Reconstructs the log that a node recovered from disk at startup. The trace records only the
+   * entries' terms, so their content is taken from `before`, the node's log before the restart.
    */
   static recovered(terms: RecoveredTrace['terms'], last: number, before: TracedLog | null): TracedLog {
     const [[start, startTerm] = [0, 0], ...changes] = terms;
@@ -57,7 +60,10 @@ export class TracedLog implements LogView {
     this.last = Math.min(this.last, last);
   }
 
-  /** Replaces the log up to `index` with a snapshot. Later entries are kept only if the log contains the snapshot's last entry. */
+  /**
+   * Replaces the log up to `index` with a snapshot. Later entries are kept only if the log contains
+   * the snapshot's last entry.
+   */
   installSnapshot(index: number, term: number): void {
     if (this.termAt(index) === term) {
       this.compact(index);

@@ -1,7 +1,10 @@
 import type { NodeId } from '../protocol/messages.ts';
 import { type Codec, list, record, text, u53 } from './values.ts';
 
-/** Identifies one incarnation of a node. `count` is its boot count, starting at 1, and `id` is random. */
+/**
+ * Identifies one incarnation of a node. `count` is its boot count, starting at 1, and `id` is
+ * random.
+ */
 export interface Incarnation {
   readonly count: number;
   readonly id: number;
@@ -11,7 +14,10 @@ export interface Incarnation {
 export interface KnownPeer {
   /** The random ID of the peer's directory. */
   readonly directoryId: number;
-  /** The boot count and random ID of the peer's latest incarnation that connected to this node. Null if unknown. */
+  /**
+   * The boot count and random ID of the peer's latest incarnation that connected to this node. Null
+   * if unknown.
+   */
   readonly start: Incarnation | null;
 }
 
@@ -43,8 +49,8 @@ function mapByNode<T>(codec: Codec<T>): Codec<ReadonlyMap<NodeId, T>> {
 }
 
 /**
- * Creates peer records from directory IDs alone. Each record's `start` is null, meaning that it is unknown which run of the peer's process last
- * connected.
+ * Creates peer records from directory IDs alone. Each record's `start` is null, meaning that it is
+ * unknown which run of the peer's process last connected.
  */
 export function toKnownPeers(directories: Iterable<readonly [NodeId, number]>): ReadonlyMap<NodeId, KnownPeer> {
   return new Map(Array.from(directories, ([id, directoryId]) => [id, { directoryId, start: null }]));

@@ -1,7 +1,10 @@
 import type { Configuration, Entry, SessionRecord, SessionStamp, SnapshotMeta } from '../protocol/messages.ts';
 import { type Codec, enumOf, list, oneOf, optional, payload, record, text, u53 } from './values.ts';
 
-/** The codec for a message's optional session ID and sequence number. The encoding is the same on disk and on the wire. */
+/**
+ * The codec for a message's optional session ID and sequence number. The encoding is the same on
+ * disk and on the wire.
+ */
 export const stamp = optional(
   record<SessionStamp>((field) => ({ session: field(u53), sequence: field(u53), acknowledged: field(u53) })),
 );

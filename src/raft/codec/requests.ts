@@ -4,7 +4,8 @@ import { type Codec, enumOf, flag, list, oneOf, payload, record, text, u53 } fro
 
 /** The codec for a client request that a follower forwards to its leader. */
 const request = oneOf<Request, 'type'>('type', {
-  // The `leaderTerm` field is not encoded. It restricts a message to the leader of one term, and followers never forward such messages.
+  // The `leaderTerm` field is not encoded. It restricts a message to the leader of one term, and
+  // followers never forward such messages.
   broadcast: (field) => ({ type: 'broadcast', stamp: field(stamp), payload: field(payload) }),
   'open-session': () => ({ type: 'open-session' }),
   'transfer-leadership': (field) => ({ type: 'transfer-leadership', to: field(text) }),

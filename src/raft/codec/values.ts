@@ -39,7 +39,10 @@ export const flag: Codec<boolean> = {
   },
 };
 
-/** Creates a codec that encodes null as the value `sentinel`. No other value may encode to `sentinel`. */
+/**
+ * Creates a codec that encodes null as the value `sentinel`. No other value may encode to
+ * `sentinel`.
+ */
 export function orNull<T>(codec: Codec<T>, sentinel: T): Codec<T | null> {
   return {
     ...codec,
@@ -111,11 +114,14 @@ export function list<T>(item: Codec<T>): Codec<readonly T[]> {
 }
 
 /**
- * Describes a record's encoding as a function that builds the record, such as `(field) => ({ kind: 'noop', term: field(u53) })`. Each `field` call
- * declares an encoded field, and the fields are encoded in call order. Other fields, such as `kind` here, are constants and are not encoded.
+ * Describes a record's encoding as a function that builds the record, such as
+ * `(field) => ({ kind: 'noop', term: field(u53) })`. Each `field` call declares an encoded field,
+ * and the fields are encoded in call order. Other fields, such as `kind` here, are constants and
+ * are not encoded.
  *
- * Building an object literal gives decoded records the same V8 hidden classes as the records that the protocol creates itself. With two different
- * shapes, the protocol's functions would become polymorphic and run slower.
+ * Building an object literal gives decoded records the same V8 hidden classes as the records that
+ * the protocol creates itself. With two different shapes, the protocol's functions would become
+ * polymorphic and run slower.
  */
 export type RecordBuilder<T> = (field: <V>(codec: Codec<V>) => V) => T;
 
@@ -136,7 +142,10 @@ export function record<T extends object>(build: RecordBuilder<T>): Codec<T> {
   };
 }
 
-/** Encodes a tagged union. `tag` names the discriminant field, whose value is written as its index in `kinds`. */
+/**
+ * Encodes a tagged union. `tag` names the discriminant field, whose value is written as its index
+ * in `kinds`.
+ */
 export function oneOf<T extends object, Tag extends keyof T>(
   tag: Tag,
   kinds: { readonly [Kind in T[Tag] & string]: RecordBuilder<Extract<T, { readonly [Name in Tag]: Kind }>> },

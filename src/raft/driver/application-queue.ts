@@ -3,16 +3,17 @@ import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import type { Delivery } from '../protocol/events.ts';
 
 /**
- * How much the node delivers to the application in one event loop turn: at most `timeSliceMs` milliseconds of work, in batches of at most `maxBatchSize`
- * messages. It then yields to handle heartbeats, votes and responses. Without the time limit, a slow `apply` would delay heartbeats and cost the node
- * its leadership.
+ * How much the node delivers to the application in one event loop turn: at most `timeSliceMs`
+ * milliseconds of work, in batches of at most `maxBatchSize` messages. It then yields to handle
+ * heartbeats, votes and responses. Without the time limit, a slow `apply` would delay heartbeats
+ * and cost the node its leadership.
  */
 const timeSliceMs = 10;
 const maxBatchSize = 1000;
 
 /**
- * The queue between the protocol and the application. It keeps messages, snapshot restores and responses in order, even when reading a snapshot or
- * delivering a large batch is slow.
+ * The queue between the protocol and the application. It keeps messages, snapshot restores and
+ * responses in order, even when reading a snapshot or delivering a large batch is slow.
  */
 export class ApplicationQueue {
   readonly #application: Application;
@@ -21,12 +22,13 @@ export class ApplicationQueue {
   readonly #runGuarded: (task: () => void) => void;
   #queued: (() => void)[] = [];
   /**
-   * Whether the application is behind the protocol, because a batch of messages or a snapshot restore is unfinished. Further work is queued in the
-   * meantime.
+   * Whether the application is behind the protocol, because a batch of messages or a snapshot
+   * restore is unfinished. Further work is queued in the meantime.
    */
   paused = false;
   /**
-   * The deadline for delivering messages in the current event loop turn, in milliseconds. Null if the application has not used any time in this turn.
+   * The deadline for delivering messages in the current event loop turn, in milliseconds. Null if
+   * the application has not used any time in this turn.
    */
   #sliceEndMs: number | null = null;
 
@@ -44,7 +46,10 @@ export class ApplicationQueue {
     this.enqueue(() => this.#deliverFrom(deliveries, 0));
   }
 
-  /** Restores a snapshot, which was taken after the message at `position`, and then calls `onRestored`. */
+  /**
+   * Restores a snapshot, which was taken after the message at `position`, and then calls
+   * `onRestored`.
+   */
   restore(position: number, chunks: AsyncIterable<Uint8Array>, onRestored: () => void): void {
     const end = (finish: () => void): void =>
       this.#runGuarded(() => {
@@ -55,7 +60,8 @@ export class ApplicationQueue {
     this.enqueue(() => {
       this.paused = true;
       const { restoreFrom } = this.#application;
-      // Without streaming, the snapshot is read in full and restored inside `end`, which skips the restore if the node has stopped meanwhile.
+      // Without streaming, the snapshot is read in full and restored inside `end`, which skips the
+      // restore if the node has stopped meanwhile.
       const reading = restoreFrom === undefined ? readAll(chunks) : restoreFrom(chunks, position).then(() => null);
       reading.then(
         (data) =>
@@ -88,8 +94,9 @@ export class ApplicationQueue {
     const fitsInOneBatch = start === 0 && deliveries.length <= maxBatchSize;
     const batch = fitsInOneBatch ? deliveries : deliveries.slice(start, start + maxBatchSize);
     const next = start + (startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield));
-    // Record when this event loop turn's time slice for applying messages ends, so that later batches in the turn share it. Skip this if applying took no time,
-    // which is always the case on a simulated clock.
+    // Record when this event loop turn's time slice for applying messages ends, so that later
+    // batches in the turn share it. Skip this if applying took no time, which is always the case on
+    // a simulated clock.
     if (this.#sliceEndMs === null && nowMs(this.#clock) > startMs) {
       this.#sliceEndMs = endMs;
       this.#clock.soon(() => {
@@ -126,20 +133,25 @@ async function readAll(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
 
 export interface Application {
   /**
-   * Applies committed messages in order and returns how many were applied, which is always at least one. Stops early if `shouldYield` returns true after a
-   * message. The remaining messages are redelivered later.
+   * Applies committed messages in order and returns how many were applied, which is always at least
+   * one. Stops early if `shouldYield` returns true after a message. The remaining messages are
+   * redelivered later.
    */
   deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): number;
   /**
-   * Returns the serialized application state, reflecting all messages applied so far. Later messages must not modify the returned bytes. Returns null
-   * if a snapshot cannot be taken right now.
+   * Returns the serialized application state, reflecting all messages applied so far. Later
+   * messages must not modify the returned bytes. Returns null if a snapshot cannot be taken right
+   * now.
    */
   snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null;
-  /** Replaces the state with a snapshot taken after the message at `position`. The snapshot may come from any node. */
+  /**
+   * Replaces the state with a snapshot taken after the message at `position`. The snapshot may come
+   * from any node.
+   */
   restore(data: Uint8Array, position: number): void;
   /**
-   * Restores a snapshot from a stream of chunks. If defined, this method is called instead of `restore`. No messages are delivered until the promise
-   * resolves.
+   * Restores a snapshot from a stream of chunks. If defined, this method is called instead of
+   * `restore`. No messages are delivered until the promise resolves.
    */
   readonly restoreFrom?: (chunks: AsyncIterable<Uint8Array>, position: number) => Promise<void>;
 }

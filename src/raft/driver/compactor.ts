@@ -7,14 +7,15 @@ import type { DriverSettings } from './driver-ports.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 
 /**
- * How long a snapshot may be postponed while a follower is catching up, as a multiple of the snapshot threshold. Once the log has grown this much,
- * the node takes the snapshot anyway.
+ * How long a snapshot may be postponed while a follower is catching up, as a multiple of the
+ * snapshot threshold. Once the log has grown this much, the node takes the snapshot anyway.
  */
 const maxLogGrowth = 4;
 
 /**
- * Takes a snapshot of the application once the entries or bytes since the last one reach a configured threshold. A follower uses a random 50% to 100%
- * of that threshold. All nodes have the same log, so without this jitter they would all be busy taking snapshots at the same time.
+ * Takes a snapshot of the application once the entries or bytes since the last one reach a
+ * configured threshold. A follower uses a random 50% to 100% of that threshold. All nodes have the
+ * same log, so without this jitter they would all be busy taking snapshots at the same time.
  */
 export class Compactor {
   readonly #settings: Pick<DriverSettings, 'snapshotEvery' | 'snapshotBytes'>;
@@ -22,7 +23,10 @@ export class Compactor {
   readonly #snapshots: SnapshotStore;
   readonly #random: Random;
   #bytesSinceSnapshot = 0;
-  /** The log length that triggers this node's next snapshot as a follower, as a fraction of the leader's threshold. */
+  /**
+   * The log length that triggers this node's next snapshot as a follower, as a fraction of the
+   * leader's threshold.
+   */
   #followerThreshold: number;
 
   constructor(settings: DriverSettings, random: Random, application: ApplicationQueue, snapshots: SnapshotStore) {
@@ -54,8 +58,9 @@ export class Compactor {
     if (growth < threshold) {
       return;
     }
-    // Postpone the snapshot while a follower needs or is receiving the current one. A new snapshot would compact away the entries that the follower
-    // needs next, forcing it to start over. The postponement ends once the log reaches `maxLogGrowth` times the threshold.
+    // Postpone the snapshot while a follower needs or is receiving the current one. A new snapshot
+    // would compact away the entries that the follower needs next, forcing it to start over. The
+    // postponement ends once the log reaches `maxLogGrowth` times the threshold.
     if (growth < maxLogGrowth && (isCatchingUp(state) || this.#snapshots.isSending)) {
       return;
     }

@@ -7,8 +7,9 @@ import type { NoticeListener } from '../notices.ts';
 const retryMs = 50;
 
 /**
- * Retries disk calls that fail because no file descriptor is free, as in a flood of clients. Unlike a failed write or sync, such a call has not
- * touched any data, so it is safe to repeat. Once `stopError` returns an error, the waiting calls fail with it, so that the node can stop.
+ * Retries disk calls that fail because no file descriptor is free, as in a flood of clients. Unlike
+ * a failed write or sync, such a call has not touched any data, so it is safe to repeat. Once
+ * `stopError` returns an error, the waiting calls fail with it, so that the node can stop.
  */
 export function withDescriptorRetry(
   clock: Clock,

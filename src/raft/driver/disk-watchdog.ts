@@ -36,7 +36,8 @@ export class DiskWatchdog {
   /** The total duration of all completed writes and syncs, in milliseconds. */
   writesMs = 0;
   /**
-   * The most recently reported hung call, or null if no call is hung. `nextReportMs` is the age, in milliseconds, at which the call will be reported again.
+   * The most recently reported hung call, or null if no call is hung. `nextReportMs` is the age, in
+   * milliseconds, at which the call will be reported again.
    */
   #reported: { readonly call: PendingCall; readonly nextReportMs: number } | null = null;
 
@@ -64,14 +65,15 @@ export class DiskWatchdog {
   }
 
   /**
-   * Waits for `closing`, which resolves when the files are closed. Rejects with `hanging-disk` as soon as the disk hangs, because `closing` might
-   * never settle.
+   * Waits for `closing`, which resolves when the files are closed. Rejects with `hanging-disk` as
+   * soon as the disk hangs, because `closing` might never settle.
    */
   rejectIfStalled(closing: Promise<void>): Promise<void> {
     return this.#clock.promise((resolve, reject) => {
       this.#stallListeners.add(reject);
       closing.then(resolve, reject).finally(() => this.#stallListeners.delete(reject));
-      // The process may just have resumed from a pause, so completions that are already waiting are handled first.
+      // The process may just have resumed from a pause, so completions that are already waiting are
+      // handled first.
       this.#clock.soon(() => this.#checkForStall());
     });
   }
@@ -84,7 +86,8 @@ export class DiskWatchdog {
     }
     return (outcome) => {
       this.#pending.delete(call);
-      // Exclude writes to the `durable` marker file. They are never synced, so counting them would understate the disk's latency.
+      // Exclude writes to the `durable` marker file. They are never synced, so counting them would
+      // understate the disk's latency.
       if ((operation === 'write' || operation === 'sync') && !path.endsWith(`/${markFileName}`)) {
         this.writes++;
         this.writesMs += this.#ageMs(call);
@@ -113,8 +116,9 @@ export class DiskWatchdog {
   #scheduleCheck(delayMs: number): void {
     this.#timer = this.#clock.setTimer(delayMs, () => {
       this.#timer = null;
-      // Look for hung calls only after the other events in this event loop turn have run. After the process has been paused, this timer may fire
-      // before the callbacks of disk calls that completed long ago. Those calls would wrongly appear to be hung.
+      // Look for hung calls only after the other events in this event loop turn have run. After the
+      // process has been paused, this timer may fire before the callbacks of disk calls that
+      // completed long ago. Those calls would wrongly appear to be hung.
       this.#clock.soon(() => this.#checkForStall());
     });
   }

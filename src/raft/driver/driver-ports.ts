@@ -11,16 +11,27 @@ import type { Timing } from './timers.ts';
 
 export interface DriverSettings {
   readonly config: ProtocolConfig;
-  /** The number of times this node has started, including this time. Used to make request IDs unique. */
+  /**
+   * The number of times this node has started, including this time. Used to make request IDs
+   * unique.
+   */
   readonly boot: number;
   /** Whether this node's log already had a committed entry when the node started. */
   readonly hasLog: boolean;
   readonly timing: Timing;
-  /** The number of committed entries after which the node takes a snapshot. Null disables snapshots. */
+  /**
+   * The number of committed entries after which the node takes a snapshot. Null disables snapshots.
+   */
   readonly snapshotEvery: number | null;
-  /** The total message size, in bytes, that triggers a snapshot even if there are only a few entries. */
+  /**
+   * The total message size, in bytes, that triggers a snapshot even if there are only a few
+   * entries.
+   */
   readonly snapshotBytes: number;
-  /** The maximum chunk size for sending a snapshot, in bytes. Chunks start at `config.chunkBytes` and grow up to this limit. */
+  /**
+   * The maximum chunk size for sending a snapshot, in bytes. Chunks start at `config.chunkBytes`
+   * and grow up to this limit.
+   */
   readonly maxChunkBytes: number;
 }
 

@@ -21,7 +21,10 @@ import { RequestThrottle } from './request-throttle.ts';
 import { type SnapshotStats, SnapshotStore } from './snapshot-store.ts';
 import { Timers } from './timers.ts';
 
-/** Runs the protocol on a real or simulated clock, disk and network by feeding it events and performing its effects. */
+/**
+ * Runs the protocol on a real or simulated clock, disk and network by feeding it events and
+ * performing its effects.
+ */
 export class RaftDriver {
   readonly #settings: DriverSettings;
   readonly #ports: DriverDeps;
@@ -42,8 +45,8 @@ export class RaftDriver {
   #backoff: ElectionBackoff | null = null;
   #isStepScheduled = false;
   /**
-   * Whether this node knows the log ID, the random ID that identifies its cluster's log. The ID is in the first entry, so it is final only once that
-   * entry is committed.
+   * Whether this node knows the log ID, the random ID that identifies its cluster's log. The ID is
+   * in the first entry, so it is final only once that entry is committed.
    */
   #hasLog: boolean;
   /** The callers of `stop` that are waiting for the storage to close. */
@@ -109,7 +112,10 @@ export class RaftDriver {
     return this.#snapshots.readChunks(index);
   }
 
-  /** Sends a request to the leader. Calls `done` with the request's position in the log once it is committed, or with a `RaftError`. */
+  /**
+   * Sends a request to the leader. Calls `done` with the request's position in the log once it is
+   * committed, or with a `RaftError`.
+   */
   request(request: Request, timeoutMs: number, done: Callback<LogPosition>): void {
     const error = request.type === 'broadcast' ? payloadSizeError(request.payload) : null;
     if (error !== null) {
@@ -121,15 +127,19 @@ export class RaftDriver {
   }
 
   /**
-   * Calls `done` once this node has delivered every message that was committed on any node at the time of the call. Reading local state in `done` is
-   * linearizable. Fails with the same errors as `request`.
+   * Calls `done` once this node has delivered every message that was committed on any node at the
+   * time of the call. Reading local state in `done` is linearizable. Fails with the same errors as
+   * `request`.
    */
   readBarrier(timeoutMs: number, done: Callback<LogPosition>): void {
     this.#pendingCalls.addRead(timeoutMs, done);
     this.#scheduleStep();
   }
 
-  /** Stops immediately, as in a crash: writes that are not yet durable may be lost. Pending requests fail with `stopped`. */
+  /**
+   * Stops immediately, as in a crash: writes that are not yet durable may be lost. Pending requests
+   * fail with `stopped`.
+   */
   stop(done: Callback<void> = () => {}): void {
     this.#shutDown(null, done);
   }
@@ -210,8 +220,9 @@ export class RaftDriver {
   }
 
   /**
-   * Queues a timeout ahead of the other events in this event loop turn. If a leader's message arrived in the same turn, it is handled after the
-   * timeout, so it still resets the election timer.
+   * Queues a timeout ahead of the other events in this event loop turn. If a leader's message
+   * arrived in the same turn, it is handled after the timeout, so it still resets the election
+   * timer.
    */
   #onTimeout(timer: TimerName): void {
     this.#inbox.unshift({ type: 'timeout', timer, nowMs: nowMs(this.#ports.clock) });
@@ -231,7 +242,10 @@ export class RaftDriver {
     this.#scheduleStep();
   }
 
-  /** Schedules a single step for all events in this event loop turn. Batching takes fewer writes and messages than handling each event separately. */
+  /**
+   * Schedules a single step for all events in this event loop turn. Batching takes fewer writes and
+   * messages than handling each event separately.
+   */
   #scheduleStep(): void {
     if (this.#isStepScheduled || this.#state === null || this.#stopped) {
       return;
@@ -267,13 +281,15 @@ export class RaftDriver {
       const { state, effects } = this.#step(before, events);
       this.#state = state;
       this.#backoff?.onStep(state, events);
-      // Determine the log ID first, because the observers of the step that delivers the first message need it.
+      // Determine the log ID first, because the observers of the step that delivers the first
+      // message need it.
       if (!this.#hasLog && state.commitIndex > 0) {
         this.#joinLog(state);
       }
       this.#events.trace?.onStep(before, state, events, effects);
       this.#effects.submit(effects);
-      // If the step committed a membership change, disconnect the removed members. Their responses have already been sent.
+      // If the step committed a membership change, disconnect the removed members. Their responses
+      // have already been sent.
       if (state.configurations.length < before.configurations.length) {
         this.#updatePeers(state);
       }
@@ -323,8 +339,9 @@ export class RaftDriver {
         this.#ports.storage.append(effect.write);
         return;
       case 'send':
-        // A `snapshot-ack` response asks the leader for the next snapshot chunk. Delay it while more than 4 MiB of received chunks are waiting to
-        // be written, so that the leader cannot outpace this node's disk.
+        // A `snapshot-ack` response asks the leader for the next snapshot chunk. Delay it while
+        // more than 4 MiB of received chunks are waiting to be written, so that the leader cannot
+        // outpace this node's disk.
         if (effect.message.kind !== 'snapshot-ack') {
           this.#ports.transport.send(effect.to, effect.message);
         } else {
@@ -352,8 +369,9 @@ export class RaftDriver {
         return;
       case 'store-snapshot':
         this.#snapshots.receive(effect, () => {
-          // Prevent another incoming snapshot from replacing this one on disk. The hold is released after the next protocol step, which decides
-          // whether the application must restore this snapshot.
+          // Prevent another incoming snapshot from replacing this one on disk. The hold is released
+          // after the next protocol step, which decides whether the application must restore this
+          // snapshot.
           this.#snapshots.hold();
           this.#onSnapshotStored(effect.snapshot, 'leader');
         });
@@ -383,7 +401,8 @@ export class RaftDriver {
         this.#timers.set(name);
       }
     } else if (factor > 1) {
-      // Resend dropped vote requests on a timer. With backoff, waiting for the next election could take up to 16 election timeouts.
+      // Resend dropped vote requests on a timer. With backoff, waiting for the next election could
+      // take up to 16 election timeouts.
       this.#timers.setVoteResend();
     }
   }

@@ -8,7 +8,10 @@ import type { DeliveredMessage } from '../deliveries.ts';
 /** Calls the user's state machine and annotates its errors with the operation that failed. */
 export class GuardedStateMachine<Result> {
   readonly #machine: AnyStateMachine<Result>;
-  /** Restores a snapshot from a stream of chunks. Null if the state machine only implements `restore`, which accepts the whole snapshot at once. */
+  /**
+   * Restores a snapshot from a stream of chunks. Null if the state machine only implements
+   * `restore`, which accepts the whole snapshot at once.
+   */
   readonly restoreFrom: ((chunks: AsyncIterable<Uint8Array>, position: number) => Promise<void>) | null;
 
   constructor(machine: AnyStateMachine<Result>) {
@@ -19,7 +22,10 @@ export class GuardedStateMachine<Result> {
         : null;
   }
 
-  /** Returns the position of the last message that the state machine has persisted in its own storage, or position 0 if there is none. */
+  /**
+   * Returns the position of the last message that the state machine has persisted in its own
+   * storage, or position 0 if there is none.
+   */
   storedPosition(): StoredPosition {
     const machine = this.#machine;
     if (!('restoreFrom' in machine) || machine.storedPosition === undefined) {
@@ -102,8 +108,8 @@ async function guardAsync<T>(action: () => string, call: () => Promise<T>): Prom
 }
 
 /**
- * Throws if a state machine method returned a promise. The types do not rule this out, and the node would otherwise treat the operation as complete
- * too early.
+ * Throws if a state machine method returned a promise. The types do not rule this out, and the node
+ * would otherwise treat the operation as complete too early.
  */
 function rejectPromiseResult(action: () => string, result: unknown): void {
   if (!(result instanceof Promise)) {

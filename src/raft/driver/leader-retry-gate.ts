@@ -4,25 +4,27 @@ import type { RetryGate } from '../requests/retry.ts';
 import { Waiters } from '../requests/waiters.ts';
 
 /**
- * The number of held-back requests that are retried every 50 ms to probe whether the known leader is ready to serve. If one of them succeeds, all the
- * others are retried.
+ * The number of held-back requests that are retried every 50 ms to probe whether the known leader
+ * is ready to serve. If one of them succeeds, all the others are retried.
  */
 const probeBatchSize = 10;
 const probeIntervalMs = 50;
 
 /**
- * Holds back requests that found no leader to serve them. All of them are retried when this node learns of a new leader, or becomes ready to serve as
- * leader itself.
+ * Holds back requests that found no leader to serve them. All of them are retried when this node
+ * learns of a new leader, or becomes ready to serve as leader itself.
  *
- * A leader on another node may be known but not ready yet, for example during a leadership transfer. Nothing tells this node when it becomes ready,
- * so a few requests are retried at short intervals to find out.
+ * A leader on another node may be known but not ready yet, for example during a leadership
+ * transfer. Nothing tells this node when it becomes ready, so a few requests are retried at short
+ * intervals to find out.
  */
 export class LeaderRetryGate implements RetryGate {
   readonly #clock: Clock;
   readonly #waiters: Waiters;
   /**
-   * Counts the events that justify a retry: a new leader, a new term, or this node becoming ready to serve as leader. If the count changed during a
-   * request's failed attempt, the request is retried without waiting.
+   * Counts the events that justify a retry: a new leader, a new term, or this node becoming ready
+   * to serve as leader. If the count changed during a request's failed attempt, the request is
+   * retried without waiting.
    */
   #generation = 0;
   #hasLeader = false;
@@ -60,7 +62,10 @@ export class LeaderRetryGate implements RetryGate {
     this.#wakeWaiters();
   }
 
-  /** Wakes all waiting requests because the node is stopping. Their next attempt will fail for that reason. */
+  /**
+   * Wakes all waiting requests because the node is stopping. Their next attempt will fail for that
+   * reason.
+   */
   end(): void {
     this.#generation++;
     this.#nextProbe?.cancel();
@@ -87,7 +92,8 @@ export class LeaderRetryGate implements RetryGate {
 }
 
 /**
- * Whether a protocol step changed the leader status: there is a new leader or a new term, or this node has become ready to serve requests as leader.
+ * Whether a protocol step changed the leader status: there is a new leader or a new term, or this
+ * node has become ready to serve requests as leader.
  */
 function hasLeaderStatusChanged(before: State, after: State): boolean {
   const leader = leaderOf(after);

@@ -7,15 +7,15 @@ import { Waiters } from '../requests/waiters.ts';
 /** An uninterrupted period during which this node is the leader. */
 export interface Leadership<Result = unknown> {
   /**
-   * This leader's term, which is higher than that of any earlier leader. Pass it to other systems as a fencing token, so that they can reject
-   * requests from earlier leaders.
+   * This leader's term, which is higher than that of any earlier leader. Pass it to other systems
+   * as a fencing token, so that they can reject requests from earlier leaders.
    */
   readonly term: number;
   /** Aborted as soon as this node learns that it is no longer the leader. */
   readonly signal: AbortSignal;
   /**
-   * Like `Raft.broadcast`, but scoped to this leadership: the message is never delivered after a later leader's message. Fails with `deposed` once
-   * another leader has taken over.
+   * Like `Raft.broadcast`, but scoped to this leadership: the message is never delivered after a
+   * later leader's message. Fails with `deposed` once another leader has taken over.
    */
   broadcast(payload: Uint8Array, timeoutMs?: number): Promise<number>;
   /** Like `Raft.apply`, but scoped to this leadership. See `broadcast`. */
@@ -61,8 +61,8 @@ export class LeaderTaskRunner {
   }
 
   /**
-   * Aborts the signal passed to `work`. Returns null if no work is running. Otherwise, returns a promise that resolves when the work finishes or the
-   * timeout expires.
+   * Aborts the signal passed to `work`. Returns null if no work is running. Otherwise, returns a
+   * promise that resolves when the work finishes or the timeout expires.
    */
   finish(timeoutMs: number): Promise<unknown> | null {
     this.end();
@@ -72,10 +72,12 @@ export class LeaderTaskRunner {
   }
 
   /**
-   * Calls `work` once each time this node becomes leader. Calls never overlap. Before each one, it awaits `catchUp`, which must resolve once this
-   * node has applied everything committed by earlier leaders.
+   * Calls `work` once each time this node becomes leader. Calls never overlap. Before each one, it
+   * awaits `catchUp`, which must resolve once this node has applied everything committed by earlier
+   * leaders.
    *
-   * The returned promise resolves when the node stops. It rejects if `work` throws while this node is still the leader.
+   * The returned promise resolves when the node stops. It rejects if `work` throws while this node
+   * is still the leader.
    */
   async run(
     catchUp: () => Promise<unknown>,
@@ -108,7 +110,10 @@ export class LeaderTaskRunner {
     }
   }
 
-  /** Retries `catchUp` until this node has applied everything committed by earlier leaders. Returns false if the node loses leadership first. */
+  /**
+   * Retries `catchUp` until this node has applied everything committed by earlier leaders. Returns
+   * false if the node loses leadership first.
+   */
   async #waitUntilCaughtUp(catchUp: () => Promise<unknown>, signal: AbortSignal): Promise<boolean> {
     while (!signal.aborted) {
       const isDone = await catchUp().then(

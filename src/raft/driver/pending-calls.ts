@@ -3,7 +3,10 @@ import type { Clock, Timer } from '../../base/ports/clock.ts';
 import { errorFromReply, RaftError } from '../errors.ts';
 import type { RequestReply } from '../protocol/messages.ts';
 
-/** A request's position in the log. `index` counts all entries, while `position` counts only messages. */
+/**
+ * A request's position in the log. `index` counts all entries, while `position` counts only
+ * messages.
+ */
 export interface LogPosition {
   readonly index: number;
   readonly position: number;
@@ -21,7 +24,10 @@ interface WaiterGroup {
   readonly waiters: Set<Waiter>;
 }
 
-/** The requests that the protocol has not answered yet. Reads issued in the same event loop turn share one request. */
+/**
+ * The requests that the protocol has not answered yet. Reads issued in the same event loop turn
+ * share one request.
+ */
 export class PendingCalls {
   readonly #clock: Clock;
   readonly #boot: number;
@@ -31,8 +37,8 @@ export class PendingCalls {
   #lastSequence = 0;
 
   /**
-   * `boot` is the number of times the node has started, and keeps request ids unique across restarts. `onAbandoned` is called with a request's id once all
-   * of its callers have timed out.
+   * `boot` is the number of times the node has started, and keeps request ids unique across
+   * restarts. `onAbandoned` is called with a request's id once all of its callers have timed out.
    */
   constructor(clock: Clock, boot: number, onAbandoned: (requestId: number) => void) {
     this.#clock = clock;
@@ -40,7 +46,10 @@ export class PendingCalls {
     this.#onAbandoned = onAbandoned;
   }
 
-  /** Adds a request and returns its id. `done` receives the answer, or an error if the request times out. */
+  /**
+   * Adds a request and returns its id. `done` receives the answer, or an error if the request times
+   * out.
+   */
   add(timeoutMs: number, done: Callback<LogPosition>): number {
     const group = newGroup();
     this.#addWaiter(group, timeoutMs, done);
@@ -52,7 +61,10 @@ export class PendingCalls {
     this.#addWaiter(this.#nextReads, timeoutMs, done);
   }
 
-  /** Closes the current read group, so that later reads join a new one. Returns the group's request id, or null if the group is empty. */
+  /**
+   * Closes the current read group, so that later reads join a new one. Returns the group's request
+   * id, or null if the group is empty.
+   */
   takeReads(): number | null {
     const group = this.#nextReads;
     if (group.waiters.size === 0) {

@@ -1,6 +1,9 @@
 import { RaftError } from '../errors.ts';
 
-/** The memory overhead per request, in bytes, excluding its message. Covers the timer, the promise and the protocol's record. */
+/**
+ * The memory overhead per request, in bytes, excluding its message. Covers the timer, the promise
+ * and the protocol's record.
+ */
 const requestOverheadBytes = 1024;
 
 /** Tracks this node's pending user requests and their approximate memory usage. */
@@ -14,8 +17,8 @@ export class RequestLimiter {
   }
 
   /**
-   * Counts a request and its memory toward the load until `wait` settles. Rejects with `overloaded` if the load would exceed the limit, unless this
-   * is the only request.
+   * Counts a request and its memory toward the load until `wait` settles. Rejects with `overloaded`
+   * if the load would exceed the limit, unless this is the only request.
    */
   async track<T>(messageBytes: number, wait: () => Promise<T>): Promise<T> {
     const bytes = requestOverheadBytes + messageBytes;

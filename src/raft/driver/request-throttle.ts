@@ -2,19 +2,23 @@ import type { ClientRequest } from '../protocol/messages.ts';
 import { maxQueuedBytes } from '../transport/limits.ts';
 
 /**
- * The maximum total size, in bytes, of unanswered client messages that a follower has forwarded to its leader. This is half of a peer's send queue,
- * which leaves the other half for other traffic.
+ * The maximum total size, in bytes, of unanswered client messages that a follower has forwarded to
+ * its leader. This is half of a peer's send queue, which leaves the other half for other traffic.
  */
 const maxForwardedBytes = maxQueuedBytes / 2;
 
 /**
- * Applies backpressure to requests from this node's clients. A follower forwards each request to its leader, and too many at once would overflow the
- * send queue or delay Raft's own messages. This class therefore tracks the total size of unanswered requests, and holds back new ones that would
+ * Applies backpressure to requests from this node's clients. A follower forwards each request to
+ * its leader, and too many at once would overflow the send queue or delay Raft's own messages. This
+ * class therefore tracks the total size of unanswered requests, and holds back new ones that would
  * exceed a limit.
  */
 export class RequestThrottle {
   #queued: ClientRequest[] = [];
-  /** The size of each message that has been passed to the protocol but not yet answered, keyed by request ID. */
+  /**
+   * The size of each message that has been passed to the protocol but not yet answered, keyed by
+   * request ID.
+   */
   readonly #inFlight = new Map<number, number>();
   #bytes = 0;
 
@@ -27,8 +31,9 @@ export class RequestThrottle {
   }
 
   /**
-   * Removes and returns the held-back requests that may proceed, oldest first. A leader takes all of them. A follower takes only as many as fit
-   * within the limit on forwarded bytes. Requests for which `isAwaited` returns false are discarded, because their clients have stopped waiting.
+   * Removes and returns the held-back requests that may proceed, oldest first. A leader takes all
+   * of them. A follower takes only as many as fit within the limit on forwarded bytes. Requests for
+   * which `isAwaited` returns false are discarded, because their clients have stopped waiting.
    */
   take(isLeader: boolean, isAwaited: (requestId: number) => boolean): readonly ClientRequest[] {
     const admitted: ClientRequest[] = [];

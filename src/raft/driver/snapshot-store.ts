@@ -3,17 +3,29 @@ import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { NodeId, SnapshotMeta } from '../protocol/messages.ts';
 import type { SnapshotChunk, SnapshotChunkWrite, Storage } from '../storage/storage.ts';
 
-/** The chunk size for reading and writing large snapshots, in bytes. The node can do other work between chunks. */
+/**
+ * The chunk size for reading and writing large snapshots, in bytes. The node can do other work
+ * between chunks.
+ */
 const chunkBytes = 1024 * 1024;
-/** The initial size of the chunk buffer. Most states are much smaller than a chunk, and allocating a full-size buffer for each one would be slow. */
+/**
+ * The initial size of the chunk buffer. Most states are much smaller than a chunk, and allocating a
+ * full-size buffer for each one would be slow.
+ */
 const initialBufferBytes = 16 * 1024;
-/** The maximum pause between chunks when storing a snapshot, in milliseconds. The pauses let the node write its log. */
+/**
+ * The maximum pause between chunks when storing a snapshot, in milliseconds. The pauses let the
+ * node write its log.
+ */
 const maxPauseMs = 20;
-/** If a follower acknowledges a snapshot chunk within this many milliseconds, the next chunk is larger. */
+/**
+ * If a follower acknowledges a snapshot chunk within this many milliseconds, the next chunk is
+ * larger.
+ */
 const fastAckMs = 100;
 /**
- * A snapshot transfer counts as finished if the follower requests no further chunk for this many milliseconds. By then, the follower either has the
- * entire snapshot or is down.
+ * A snapshot transfer counts as finished if the follower requests no further chunk for this many
+ * milliseconds. By then, the follower either has the entire snapshot or is down.
  */
 const transferIdleMs = 2000;
 
@@ -23,25 +35,33 @@ export interface SnapshotStats {
   readonly lastMs: number;
 }
 
-/** Takes, stores, sends and receives snapshots, connecting the application, the storage and the peers. */
+/**
+ * Takes, stores, sends and receives snapshots, connecting the application, the storage and the
+ * peers.
+ */
 export class SnapshotStore {
   readonly #storage: Storage;
   readonly #clock: Clock;
   readonly #onFailure: (error: ChaosError) => void;
   readonly #received: { readonly chunk: SnapshotChunkWrite; readonly onStored: () => void }[] = [];
-  /** The last snapshot chunk sent to each follower: its end offset, its maximum size, and when it was sent. */
+  /**
+   * The last snapshot chunk sent to each follower: its end offset, its maximum size, and when it
+   * was sent.
+   */
   readonly #sent = new Map<NodeId, { readonly end: number; readonly maxBytes: number; readonly sentMs: number }>();
   #receiving = false;
   /**
-   * Callbacks that are waiting for the backlog of received but unstored snapshot chunks to drop to 4 MiB or less. The node delays its
-   * acknowledgements this way, so that the leader cannot outpace the disk.
+   * Callbacks that are waiting for the backlog of received but unstored snapshot chunks to drop to
+   * 4 MiB or less. The node delays its acknowledgements this way, so that the leader cannot outpace
+   * the disk.
    */
   readonly #drainCallbacks: (() => void)[] = [];
   saving = false;
   stats: SnapshotStats = { count: 0, lastMs: 0 };
   /**
-   * The number of `hold` calls not yet matched by a `release`. While this is nonzero, a stored snapshot is still in use. No received snapshot is
-   * completed in the meantime, because that deletes older ones.
+   * The number of `hold` calls not yet matched by a `release`. While this is nonzero, a stored
+   * snapshot is still in use. No received snapshot is completed in the meantime, because that
+   * deletes older ones.
    */
   #holdCount = 0;
 
@@ -51,7 +71,10 @@ export class SnapshotStore {
     this.#onFailure = onFailure;
   }
 
-  /** Stores a snapshot of this node's application. `onStored` is called once it is complete and durable. */
+  /**
+   * Stores a snapshot of this node's application. `onStored` is called once it is complete and
+   * durable.
+   */
   save(snapshot: SnapshotMeta, state: Uint8Array | AsyncIterable<Uint8Array>, onStored: () => void): void {
     this.saving = true;
     const startedMs = nowMs(this.#clock);
@@ -74,7 +97,10 @@ export class SnapshotStore {
     );
   }
 
-  /** Coalesces the application's chunks, which may be very small, into larger ones for storage. Pauses after each write to let log writes through. */
+  /**
+   * Coalesces the application's chunks, which may be very small, into larger ones for storage.
+   * Pauses after each write to let log writes through.
+   */
   async #saveInChunks(snapshot: SnapshotMeta, state: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
     let buffer = new Uint8Array(initialBufferBytes);
     let offset = 0;
@@ -87,8 +113,9 @@ export class SnapshotStore {
     };
     for await (const input of state) {
       for (let inputOffset = 0; inputOffset < input.length; ) {
-        // A full buffer is written only here, once more data is known to follow. If the data ends exactly at a chunk boundary, the buffer is instead
-        // written after the loop, flagged as the last chunk.
+        // A full buffer is written only here, once more data is known to follow. If the data ends
+        // exactly at a chunk boundary, the buffer is instead written after the loop, flagged as the
+        // last chunk.
         if (length === chunkBytes) {
           const startedMs = nowMs(this.#clock);
           await save(false);
@@ -109,7 +136,10 @@ export class SnapshotStore {
     await save(true);
   }
 
-  /** Stores the next chunk of a leader's snapshot. Calls `onStored` once the snapshot is complete and durable. */
+  /**
+   * Stores the next chunk of a leader's snapshot. Calls `onStored` once the snapshot is complete
+   * and durable.
+   */
   receive(chunk: SnapshotChunkWrite, onStored: () => void): void {
     this.#received.push({ chunk, onStored });
     if (!this.#receiving) {
@@ -117,7 +147,10 @@ export class SnapshotStore {
     }
   }
 
-  /** Calls `callback` as soon as no more than 4 MiB of received chunks are waiting to be stored, which is usually immediately. */
+  /**
+   * Calls `callback` as soon as no more than 4 MiB of received chunks are waiting to be stored,
+   * which is usually immediately.
+   */
   whenDrained(callback: () => void): void {
     this.#drainCallbacks.push(callback);
     this.#notifyIfDrained();
@@ -134,8 +167,8 @@ export class SnapshotStore {
 
   #receiveNext(): void {
     const [next] = this.#received;
-    // Storing a snapshot's last chunk completes that snapshot and deletes older ones. So the last chunk waits while a stored snapshot is still in use
-    // (see `hold`).
+    // Storing a snapshot's last chunk completes that snapshot and deletes older ones. So the last
+    // chunk waits while a stored snapshot is still in use (see `hold`).
     const isReady = next !== undefined && !(next.chunk.last && this.#holdCount > 0);
     this.#receiving = isReady;
     if (!isReady) {
@@ -156,8 +189,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Reads the next snapshot chunk for a follower. The first chunk is small, because a lost chunk is sent again in full. Chunks
-   * grow as long as the follower responds quickly.
+   * Reads the next snapshot chunk for a follower. The first chunk is small, because a lost chunk is
+   * sent again in full. Chunks grow as long as the follower responds quickly.
    */
   readChunkFor(
     to: NodeId,
@@ -181,15 +214,19 @@ export class SnapshotStore {
     });
   }
 
-  /** Whether a snapshot is being sent to a follower. If so, the node postpones its next snapshot, which could force the follower to start over. */
+  /**
+   * Whether a snapshot is being sent to a follower. If so, the node postpones its next snapshot,
+   * which could force the follower to start over.
+   */
   get isSending(): boolean {
     const now = nowMs(this.#clock);
     return [...this.#sent.values()].some(({ sentMs }) => now - sentMs < transferIdleMs);
   }
 
   /**
-   * Protects the stored snapshots while one is in use, for example while the application restores it. Until the matching call to `release`, no
-   * snapshot from the leader is completed, because that deletes older ones.
+   * Protects the stored snapshots while one is in use, for example while the application restores
+   * it. Until the matching call to `release`, no snapshot from the leader is completed, because
+   * that deletes older ones.
    */
   hold(): void {
     this.#holdCount++;
@@ -202,7 +239,10 @@ export class SnapshotStore {
     }
   }
 
-  /** Like `readChunks`, but the node fails if the snapshot cannot be read. The disk is then reported as the cause, and not the state machine. */
+  /**
+   * Like `readChunks`, but the node fails if the snapshot cannot be read. The disk is then reported
+   * as the cause, and not the state machine.
+   */
   async *readChunksOrFail(index: number): AsyncGenerator<Uint8Array> {
     try {
       yield* this.readChunks(index);

@@ -3,29 +3,36 @@ import type { Random } from '../../base/random.ts';
 import type { TimerName } from '../protocol/events.ts';
 
 export interface Timing {
-  /** The range from which each election timeout is drawn, in milliseconds. It must be the same on all nodes. See section 5.2 of the Raft paper. */
+  /**
+   * The range from which each election timeout is drawn, in milliseconds. It must be the same on
+   * all nodes. See section 5.2 of the Raft paper.
+   */
   readonly electionTimeoutMs: readonly [low: number, high: number];
   /**
-   * The interval between a leader's heartbeats. It must be at most half the minimum election timeout. Defaults to 75 ms or a quarter of that timeout,
-   * whichever is less.
+   * The interval between a leader's heartbeats. It must be at most half the minimum election
+   * timeout. Defaults to 75 ms or a quarter of that timeout, whichever is less.
    */
   readonly heartbeatIntervalMs: number;
 }
 
 /**
- * The default timeouts, suitable for a local network. The election timeout should be much longer than the message delivery time (Raft paper, section
- * 5.6).
+ * The default timeouts, suitable for a local network. The election timeout should be much longer
+ * than the message delivery time (Raft paper, section 5.6).
  */
 export const defaultTiming: Timing = { electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 };
 
-/** A timer counts as late if it fires more than this many milliseconds after its deadline. This happens when the process was busy or paused. */
+/**
+ * A timer counts as late if it fires more than this many milliseconds after its deadline. This
+ * happens when the process was busy or paused.
+ */
 const lateThresholdMs = 10;
 
 /**
  * A node's election and heartbeat timers.
  *
- * If a timer fires late because the process was busy or paused, it waits one more millisecond before it acts. This lets the node first handle the
- * messages that arrived in the meantime, such as a heartbeat that makes an election unnecessary.
+ * If a timer fires late because the process was busy or paused, it waits one more millisecond
+ * before it acts. This lets the node first handle the messages that arrived in the meantime, such
+ * as a heartbeat that makes an election unnecessary.
  */
 export class Timers {
   readonly #clock: Clock;
@@ -47,7 +54,10 @@ export class Timers {
     this.#start(name, factor * this.#nextDelayMs(name));
   }
 
-  /** Starts the heartbeat timer of a candidate, which resends its vote requests once per maximum election timeout. */
+  /**
+   * Starts the heartbeat timer of a candidate, which resends its vote requests once per maximum
+   * election timeout.
+   */
   setVoteResend(): void {
     this.cancel('heartbeat');
     this.#start('heartbeat', this.#timing.electionTimeoutMs[1]);

@@ -21,7 +21,10 @@ import { abandonTransfer, becomeFollower } from './step-down.ts';
 /** A follower's response to its leader (section 5.3, or section 7 for snapshots). */
 type FollowerResponse = MessageOf<'append-accepted' | 'append-rejected' | 'snapshot-ack'>;
 
-/** Handles a follower's response. Responses from former members, and responses to requests of earlier terms, are ignored. */
+/**
+ * Handles a follower's response. Responses from former members, and responses to requests of
+ * earlier terms, are ignored.
+ */
 export function onFollowerResponse(context: StepContext, from: NodeId, response: FollowerResponse): void {
   const { state } = context;
   if (response.kind === 'snapshot-ack' && state.role.name !== 'leader' && response.term === state.term) {
@@ -51,20 +54,22 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   assert(matchIndex <= context.state.log.last, "a follower's match index must not exceed the leader's last index");
   const progress = progressOf(context.state, from);
   const { mode } = progress;
-  // Ignore heartbeat responses while a snapshot is being sent to this follower. Those heartbeats refer to index 0, so their responses say nothing
-  // about its log. Only an acknowledgement that covers the snapshot's last index ends the transfer.
+  // Ignore heartbeat responses while a snapshot is being sent to this follower. Those heartbeats
+  // refer to index 0, so their responses say nothing about its log. Only an acknowledgement that
+  // covers the snapshot's last index ends the transfer.
   if (mode.name === 'snapshot' && matchIndex < mode.snapshot.index) {
     return;
   }
-  // Ignore the response to a heartbeat that overtook the AppendEntries probe. It does not show where the two logs match.
+  // Ignore the response to a heartbeat that overtook the AppendEntries probe. It does not show
+  // where the two logs match.
   if (mode.name === 'probe' && matchIndex === 0 && progress.next > 1) {
     return;
   }
   const match = Math.max(progress.match, matchIndex);
   const next = Math.max(progress.next, match + 1);
   let inflight = 0;
-  // Count one in-flight message as acknowledged only if the response advances `match`. A response that does not, such as one to a heartbeat, leaves
-  // the count unchanged.
+  // Count one in-flight message as acknowledged only if the response advances `match`. A response
+  // that does not, such as one to a heartbeat, leaves the count unchanged.
   if (mode.name === 'replicate' && match < next - 1) {
     inflight = mode.inflight - (match > progress.match ? 1 : 0);
   }
@@ -79,7 +84,10 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   }
 }
 
-/** Handles a log mismatch at `prevLogIndex`. The leader backs up to the last index at which the two logs might agree. */
+/**
+ * Handles a log mismatch at `prevLogIndex`. The leader backs up to the last index at which the two
+ * logs might agree.
+ */
 function onRejected(context: StepContext, from: NodeId, response: MessageOf<'append-rejected'>): void {
   const progress = progressOf(context.state, from);
   const { prevLogIndex, hintIndex, hintTerm } = response;
@@ -108,7 +116,10 @@ function onSnapshotAck(context: StepContext, from: NodeId, ack: MessageOf<'snaps
   }
 }
 
-/** Increments each follower's `missedQuorumChecks`, the number of quorum checks since its last response. The count is capped at 2. */
+/**
+ * Increments each follower's `missedQuorumChecks`, the number of quorum checks since its last
+ * response. The count is capped at 2.
+ */
 function countQuorumCheck(context: StepContext): void {
   const progress = context.leader.progress.map((follower) =>
     copyProgress(follower, { missedQuorumChecks: Math.min(2, follower.missedQuorumChecks + 1) }),
@@ -117,10 +128,12 @@ function countQuorumCheck(context: StepContext): void {
 }
 
 /**
- * Runs the leader's quorum check, once per election timeout. If a quorum has not responded since the last check, the leader steps down so that
- * clients look for a new leader (dissertation, section 6.2). A leadership transfer that has not completed by now fails.
+ * Runs the leader's quorum check, once per election timeout. If a quorum has not responded since
+ * the last check, the leader steps down so that clients look for a new leader (dissertation,
+ * section 6.2). A leadership transfer that has not completed by now fails.
  *
- * If `checkQuorum` is disabled, the check runs only during a membership change, to detect unresponsive members.
+ * If `checkQuorum` is disabled, the check runs only during a membership change, to detect
+ * unresponsive members.
  */
 export function onLeaderTimeout(context: StepContext): void {
   const { config } = context.state;

@@ -2,7 +2,10 @@ import type { Delivery } from './events.ts';
 import type { Entry, RequestReply, SessionRecord, SessionStamp } from './messages.ts';
 import type { AppliedState } from './state.ts';
 
-/** The effect of a committed entry. It is the same on all nodes. `delivery` is null if the entry delivers no message. */
+/**
+ * The effect of a committed entry. It is the same on all nodes. `delivery` is null if the entry
+ * delivers no message.
+ */
 export interface AppliedEntry {
   readonly applied: AppliedState;
   readonly delivery: Delivery | null;
@@ -54,7 +57,10 @@ function applySessionMessage(
   return successResult(after, index, duplicate.position);
 }
 
-/** Returns the position of the message with this session ID and sequence number, or null if it was not delivered or its session no longer remembers it. */
+/**
+ * Returns the position of the message with this session ID and sequence number, or null if it was
+ * not delivered or its session no longer remembers it.
+ */
 export function positionOf({ sessions }: AppliedState, { session, sequence }: SessionStamp): number | null {
   const delivered = sessions.find(({ id }) => id === session)?.delivered;
   return delivered?.find((message) => message.sequence === sequence)?.position ?? null;
@@ -75,8 +81,9 @@ function touchSession(
 }
 
 /**
- * The number of recent messages that a session remembers in order to answer retries. A retry of an older message is rejected with
- * `already-acknowledged`. The limit is low because every snapshot contains all sessions.
+ * The number of recent messages that a session remembers in order to answer retries. A retry of an
+ * older message is rejected with `already-acknowledged`. The limit is low because every snapshot
+ * contains all sessions.
  */
 export const dedupWindowSize = 100;
 
@@ -103,8 +110,8 @@ function successResult(applied: AppliedState, index: number, position: number): 
 }
 
 /**
- * Returns the result for an entry whose message is rejected instead of delivered. The error reports the outcome as unknown, because an earlier copy
- * of the same message may have been delivered.
+ * Returns the result for an entry whose message is rejected instead of delivered. The error reports
+ * the outcome as unknown, because an earlier copy of the same message may have been delivered.
  */
 function failureResult(applied: AppliedState, code: 'session-expired' | 'already-acknowledged'): AppliedEntry {
   return { applied, delivery: null, reply: { ok: false, code, definite: false } };

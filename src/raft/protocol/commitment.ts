@@ -11,10 +11,12 @@ import type { State } from './state.ts';
 import { replyToAll, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
 
 /**
- * Advances the leader's commit index to the last entry that is durable on a majority. That entry must be from the leader's own term. Entries from
- * earlier terms are committed along with it, never by counting their own replicas (section 5.4.2, figure 8).
+ * Advances the leader's commit index to the last entry that is durable on a majority. That entry
+ * must be from the leader's own term. Entries from earlier terms are committed along with it, never
+ * by counting their own replicas (section 5.4.2, figure 8).
  *
- * The leader counts toward the majority only if it is a voter, and only for entries that are durable on its own disk.
+ * The leader counts toward the majority only if it is a voter, and only for entries that are
+ * durable on its own disk.
  */
 export function advanceCommitIndex(context: StepContext): void {
   const { state } = context;
@@ -37,7 +39,9 @@ export function advanceCommitIndex(context: StepContext): void {
   stepDownIfRemoved(context);
 }
 
-/** Subtracts the size of the entries committed since `before` from the leader's `uncommittedBytes`. */
+/**
+ * Subtracts the size of the entries committed since `before` from the leader's `uncommittedBytes`.
+ */
 function reduceUncommittedBytes(context: StepContext, before: State): void {
   const { role, commitIndex, log } = context.state;
   if (role.name !== 'leader') {
@@ -47,7 +51,9 @@ function reduceUncommittedBytes(context: StepContext, before: State): void {
   context.updateLeader({ uncommittedBytes: role.uncommittedBytes - committed });
 }
 
-/** Advances the commit index and delivers the entries up to it. Returns the response for each entry. */
+/**
+ * Advances the commit index and delivers the entries up to it. Returns the response for each entry.
+ */
 export function commitTo(context: StepContext, index: number): RequestReply[] {
   const { log, commitIndex, config } = context.state;
   assert(
@@ -73,7 +79,10 @@ export function commitTo(context: StepContext, index: number): RequestReply[] {
   return replies;
 }
 
-/** Returns the configurations that may still be used: the last committed one and all later ones in the log. */
+/**
+ * Returns the configurations that may still be used: the last committed one and all later ones in
+ * the log.
+ */
 function activeConfigurations({ configurations }: State, commitIndex: number): State['configurations'] {
   const committed = configurations.findLastIndex(({ index }) => index <= commitIndex);
   return committed <= 0 ? configurations : configurations.slice(committed);

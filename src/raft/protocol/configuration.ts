@@ -2,8 +2,8 @@ import type { Configuration, Member, MemberRole, NodeId } from './messages.ts';
 import type { State } from './state.ts';
 
 /**
- * Configurations and their quorums. During joint consensus, elections and commits require separate majorities of the old and the new voters (section
- * 6).
+ * Configurations and their quorums. During joint consensus, elections and commits require separate
+ * majorities of the old and the new voters (section 6).
  */
 
 /** The last configuration in the log, committed or not. */
@@ -17,8 +17,9 @@ export function isConfigurationCommitted(state: State): boolean {
 }
 
 /**
- * Returns the members that the latest configuration removes, or none once that configuration is committed. Until then, this node must stay connected
- * to them. One of them may be the leader that commits the configuration, or its vote may be needed in an election.
+ * Returns the members that the latest configuration removes, or none once that configuration is
+ * committed. Until then, this node must stay connected to them. One of them may be the leader that
+ * commits the configuration, or its vote may be needed in an election.
  */
 export function leavingMembers({ configurations }: State): Configuration {
   const latest = configurations.at(-1)?.configuration ?? [];
@@ -57,8 +58,9 @@ export function hasQuorum(configuration: Configuration, agrees: (id: NodeId) => 
 }
 
 /**
- * Returns the highest value of `valueFor` that a majority of the voters has reached. For example, match indexes of 9, 7 and 4 give 7. In a joint
- * configuration, the old and the new voters are evaluated separately, and the lower result is returned. Returns 0 if there are no voters.
+ * Returns the highest value of `valueFor` that a majority of the voters has reached. For example,
+ * match indexes of 9, 7 and 4 give 7. In a joint configuration, the old and the new voters are
+ * evaluated separately, and the lower result is returned. Returns 0 if there are no voters.
  */
 export function quorumValue(configuration: Configuration, valueFor: (id: NodeId) => number): number {
   const byNewVoters = majorityValue(configuration, ['voter', 'incoming'], valueFor);
@@ -69,8 +71,9 @@ export function quorumValue(configuration: Configuration, valueFor: (id: NodeId)
 }
 
 /**
- * Returns the highest value of `valueFor` that a majority of a group has reached, or 0 if the group is empty. The group consists of the members whose
- * role, such as `voter` or `incoming`, is in `roles`.
+ * Returns the highest value of `valueFor` that a majority of a group has reached, or 0 if the group
+ * is empty. The group consists of the members whose role, such as `voter` or `incoming`, is in
+ * `roles`.
  */
 function majorityValue(members: Configuration, roles: readonly MemberRole[], valueFor: (id: NodeId) => number): number {
   const values: number[] = [];
@@ -82,7 +85,10 @@ function majorityValue(members: Configuration, roles: readonly MemberRole[], val
   return values.sort((a, b) => b - a)[values.length >> 1] ?? 0;
 }
 
-/** Returns the joint configuration for moving from `current` to `target`. If the voters do not change, this is simply the target configuration. */
+/**
+ * Returns the joint configuration for moving from `current` to `target`. If the voters do not
+ * change, this is simply the target configuration.
+ */
 export function jointConfiguration(current: Configuration, target: Configuration): Configuration {
   const members: Member[] = [];
   for (const member of target) {
@@ -117,7 +123,10 @@ export function finalConfiguration(joint: Configuration): Configuration {
   });
 }
 
-/** Returns the current configuration with updated addresses and with future members added as learners, so that they receive the log. */
+/**
+ * Returns the current configuration with updated addresses and with future members added as
+ * learners, so that they receive the log.
+ */
 export function withLearners(current: Configuration, target: Configuration): Configuration {
   const existing = current.map((member) => {
     const targetMember = target.find(({ id }) => id === member.id);
@@ -140,8 +149,8 @@ export function sameConfiguration(a: Configuration, b: Configuration): boolean {
 }
 
 /**
- * Whether this configuration is a valid target for a membership change. Names must be unique, every member must be a plain voter or learner, and
- * there must be at least one voter.
+ * Whether this configuration is a valid target for a membership change. Names must be unique, every
+ * member must be a plain voter or learner, and there must be at least one voter.
  */
 export function isValidTarget(configuration: Configuration): boolean {
   const ids = new Set(configuration.map(({ id }) => id));

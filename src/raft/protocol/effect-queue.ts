@@ -4,12 +4,18 @@ import type { Effect } from './events.ts';
 /** An effect that may have to wait for a write. */
 export type DeferredEffect = Extract<Effect, { readonly afterWrite: number }>;
 
-/** Performs each effect immediately, or holds it until the write it depends on is durable. Create a new one at each start of a node. */
+/**
+ * Performs each effect immediately, or holds it until the write it depends on is durable. Create a
+ * new one at each start of a node.
+ */
 export class EffectQueue {
   readonly #perform: (effect: Effect) => void;
   readonly #deferred: DeferredEffect[];
 
-  /** `perform` executes one effect, and must not call `step`. `deferred` lists the effects that are already waiting for a write. */
+  /**
+   * `perform` executes one effect, and must not call `step`. `deferred` lists the effects that are
+   * already waiting for a write.
+   */
   constructor(perform: (effect: Effect) => void, deferred: readonly DeferredEffect[] = []) {
     this.#perform = perform;
     this.#deferred = [...deferred];
@@ -34,8 +40,8 @@ export class EffectQueue {
   }
 
   /**
-   * Performs the effects that were waiting for writes up to and including `write`, which are now durable. Call this before passing the `persisted`
-   * event to the protocol.
+   * Performs the effects that were waiting for writes up to and including `write`, which are now
+   * durable. Call this before passing the `persisted` event to the protocol.
    */
   onDurable(write: number): void {
     for (let next = this.#deferred[0]; next !== undefined && next.afterWrite <= write; next = this.#deferred[0]) {

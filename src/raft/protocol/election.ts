@@ -6,10 +6,14 @@ import type { State } from './state.ts';
 import { type StepContext, termAt } from './step-context.ts';
 import { abandonForwarded, adoptTerm, becomeFollower } from './step-down.ts';
 
-/** Leader election (section 5.2), the election restriction (section 5.4.1), and prevotes (dissertation, section 9.6). */
+/**
+ * Leader election (section 5.2), the election restriction (section 5.4.1), and prevotes
+ * (dissertation, section 9.6).
+ */
 
 /**
- * Handles an election timeout, which fires when no leader has been heard from in time. Starts an election if this node is eligible to be a candidate.
+ * Handles an election timeout, which fires when no leader has been heard from in time. Starts an
+ * election if this node is eligible to be a candidate.
  */
 export function onElectionTimeout(context: StepContext): void {
   context.update({ lastContactMs: null });
@@ -24,8 +28,9 @@ export function onElectionTimeout(context: StepContext): void {
 }
 
 /**
- * Whether this node is eligible to be a candidate. Voters in an earlier configuration stay eligible until the latest configuration is committed,
- * because their votes may be needed to commit it (dissertation, section 4.2.2).
+ * Whether this node is eligible to be a candidate. Voters in an earlier configuration stay eligible
+ * until the latest configuration is committed, because their votes may be needed to commit it
+ * (dissertation, section 4.2.2).
  */
 function isPromotable({ configurations, config }: State): boolean {
   return configurations.some(({ configuration }) => isVoter(configuration, config.id));
@@ -45,7 +50,10 @@ function becomePreCandidate(context: StepContext): void {
   countPreVote(context, config.id);
 }
 
-/** Responds with whether this node would vote for the sender. The response is not binding, and nothing is persisted. */
+/**
+ * Responds with whether this node would vote for the sender. The response is not binding, and
+ * nothing is persisted.
+ */
 export function onRequestPreVote(context: StepContext, from: NodeId, request: MessageOf<'request-prevote'>): void {
   const { state } = context;
   const granted = request.term > state.term && !hasActiveLeader(context) && isLogUpToDate(state, request);
@@ -73,8 +81,8 @@ function countPreVote(context: StepContext, voter: NodeId): void {
 }
 
 /**
- * Starts an election in the next term. `transfer` is true if the leader requested the election, in which case other nodes vote even if they are still
- * hearing from the leader.
+ * Starts an election in the next term. `transfer` is true if the leader requested the election, in
+ * which case other nodes vote even if they are still hearing from the leader.
  */
 export function becomeCandidate(context: StepContext, transfer: boolean): void {
   const { role, term, config } = context.state;
@@ -90,8 +98,9 @@ export function becomeCandidate(context: StepContext, transfer: boolean): void {
 }
 
 /**
- * Handles a candidate's heartbeat timeout: resends the vote request to the nodes that have not granted it (section 5.1). A node drops the request if
- * it has just heard from a leader, even if that was a delayed message from a leader that has since stepped down.
+ * Handles a candidate's heartbeat timeout: resends the vote request to the nodes that have not
+ * granted it (section 5.1). A node drops the request if it has just heard from a leader, even if
+ * that was a delayed message from a leader that has since stepped down.
  */
 export function resendVoteRequests(context: StepContext, votes: readonly NodeId[]): void {
   const { state } = context;
@@ -101,7 +110,10 @@ export function resendVoteRequests(context: StepContext, votes: readonly NodeId[
   }
 }
 
-/** A node grants one vote per term, to the first candidate whose log is at least as up-to-date as its own. */
+/**
+ * A node grants one vote per term, to the first candidate whose log is at least as up-to-date as
+ * its own.
+ */
 export function onRequestVote(context: StepContext, from: NodeId, request: MessageOf<'request-vote'>): void {
   const { state } = context;
   const canVote = state.votedFor === null || state.votedFor === from;
@@ -116,8 +128,9 @@ export function onRequestVote(context: StepContext, from: NodeId, request: Messa
 }
 
 /**
- * Whether this node is the leader or has heard from one within the minimum election timeout. If so, it ignores candidates. This keeps partitioned or
- * removed nodes from disrupting the cluster (section 6) and protects the leader's lease (dissertation, section 6.4.1).
+ * Whether this node is the leader or has heard from one within the minimum election timeout. If so,
+ * it ignores candidates. This keeps partitioned or removed nodes from disrupting the cluster
+ * (section 6) and protects the leader's lease (dissertation, section 6.4.1).
  */
 export function hasActiveLeader({ state, nowMs }: StepContext): boolean {
   const { config, lastContactMs, role } = state;
@@ -156,8 +169,8 @@ export function onVote(context: StepContext, from: NodeId, vote: MessageOf<'vote
 }
 
 /**
- * Counts a candidate's vote for itself, but only once that vote is durable. If it counted sooner, the node could win, crash, forget the vote, and
- * then help elect a second leader in the same term.
+ * Counts a candidate's vote for itself, but only once that vote is durable. If it counted sooner,
+ * the node could win, crash, forget the vote, and then help elect a second leader in the same term.
  */
 export function countSelfVoteIfDurable(context: StepContext): void {
   const { role, durableWrite, config } = context.state;
@@ -178,7 +191,10 @@ function countVote(context: StepContext, voter: NodeId): void {
   }
 }
 
-/** Becomes the leader and appends a no-op entry. Committing that entry also commits all entries from earlier terms (sections 5.4.2 and 8). */
+/**
+ * Becomes the leader and appends a no-op entry. Committing that entry also commits all entries from
+ * earlier terms (sections 5.4.2 and 8).
+ */
 function becomeLeader(context: StepContext): void {
   const { state } = context;
   const uncommitted = state.log.slice(state.commitIndex + 1, state.log.last);

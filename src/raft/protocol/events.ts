@@ -15,7 +15,10 @@ export type Event =
   | { readonly type: 'give-up'; readonly requestIds: readonly number[] }
   /** The transport dropped these forwarded requests, so they will never reach the leader. */
   | { readonly type: 'unsent'; readonly requestIds: readonly number[] }
-  /** Messages to node `to` are waiting for bandwidth. Reported when a heartbeat is due, and before forwarded requests time out. */
+  /**
+   * Messages to node `to` are waiting for bandwidth. Reported when a heartbeat is due, and before
+   * forwarded requests time out.
+   */
   | { readonly type: 'backlog'; readonly to: NodeId; readonly nowMs: number }
   /** All writes up to and including `write` are durable. */
   | { readonly type: 'persisted'; readonly write: number }
@@ -24,13 +27,18 @@ export type Event =
   /** The snapshot that was being sent to node `to` has been deleted locally. */
   | { readonly type: 'snapshot-deleted'; readonly to: NodeId };
 
-/** An update to the durable state. Its fields are applied in the order in which they are declared. */
+/**
+ * An update to the durable state. Its fields are applied in the order in which they are declared.
+ */
 export interface Write {
   /** This write's sequence number. Numbering restarts at 1 each time the node starts. */
   readonly write: number;
   readonly term: number;
   readonly votedFor: NodeId | null;
-  /** If not null, the log is cleared and restarts after this entry, which is covered by a stored snapshot. */
+  /**
+   * If not null, the log is cleared and restarts after this entry, which is covered by a stored
+   * snapshot.
+   */
   readonly restartAfter: LogStart | null;
   /** If not null, the entries at and after this index are deleted. */
   readonly truncateFrom: number | null;
@@ -44,8 +52,8 @@ export interface Delivery {
 }
 
 /**
- * An instruction from the protocol to the driver, which executes them in order. If `afterWrite` is set, the driver first waits until all writes up to
- * that sequence number are durable.
+ * An instruction from the protocol to the driver, which executes them in order. If `afterWrite` is
+ * set, the driver first waits until all writes up to that sequence number are durable.
  */
 export type Effect =
   | { readonly type: 'persist'; readonly write: Write }
@@ -55,7 +63,9 @@ export type Effect =
   | { readonly type: 'deliver'; readonly deliveries: readonly Delivery[] }
   /** Restore the application's state from this stored snapshot. */
   | { readonly type: 'restore'; readonly snapshot: SnapshotMeta }
-  /** Send the chunk of the stored snapshot that starts at `offset` in an `install-snapshot` message. */
+  /**
+   * Send the chunk of the stored snapshot that starts at `offset` in an `install-snapshot` message.
+   */
   | {
       readonly type: 'send-snapshot';
       readonly to: NodeId;
@@ -64,7 +74,10 @@ export type Effect =
       readonly offset: number;
       readonly round: number;
     }
-  /** Store a snapshot chunk. Offset 0 starts a new snapshot. After the last chunk, the driver reports `snapshot-stored`. */
+  /**
+   * Store a snapshot chunk. Offset 0 starts a new snapshot. After the last chunk, the driver
+   * reports `snapshot-stored`.
+   */
   | {
       readonly type: 'store-snapshot';
       readonly snapshot: SnapshotMeta;
@@ -74,7 +87,10 @@ export type Effect =
     }
   /** The latest configuration has changed: connect to its members. */
   | { readonly type: 'configure'; readonly index: number; readonly configuration: Configuration }
-  /** Restart the timer. The driver randomizes the election timeout (section 5.2) and lengthens it after failed elections. */
+  /**
+   * Restart the timer. The driver randomizes the election timeout (section 5.2) and lengthens it
+   * after failed elections.
+   */
   | { readonly type: 'set-timer'; readonly timer: TimerName }
   | { readonly type: 'cancel-timer'; readonly timer: TimerName };
 

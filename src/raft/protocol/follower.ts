@@ -5,7 +5,10 @@ import type { State } from './state.ts';
 import { lastPossibleMatch, type StepContext, termAt } from './step-context.ts';
 import { becomeFollower } from './step-down.ts';
 
-/** Handles entries or a heartbeat from the leader (section 5.3 and the AppendEntries receiver rules in figure 2). */
+/**
+ * Handles entries or a heartbeat from the leader (section 5.3 and the AppendEntries receiver rules
+ * in figure 2).
+ */
 export function onAppendEntries(context: StepContext, from: NodeId, append: MessageOf<'append-entries'>): void {
   if (append.term < context.state.term) {
     rejectStaleTerm(context, from);
@@ -28,7 +31,10 @@ export function onAppendEntries(context: StepContext, from: NodeId, append: Mess
   }
 }
 
-/** Handles a new commit index from the leader. The leader sends it only if it knows that this node has the committed entries. */
+/**
+ * Handles a new commit index from the leader. The leader sends it only if it knows that this node
+ * has the committed entries.
+ */
 export function onCommit(context: StepContext, from: NodeId, { term, commitIndex }: MessageOf<'commit'>): void {
   if (term < context.state.term) {
     return;
@@ -44,7 +50,10 @@ export function onCommit(context: StepContext, from: NodeId, { term, commitIndex
   }
 }
 
-/** Follows the leader and resets the election timer. Called for every message from the current term's leader. */
+/**
+ * Follows the leader and resets the election timer. Called for every message from the current
+ * term's leader.
+ */
 export function followLeader(context: StepContext, from: NodeId): void {
   const { role, term } = context.state;
   assert(role.name !== 'leader', () => `election safety: ${from} is also the leader of term ${term}`);
@@ -53,7 +62,10 @@ export function followLeader(context: StepContext, from: NodeId): void {
   context.emit({ type: 'set-timer', timer: 'election' });
 }
 
-/** Whether this log contains the entry that precedes the new entries. Compacted entries are committed, so they always match. */
+/**
+ * Whether this log contains the entry that precedes the new entries. Compacted entries are
+ * committed, so they always match.
+ */
 function logMatchesAt(state: State, prevLogIndex: number, prevLogTerm: number): boolean {
   if (prevLogIndex > state.log.last) {
     return false;
@@ -69,7 +81,10 @@ function logMatchesAt(state: State, prevLogIndex: number, prevLogTerm: number): 
   return matches;
 }
 
-/** Appends the missing entries. Truncates only on a conflict, because a delayed message must not remove later entries. */
+/**
+ * Appends the missing entries. Truncates only on a conflict, because a delayed message must not
+ * remove later entries.
+ */
 function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf<'append-entries'>): void {
   const { log, logStart } = context.state;
   let matched = Math.min(entries.length, Math.max(0, logStart.index - prevLogIndex));
@@ -89,9 +104,10 @@ function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf
 /**
  * Acknowledges entries once they are durable.
  *
- * A heartbeat is answered without waiting for pending entry writes, provided that the current term is already on disk. That response acknowledges
- * only the entries that are durable so far. If heartbeat responses waited for the disk, slow followers would look unreachable and the leader would
- * step down.
+ * A heartbeat is answered without waiting for pending entry writes, provided that the current term
+ * is already on disk. That response acknowledges only the entries that are durable so far. If
+ * heartbeat responses waited for the disk, slow followers would look unreachable and the leader
+ * would step down.
  */
 function accept(context: StepContext, to: NodeId, { entries, round }: MessageOf<'append-entries'>, matchIndex: number) {
   const { term, termWrite, durableWrite, durableIndex } = context.state;
@@ -104,8 +120,9 @@ function accept(context: StepContext, to: NodeId, { entries, round }: MessageOf<
 }
 
 /**
- * Responds to a message from the leader of an earlier term, so that it steps down. The response carries this node's term and echoes nothing from the
- * request. The sender may be the leader of the current term too, and rounds and indexes from its earlier term mean nothing in this one.
+ * Responds to a message from the leader of an earlier term, so that it steps down. The response
+ * carries this node's term and echoes nothing from the request. The sender may be the leader of the
+ * current term too, and rounds and indexes from its earlier term mean nothing in this one.
  */
 export function rejectStaleTerm(context: StepContext, to: NodeId): void {
   const { term } = context.state;

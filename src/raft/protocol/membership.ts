@@ -21,7 +21,8 @@ import { abandonChange, becomeFollower } from './step-down.ts';
 /**
  * Starts a membership change using joint consensus (section 6):
  * 1. New voters are added as learners and catch up on the log (dissertation, section 4.2.1).
- * 2. In the joint configuration, decisions require separate majorities of the old and the new voters.
+ * 2. In the joint configuration, decisions require separate majorities of the old and the new
+ *    voters.
  * 3. Once that configuration is committed, the new voters decide alone.
  */
 export function startChange(context: StepContext, requester: Requester, members: Configuration): void {
@@ -34,8 +35,8 @@ export function startChange(context: StepContext, requester: Requester, members:
     reply(context, requester, definiteFailure('bad-membership'));
     return;
   }
-  // A leader rejects changes until it has committed an entry from its own term. Until then, there may be another change that it does not know about
-  // (dissertation, section 4.1).
+  // A leader rejects changes until it has committed an entry from its own term. Until then, there
+  // may be another change that it does not know about (dissertation, section 4.1).
   if (state.commitIndex < state.role.termStart) {
     reply(context, requester, definiteFailure('leader-too-new'));
     return;
@@ -73,7 +74,10 @@ export function startChange(context: StepContext, requester: Requester, members:
   advanceChange(context);
 }
 
-/** Advances a membership change to its next stage if it is ready. Called after each commit and whenever a learner makes progress. */
+/**
+ * Advances a membership change to its next stage if it is ready. Called after each commit and
+ * whenever a learner makes progress.
+ */
 export function advanceChange(context: StepContext): void {
   const { state } = context;
   const { role } = state;
@@ -82,11 +86,13 @@ export function advanceChange(context: StepContext): void {
   }
   const current = latestConfiguration(state);
   if (isJoint(current)) {
-    // The joint configuration encodes the target membership, so any leader can complete the change, even if a different leader started it.
+    // The joint configuration encodes the target membership, so any leader can complete the change,
+    // even if a different leader started it.
     appendConfiguration(context, finalConfiguration(current));
     enterFinalStage(context);
   } else if (role.change?.finalIndex === null && role.transfer === null && haveCaughtUp(context, role.change)) {
-    // Pause the membership change during a leadership transfer. A new entry would leave the target's log behind, and it would lose the election.
+    // Pause the membership change during a leadership transfer. A new entry would leave the
+    // target's log behind, and it would lose the election.
     const next = jointConfiguration(current, role.change.target);
     if (!sameConfiguration(next, current)) {
       appendConfiguration(context, next);
@@ -98,7 +104,9 @@ export function advanceChange(context: StepContext): void {
   replyIfChangeCommitted(context);
 }
 
-/** Records that the membership change will be complete once the latest configuration is committed. */
+/**
+ * Records that the membership change will be complete once the latest configuration is committed.
+ */
 function enterFinalStage(context: StepContext): void {
   const { role, configurations } = context.state;
   if (role.name !== 'leader' || role.change === null) {
@@ -124,11 +132,13 @@ function replyIfChangeCommitted(context: StepContext): void {
 }
 
 /**
- * Whether the new voters have caught up well enough to start voting. This is true as soon as their missing entries fit in one message.
+ * Whether the new voters have caught up well enough to start voting. This is true as soon as their
+ * missing entries fit in one message.
  *
- * Under steady load they may never get that close, so their progress is also measured in rounds (dissertation, section 4.2.1). A round ends when they
- * have all the entries that were in the log when it began. If the tenth round takes no more than about one election timeout, they count as caught up.
- * If it takes longer, this function aborts the change.
+ * Under steady load they may never get that close, so their progress is also measured in rounds
+ * (dissertation, section 4.2.1). A round ends when they have all the entries that were in the log
+ * when it began. If the tenth round takes no more than about one election timeout, they count as
+ * caught up. If it takes longer, this function aborts the change.
  */
 function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
   const { state } = context;
@@ -155,7 +165,10 @@ function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
 
 const maxCatchUpRounds = 10;
 
-/** Returns the new voters that are more than one message's worth of entries behind, or that have not acknowledged any entries. */
+/**
+ * Returns the new voters that are more than one message's worth of entries behind, or that have not
+ * acknowledged any entries.
+ */
 function laggingVoters(state: State, change: MembershipChange): NodeId[] {
   const current = latestConfiguration(state);
   return votersOf(change.target).filter((id) => {
@@ -167,7 +180,10 @@ function laggingVoters(state: State, change: MembershipChange): NodeId[] {
   });
 }
 
-/** Aborts a membership change whose new voters are unresponsive, because it would otherwise block all other changes. Called on each quorum check. */
+/**
+ * Aborts a membership change whose new voters are unresponsive, because it would otherwise block
+ * all other changes. Called on each quorum check.
+ */
 export function abortStalledChange(context: StepContext): void {
   const { state } = context;
   const { role } = state;
@@ -179,8 +195,8 @@ export function abortStalledChange(context: StepContext): void {
   }
   const isSilent = laggingVoters(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
   const unresponsiveChecks = isSilent ? role.change.unresponsiveChecks + 1 : 0;
-  // Count the quorum checks during the current catch-up round, as a measure of its duration. Stop at 2, because it only matters whether there was
-  // more than one.
+  // Count the quorum checks during the current catch-up round, as a measure of its duration. Stop
+  // at 2, because it only matters whether there was more than one.
   const checksInRound = Math.min(2, role.change.checksInRound + 1);
   if (unresponsiveChecks > maxUnresponsiveChecks) {
     abandonChange(context, 'not-caught-up');
@@ -189,7 +205,10 @@ export function abortStalledChange(context: StepContext): void {
   }
 }
 
-/** The number of consecutive quorum checks that new voters may miss before the change is aborted. There is one check per election timeout. */
+/**
+ * The number of consecutive quorum checks that new voters may miss before the change is aborted.
+ * There is one check per election timeout.
+ */
 const maxUnresponsiveChecks = 10;
 
 /** A leader that is no longer a voter steps down once the change is committed (section 6). */

@@ -1,20 +1,26 @@
 /**
- * The protocol follows Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)", 2014. Section and figure
- * numbers in comments refer to that paper. Citations marked "dissertation" refer to Ongaro, "Consensus: Bridging Theory and Practice", 2014.
+ * The protocol follows Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm
+ * (Extended Version)", 2014. Section and figure numbers in comments refer to that paper. Citations
+ * marked "dissertation" refer to Ongaro, "Consensus: Bridging Theory and Practice", 2014.
  */
 
 /** The message type for a given kind. */
 export type MessageOf<Kind extends Message['kind']> = Message & { readonly kind: Kind };
 
 export type Message =
-  /** A prevote request. `term` is the term in which the sender would start an election. Receivers do not adopt this term. */
+  /**
+   * A prevote request. `term` is the term in which the sender would start an election. Receivers do
+   * not adopt this term.
+   */
   | {
       readonly kind: 'request-prevote';
       readonly term: number;
       readonly lastLogIndex: number;
       readonly lastLogTerm: number;
     }
-  /** `term` is the request's term if the prevote is granted, and the responder's own term otherwise. */
+  /**
+   * `term` is the request's term if the prevote is granted, and the responder's own term otherwise.
+   */
   | { readonly kind: 'prevote'; readonly term: number; readonly granted: boolean }
   | {
       readonly kind: 'request-vote';
@@ -22,7 +28,8 @@ export type Message =
       readonly lastLogIndex: number;
       readonly lastLogTerm: number;
       /**
-       * Whether the leader requested this election. If so, nodes vote even if they are still hearing from the leader (dissertation, section 3.10).
+       * Whether the leader requested this election. If so, nodes vote even if they are still
+       * hearing from the leader (dissertation, section 3.10).
        */
       readonly transfer: boolean;
     }
@@ -34,19 +41,24 @@ export type Message =
       readonly prevLogTerm: number;
       readonly entries: readonly Entry[];
       readonly leaderCommit: number;
-      /** The number of the leader's latest heartbeat round. The follower echoes it, but only in a response of the same term. */
+      /**
+       * The number of the leader's latest heartbeat round. The follower echoes it, but only in a
+       * response of the same term.
+       */
       readonly round: number;
     }
   /**
-   * Tells a follower that the entries up to `commitIndex` are committed. It is sent only to a follower that is known to have those entries, and gets
-   * no response.
+   * Tells a follower that the entries up to `commitIndex` are committed. It is sent only to a
+   * follower that is known to have those entries, and gets no response.
    */
   | { readonly kind: 'commit'; readonly term: number; readonly commitIndex: number }
   /** The sender's log is durable and matches the leader's up to `matchIndex`. */
   | { readonly kind: 'append-accepted'; readonly term: number; readonly matchIndex: number; readonly round: number }
   /**
-   * The sender's log has no matching entry at `prevLogIndex`. The logs can match only up to `hintIndex`, where the sender's entry has term `hintTerm`
-   * (fast backtracking, section 5.3). Every log matches at index 0, so `prevLogIndex` 0 means instead that the request was from an earlier term.
+   * The sender's log has no matching entry at `prevLogIndex`. The logs can match only up to
+   * `hintIndex`, where the sender's entry has term `hintTerm` (fast backtracking, section 5.3).
+   * Every log matches at index 0, so `prevLogIndex` 0 means instead that the request was from an
+   * earlier term.
    */
   | {
       readonly kind: 'append-rejected';
@@ -66,7 +78,10 @@ export type Message =
       readonly last: boolean;
       readonly round: number;
     }
-  /** Reports how many bytes of the snapshot the sender has received. An `append-accepted` message follows once the snapshot is installed. */
+  /**
+   * Reports how many bytes of the snapshot the sender has received. An `append-accepted` message
+   * follows once the snapshot is installed.
+   */
   | {
       readonly kind: 'snapshot-ack';
       readonly term: number;
@@ -81,9 +96,15 @@ export type Message =
   | { readonly kind: 'forward-responses'; readonly term: number; readonly responses: readonly ClientResponse[] }
   /** A read that a follower forwards to the leader. */
   | { readonly kind: 'forward-read'; readonly term: number; readonly requestId: number }
-  /** The index that the follower must apply before serving the read, or null if the sender is not the leader. */
+  /**
+   * The index that the follower must apply before serving the read, or null if the sender is not
+   * the leader.
+   */
   | { readonly kind: 'read-index'; readonly term: number; readonly requestId: number; readonly index: number | null }
-  /** Tells the receiver to start an election immediately as part of a leadership transfer (dissertation, section 3.10). */
+  /**
+   * Tells the receiver to start an election immediately as part of a leadership transfer
+   * (dissertation, section 3.10).
+   */
   | { readonly kind: 'timeout-now'; readonly term: number };
 
 /** A client request to the leader. */
@@ -93,8 +114,8 @@ export type Request =
       readonly payload: Uint8Array;
       readonly stamp: SessionStamp | null;
       /**
-       * If set, only the leader of this term may append the message, and any other node rejects it. Set for messages that are broadcast from
-       * `Raft.whileLeading`.
+       * If set, only the leader of this term may append the message, and any other node rejects it.
+       * Set for messages that are broadcast from `Raft.whileLeading`.
        */
       readonly leaderTerm?: number;
     }
@@ -116,8 +137,10 @@ export interface ClientResponse {
 /**
  * The result of a request.
  *
- * On success, `index` is the index of the request's log entry, and `position` is the position of its message. A request that adds no entry, such as a
- * read, gets the index of the latest entry before it. Likewise, a request that delivers no message gets the position of the latest message before it.
+ * On success, `index` is the index of the request's log entry, and `position` is the position of
+ * its message. A request that adds no entry, such as a read, gets the index of the latest entry
+ * before it. Likewise, a request that delivers no message gets the position of the latest message
+ * before it.
  *
  * On failure, `definite` means that the request did not and will never take effect.
  */
@@ -129,7 +152,10 @@ export type RequestErrorCode =
   | 'no-leader'
   | 'not-leader'
   | 'leadership-lost'
-  /** The leader has too many bytes of uncommitted entries, or this node's send queue to the leader is full. */
+  /**
+   * The leader has too many bytes of uncommitted entries, or this node's send queue to the leader
+   * is full.
+   */
   | 'overloaded'
   /** A leadership transfer is in progress (`transferring`) or has failed (`transfer-failed`). */
   | 'transferring'
@@ -137,8 +163,8 @@ export type RequestErrorCode =
   | 'not-a-voter'
   | 'change-in-progress'
   /**
-   * A membership change was rejected because the leader has not yet committed an entry from its own term. Until it has, an earlier leader's change
-   * may still be in progress without its knowledge.
+   * A membership change was rejected because the leader has not yet committed an entry from its own
+   * term. Until it has, an earlier leader's change may still be in progress without its knowledge.
    */
   | 'leader-too-new'
   /** Another change replaced this one while its new members were catching up. */
@@ -148,8 +174,8 @@ export type RequestErrorCode =
   /** The session was evicted to make room for others, or it never existed. */
   | 'session-expired'
   /**
-   * The message is a retry of one whose response the client has already acknowledged. The session no longer remembers its position, and does not
-   * deliver it again.
+   * The message is a retry of one whose response the client has already acknowledged. The session
+   * no longer remembers its position, and does not deliver it again.
    */
   | 'already-acknowledged'
   | 'deposed';
@@ -168,7 +194,10 @@ export interface Member {
 export type MemberRole =
   | 'voter'
   | 'learner'
-  /** Joint configurations only (section 6): counts toward the new voters, and becomes a voter afterward. */
+  /**
+   * Joint configurations only (section 6): counts toward the new voters, and becomes a voter
+   * afterward.
+   */
   | 'incoming'
   /** Joint configurations only: counts toward the old voters, and is removed afterward. */
   | 'outgoing'
@@ -178,9 +207,15 @@ export type MemberRole =
 /** All members, sorted by id. */
 export type Configuration = readonly Member[];
 
-/** A log entry. A leader begins its term with a no-op (section 8). The index of a `session` entry is the session's id. */
+/**
+ * A log entry. A leader begins its term with a no-op (section 8). The index of a `session` entry is
+ * the session's id.
+ */
 export type Entry =
-  /** The first log entry (index 1). It has no effect, but carries a random ID that distinguishes this log from other clusters' logs. */
+  /**
+   * The first log entry (index 1). It has no effect, but carries a random ID that distinguishes
+   * this log from other clusters' logs.
+   */
   | { readonly kind: 'log-id'; readonly term: number; readonly logId: number }
   | { readonly kind: 'noop'; readonly term: number }
   | {
@@ -203,14 +238,17 @@ export function bytesOf(entry: Entry): number {
 
 const entryOverheadBytes = 64;
 
-/** Identifies a message within a client session, so that it is delivered only once even if the client resends it (dissertation, section 6.3). */
+/**
+ * Identifies a message within a client session, so that it is delivered only once even if the
+ * client resends it (dissertation, section 6.3).
+ */
 export interface SessionStamp {
   readonly session: number;
   /** The message's sequence number within its session, assigned by the client starting at 1. */
   readonly sequence: number;
   /**
-   * The client has received the responses to all messages up to this sequence number and will not resend them. The session can therefore forget their
-   * positions.
+   * The client has received the responses to all messages up to this sequence number and will not
+   * resend them. The session can therefore forget their positions.
    */
   readonly acknowledged: number;
 }
@@ -218,14 +256,23 @@ export interface SessionStamp {
 /** The state of a client's session. It is the same on all nodes. */
 export interface SessionRecord {
   readonly id: number;
-  /** The index of the last entry that used the session. If there are too many sessions, the least recently used one is evicted. */
+  /**
+   * The index of the last entry that used the session. If there are too many sessions, the least
+   * recently used one is evicted.
+   */
   readonly lastUsed: number;
   readonly acknowledged: number;
-  /** The positions of the session's delivered messages whose sequence numbers are above `acknowledged`. */
+  /**
+   * The positions of the session's delivered messages whose sequence numbers are above
+   * `acknowledged`.
+   */
   readonly delivered: readonly { readonly sequence: number; readonly position: number }[];
 }
 
-/** Metadata for a snapshot, which replaces the log up to `index`. It is stored alongside the application state. */
+/**
+ * Metadata for a snapshot, which replaces the log up to `index`. It is stored alongside the
+ * application state.
+ */
 export interface SnapshotMeta {
   readonly index: number;
   /** The term of the entry at `index`. */

@@ -8,8 +8,10 @@ import { definiteFailure, reply, type StepContext, sendReadIndex, serveRead, tak
 /**
  * Serves linearizable reads without appending a log entry (ReadIndex, dissertation, section 6.4):
  * 1. The leader records its commit index.
- * 2. A heartbeat round confirms that it is still the leader. This step is skipped if it holds a lease (section 6.4.1).
- * 3. The node that the client contacted serves the read once it has applied the log up to that index.
+ * 2. A heartbeat round confirms that it is still the leader. This step is skipped if it holds a
+ *    lease (section 6.4.1).
+ * 3. The node that the client contacted serves the read once it has applied the log up to that
+ *    index.
  *
  * Reads that arrive during a round wait for the next round, which confirms them all together.
  */
@@ -49,7 +51,8 @@ function registerRead(context: StepContext, origin: NodeId, requestId: number): 
   if (role.name !== 'leader') {
     return;
   }
-  // A new leader does not know which entries earlier leaders committed until its own no-op is committed, so the read must wait for that no-op.
+  // A new leader does not know which entries earlier leaders committed until its own no-op is
+  // committed, so the read must wait for that no-op.
   const index = Math.max(commitIndex, role.termStart);
   if (role.leaseUntilMs !== null && context.nowMs < role.leaseUntilMs && commitIndex >= role.termStart) {
     releaseRead(context, origin, requestId, index);
@@ -68,7 +71,10 @@ function releaseRead(context: StepContext, origin: NodeId, requestId: number, in
   }
 }
 
-/** Starts a heartbeat round if any reads are waiting for one. Does nothing while a round is in progress or before the leader's no-op is committed. */
+/**
+ * Starts a heartbeat round if any reads are waiting for one. Does nothing while a round is in
+ * progress or before the leader's no-op is committed.
+ */
 export function advanceReads(context: StepContext): void {
   const { role, commitIndex } = context.state;
   if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) {
@@ -105,8 +111,9 @@ export function confirmReads(context: StepContext): void {
 }
 
 /**
- * Returns the new lease expiry after a quorum has acknowledged a heartbeat round, or an empty object if the lease is unchanged. The nodes in that
- * quorum will not elect another leader for at least an election timeout after the round began.
+ * Returns the new lease expiry after a quorum has acknowledged a heartbeat round, or an empty
+ * object if the lease is unchanged. The nodes in that quorum will not elect another leader for at
+ * least an election timeout after the round began.
  */
 function renewedLease({ state }: StepContext, confirmedRound: number): { leaseUntilMs?: number } {
   const { role, config } = state;

@@ -5,13 +5,15 @@ import type { Progress, State } from './state.ts';
 import { type StepContext, termAt } from './step-context.ts';
 
 /**
- * The leader's side of log replication (section 5.3). The leader sends entries, or a snapshot if the entries that a follower needs have been
- * compacted (section 7). See acknowledgement.ts for response handling and follower.ts for the follower's side.
+ * The leader's side of log replication (section 5.3). The leader sends entries, or a snapshot if
+ * the entries that a follower needs have been compacted (section 7). See acknowledgement.ts for
+ * response handling and follower.ts for the follower's side.
  */
 
 /**
- * Returns a new leader's initial progress for each member. The leader optimistically assumes that followers are up to date, but does not count an
- * entry as replicated until the follower acknowledges it.
+ * Returns a new leader's initial progress for each member. The leader optimistically assumes that
+ * followers are up to date, but does not count an entry as replicated until the follower
+ * acknowledges it.
  */
 export function leaderProgress(state: State): Progress[] {
   return latestConfiguration(state).map(() => initialProgress(state.log.last + 1));
@@ -30,7 +32,10 @@ function initialProgress(next: number): Progress {
   };
 }
 
-/** Appends entries from the leader's current term to its log. Configuration entries take effect immediately (section 6). */
+/**
+ * Appends entries from the leader's current term to its log. Configuration entries take effect
+ * immediately (section 6).
+ */
 export function appendAsLeader(context: StepContext, entries: readonly Entry[]): void {
   const before = latestConfiguration(context.state);
   const first = context.state.log.last + 1;
@@ -55,8 +60,9 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
 }
 
 /**
- * Sends every follower a heartbeat tagged with the current round number. Followers echo that number, so the leader can tell when a quorum has
- * acknowledged the round. Later heartbeats carry the same number until a new round begins.
+ * Sends every follower a heartbeat tagged with the current round number. Followers echo that
+ * number, so the leader can tell when a quorum has acknowledged the round. Later heartbeats carry
+ * the same number until a new round begins.
  */
 export function broadcastHeartbeat(context: StepContext): void {
   for (const peer of peersOf(context.state)) {
@@ -74,7 +80,10 @@ export function replicateToAll(context: StepContext): void {
   }
 }
 
-/** Sends new entries to a follower, up to the limit on in-flight messages. If there are no new entries, sends any new commit index instead. */
+/**
+ * Sends new entries to a follower, up to the limit on in-flight messages. If there are no new
+ * entries, sends any new commit index instead.
+ */
 function replicate(context: StepContext, peer: NodeId): void {
   let { next, mode } = progressOf(context.state, peer);
   if (mode.name === 'snapshot') {
@@ -88,7 +97,8 @@ function replicate(context: StepContext, peer: NodeId): void {
     if (mode.awaitsResponse) {
       return;
     }
-    // An AppendEntries probe may be rejected or resent, so send it without entries if the next entry is oversized.
+    // An AppendEntries probe may be rejected or resent, so send it without entries if the next
+    // entry is oversized.
     const batch = batchFrom(context.state, next);
     sendEntries(context, peer, inflightCost(context.state, batch) > 1 ? [] : batch);
     return;
@@ -104,8 +114,9 @@ function replicate(context: StepContext, peer: NodeId): void {
 }
 
 /**
- * Tells a follower the commit index, if the follower has not been told yet. The value is capped at the follower's match index, because the follower's
- * later entries may differ from the leader's. The follower does not respond.
+ * Tells a follower the commit index, if the follower has not been told yet. The value is capped at
+ * the follower's match index, because the follower's later entries may differ from the leader's.
+ * The follower does not respond.
  */
 function sendCommitIndex(context: StepContext, peer: NodeId): void {
   const { term, commitIndex } = context.state;
@@ -118,7 +129,10 @@ function sendCommitIndex(context: StepContext, peer: NodeId): void {
   setProgress(context, peer, { sentCommitIndex });
 }
 
-/** Sends these entries to a follower. An empty message only checks whether the follower's log matches the leader's up to this point. */
+/**
+ * Sends these entries to a follower. An empty message only checks whether the follower's log
+ * matches the leader's up to this point.
+ */
 function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry[]): void {
   const { state, leader } = context;
   const progress = progressOf(state, peer);
@@ -133,11 +147,12 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
     round: leader.round,
   });
   const { mode } = progress;
-  // Track the commit index that the follower learns from this message. The follower caps it at the message's last entry, because any later entries in
-  // its log may differ from the leader's.
+  // Track the commit index that the follower learns from this message. The follower caps it at the
+  // message's last entry, because any later entries in its log may differ from the leader's.
   const sentCommitIndex = Math.min(state.commitIndex, prevLogIndex + entries.length);
   if (mode.name === 'replicate') {
-    // Optimistically advance `next` past these entries without waiting for a response, because the follower will probably accept them.
+    // Optimistically advance `next` past these entries without waiting for a response, because the
+    // follower will probably accept them.
     const next = progress.next + entries.length;
     const inflight = mode.inflight + inflightCost(state, entries);
     setProgress(context, peer, { next, mode: { name: 'replicate', inflight }, sentCommitIndex });
@@ -147,8 +162,9 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
 }
 
 /**
- * Returns how many messages these entries count as toward a follower's in-flight limit: their total size divided by `maxBytesPerMessage`, rounded up.
- * This is normally 1. It is more for an oversized entry, and 0 if there are no entries.
+ * Returns how many messages these entries count as toward a follower's in-flight limit: their total
+ * size divided by `maxBytesPerMessage`, rounded up. This is normally 1. It is more for an oversized
+ * entry, and 0 if there are no entries.
  */
 function inflightCost({ config }: State, entries: readonly Entry[]): number {
   const bytes = entries.reduce((sum, entry) => sum + payloadBytesOf(entry), 0);
@@ -172,8 +188,9 @@ function batchFrom(state: State, from: number): Entry[] {
 }
 
 /**
- * Sends heartbeats to all followers. A heartbeat refers to the last entry sent, so the follower rejects it if entries were lost. Silence is not taken
- * for loss, because a large entry on a slow link would then be sent again and again.
+ * Sends heartbeats to all followers. A heartbeat refers to the last entry sent, so the follower
+ * rejects it if entries were lost. Silence is not taken for loss, because a large entry on a slow
+ * link would then be sent again and again.
  */
 export function onHeartbeatTimeout(context: StepContext): void {
   const { role, config } = context.state;
@@ -191,14 +208,17 @@ export function onHeartbeatTimeout(context: StepContext): void {
 }
 
 /**
- * Starts a new heartbeat round. A response that carries the new round number proves that the follower still accepted this leader after the round
- * began.
+ * Starts a new heartbeat round. A response that carries the new round number proves that the
+ * follower still accepted this leader after the round began.
  */
 export function beginRound(context: StepContext): void {
   context.updateLeader({ round: context.leader.round + 1, roundStartMs: context.nowMs });
 }
 
-/** Sends a heartbeat to a follower. It carries no entries, because the follower may be down. Entries are sent once the follower responds. */
+/**
+ * Sends a heartbeat to a follower. It carries no entries, because the follower may be down. Entries
+ * are sent once the follower responds.
+ */
 function sendHeartbeat(context: StepContext, peer: NodeId): void {
   const { state } = context;
   const { mode, next } = progressOf(state, peer);
@@ -212,7 +232,10 @@ function sendHeartbeat(context: StepContext, peer: NodeId): void {
   sendBareHeartbeat(context, peer);
 }
 
-/** Sends a heartbeat that refers to index 0. It matches every log, so it may arrive before entries that were sent earlier. */
+/**
+ * Sends a heartbeat that refers to index 0. It matches every log, so it may arrive before entries
+ * that were sent earlier.
+ */
 function sendBareHeartbeat(context: StepContext, peer: NodeId): void {
   const { term, commitIndex: leaderCommit } = context.state;
   const emptyAppend = { prevLogIndex: 0, prevLogTerm: 0, entries: [] };
@@ -220,8 +243,9 @@ function sendBareHeartbeat(context: StepContext, peer: NodeId): void {
 }
 
 /**
- * Keeps in touch with a follower whose connection has a backlog. The ordinary heartbeats wait there behind the entries, so the leader sends the
- * heartbeat and the commit index in forms that may overtake them. A snapshot chunk that is still queued is not lost.
+ * Keeps in touch with a follower whose connection has a backlog. The ordinary heartbeats wait there
+ * behind the entries, so the leader sends the heartbeat and the commit index in forms that may
+ * overtake them. A snapshot chunk that is still queued is not lost.
  */
 export function onBacklog(context: StepContext, peer: NodeId): void {
   const { role, term, commitIndex } = context.state;
@@ -237,7 +261,10 @@ export function onBacklog(context: StepContext, peer: NodeId): void {
   context.send(peer, { kind: 'commit', term, commitIndex: Math.min(commitIndex, match) });
 }
 
-/** Starts sending the latest snapshot to a follower, because the entries it needs have been compacted (section 7). */
+/**
+ * Starts sending the latest snapshot to a follower, because the entries it needs have been
+ * compacted (section 7).
+ */
 function beginSnapshot(context: StepContext, peer: NodeId): void {
   const { state } = context;
   const snapshot = present(state.snapshot, 'compacted entries must be covered by a snapshot');
@@ -268,7 +295,10 @@ function resendLostChunk(context: StepContext, peer: NodeId): void {
   }
 }
 
-/** The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. Heartbeats while it is still queued do not count. */
+/**
+ * The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. Heartbeats
+ * while it is still queued do not count.
+ */
 const chunkTimeoutHeartbeats = 8;
 
 /** Switches a follower to the latest snapshot, because the one being sent has been deleted. */
@@ -285,7 +315,9 @@ export function onSnapshotDeleted(context: StepContext, peer: NodeId): void {
   context.shouldReplicate = true;
 }
 
-/** Whether `peer` is a member other than this node, meaning that the leader tracks its `Progress`. */
+/**
+ * Whether `peer` is a member other than this node, meaning that the leader tracks its `Progress`.
+ */
 export function isTrackedPeer(state: State, peer: NodeId): boolean {
   return peer !== state.config.id && latestConfiguration(state).some(({ id }) => id === peer);
 }
@@ -302,7 +334,10 @@ export function setProgress(context: StepContext, peer: NodeId, change: Partial<
   context.updateLeader({ progress: progress.with(index, copyProgress(old, change)) });
 }
 
-/** Returns a copy of `old` with `change` applied. Copying the fields by name is faster than a spread (see `StepContext.update`). */
+/**
+ * Returns a copy of `old` with `change` applied. Copying the fields by name is faster than a spread
+ * (see `StepContext.update`).
+ */
 export function copyProgress(old: Progress, change: Partial<Progress>): Progress {
   const copy: Progress = {
     next: old.next,

@@ -29,14 +29,18 @@ export function onRequests(context: StepContext, requests: readonly ClientReques
 }
 
 /**
- * Whether the request is a broadcast that is tied to one leader's term, as the broadcasts of `Raft.whileLeading` are. Only that leader may append it,
- * so it is never forwarded, and a later leader rejects it.
+ * Whether the request is a broadcast that is tied to one leader's term, as the broadcasts of
+ * `Raft.whileLeading` are. Only that leader may append it, so it is never forwarded, and a later
+ * leader rejects it.
  */
 function isTermBound({ request }: ClientRequest): boolean {
   return request.type === 'broadcast' && request.leaderTerm !== undefined;
 }
 
-/** Handles forwarded requests. Requests are never forwarded twice, so a node that is not the leader rejects them. */
+/**
+ * Handles forwarded requests. Requests are never forwarded twice, so a node that is not the leader
+ * rejects them.
+ */
 export function onForward(context: StepContext, origin: NodeId, requests: readonly ClientRequest[]): void {
   if (context.state.role.name === 'leader') {
     handleAsLeader(context, origin, requests);
@@ -45,7 +49,10 @@ export function onForward(context: StepContext, origin: NodeId, requests: readon
   }
 }
 
-/** Relays the leader's responses to the clients. Responses are ignored if the client has stopped waiting. */
+/**
+ * Relays the leader's responses to the clients. Responses are ignored if the client has stopped
+ * waiting.
+ */
 export function onForwardResponses(context: StepContext, responses: readonly ClientResponse[]): void {
   const origin = context.state.config.id;
   const awaited = takeForwarded(
@@ -59,15 +66,18 @@ export function onForwardResponses(context: StepContext, responses: readonly Cli
   }
 }
 
-/** Fails forwarded requests that the transport dropped. They cannot have taken effect, so the errors are definite. */
+/**
+ * Fails forwarded requests that the transport dropped. They cannot have taken effect, so the errors
+ * are definite.
+ */
 export function onForwardDropped(context: StepContext, requestIds: readonly number[]): void {
   const { role, config } = context.state;
   if (role.name !== 'follower') {
     return;
   }
   const awaited = [...takeForwarded(context, requestIds)];
-  // Choose the error code from the reason for the drop. If the leader is still a member, its send queue was full (`overloaded`). Otherwise, it has
-  // been removed from the cluster (`no-leader`).
+  // Choose the error code from the reason for the drop. If the leader is still a member, its send
+  // queue was full (`overloaded`). Otherwise, it has been removed from the cluster (`no-leader`).
   const isMember = latestConfiguration(context.state).some(({ id }) => id === role.leader);
   rejectRequests(
     context,
@@ -99,8 +109,9 @@ function forward(context: StepContext, leader: NodeId, requests: readonly Client
 }
 
 /**
- * Whether the leader is being removed from the cluster. Followers forward neither requests nor reads to such a leader. It would reject
- * the requests, and they disconnect from it once the removal is committed, so a response might never arrive.
+ * Whether the leader is being removed from the cluster. Followers forward neither requests nor
+ * reads to such a leader. It would reject the requests, and they disconnect from it once the
+ * removal is committed, so a response might never arrive.
  */
 export function isLeaving(state: State, leader: NodeId): boolean {
   return leavingMembers(state).some(({ id }) => id === leader);
@@ -120,7 +131,8 @@ function rejectRequests(
 }
 
 /**
- * Handles requests on the leader. Appends message and session entries to the log first, then starts any leadership transfers and membership changes.
+ * Handles requests on the leader. Appends message and session entries to the log first, then starts
+ * any leadership transfers and membership changes.
  */
 function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly ClientRequest[]): void {
   if (isSteppingDown(context)) {
@@ -180,15 +192,18 @@ function handleAdminRequest(context: StepContext, origin: NodeId, { requestId, r
   }
 }
 
-/** Whether this leader is rejecting requests because it is transferring leadership or being removed. */
+/**
+ * Whether this leader is rejecting requests because it is transferring leadership or being removed.
+ */
 function isSteppingDown({ state }: StepContext): boolean {
   const { role, config } = state;
   return role.name === 'leader' && (role.transfer !== null || !isVoter(latestConfiguration(state), config.id));
 }
 
 /**
- * Starts a leadership transfer (dissertation, section 3.10). The leader stops accepting requests, brings the target's log up to date, and then tells
- * the target to start an election immediately. If this node is still the leader after an election timeout, it resumes accepting requests.
+ * Starts a leadership transfer (dissertation, section 3.10). The leader stops accepting requests,
+ * brings the target's log up to date, and then tells the target to start an election immediately.
+ * If this node is still the leader after an election timeout, it resumes accepting requests.
  */
 function startTransfer(context: StepContext, requester: Requester, to: NodeId): void {
   const { role, config, commitIndex, applied } = context.state;
@@ -207,11 +222,12 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
 }
 
 /**
- * Tells the target of a leadership transfer to start an election, once the target has the entire log and that log is committed. Waiting for the
- * commit means that no request is left with an unknown outcome.
+ * Tells the target of a leadership transfer to start an election, once the target has the entire
+ * log and that log is committed. Waiting for the commit means that no request is left with an
+ * unknown outcome.
  *
- * This leader also gives up its read lease. The lease assumes that nodes refuse to vote while they hear from a leader, but in a transfer they vote
- * anyway (dissertation, section 6.4.1).
+ * This leader also gives up its read lease. The lease assumes that nodes refuse to vote while they
+ * hear from a leader, but in a transfer they vote anyway (dissertation, section 6.4.1).
  */
 export function maybeSendTimeoutNow(context: StepContext): void {
   const { role, log, term, commitIndex } = context.state;

@@ -1,8 +1,9 @@
 import { assert } from '../../base/assert.ts';
 
 /**
- * An immutable sequence whose indices start at `first`. Appending is cheap because old and new versions share a backing array, and each version sees
- * only its own range. The array is copied only when appending to an old version.
+ * An immutable sequence whose indices start at `first`. Appending is cheap because old and new
+ * versions share a backing array, and each version sees only its own range. The array is copied
+ * only when appending to an old version.
  */
 export class Sequence<T> {
   readonly first: number;
@@ -57,8 +58,8 @@ export class Sequence<T> {
   }
 
   /**
-   * Returns a sequence of the items at and after `index`, with their indices unchanged. Dropped items are freed once they outnumber the remaining
-   * ones.
+   * Returns a sequence of the items at and after `index`, with their indices unchanged. Dropped
+   * items are freed once they outnumber the remaining ones.
    */
   dropBefore(index: number): Sequence<T> {
     if (index <= this.first) {

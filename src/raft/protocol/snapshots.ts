@@ -4,9 +4,15 @@ import { type MessageOf, type NodeId, payloadBytesOf, type SnapshotMeta } from '
 import type { Progress, SnapshotReceiving, State } from './state.ts';
 import { configurationsIn, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
 
-/** Log compaction (section 7), in which a snapshot replaces a prefix of the log. See replication.ts for how snapshots are sent. */
+/**
+ * Log compaction (section 7), in which a snapshot replaces a prefix of the log. See replication.ts
+ * for how snapshots are sent.
+ */
 
-/** Returns the metadata for a snapshot of the current application state. Returns null on a joining node that does not know the membership yet. */
+/**
+ * Returns the metadata for a snapshot of the current application state. Returns null on a joining
+ * node that does not know the membership yet.
+ */
 export function snapshotOf(state: State): SnapshotMeta | null {
   const { commitIndex, applied, configurations } = state;
   const { configuration } = present(configurations[0], 'the oldest configuration must be committed');
@@ -23,8 +29,9 @@ export function snapshotOf(state: State): SnapshotMeta | null {
 }
 
 /**
- * Whether any responsive follower is receiving a snapshot, or is so far behind that it would need one after the next compaction. This is a bad time
- * to take a new snapshot, because the follower might have to start catching up all over again.
+ * Whether any responsive follower is receiving a snapshot, or is so far behind that it would need
+ * one after the next compaction. This is a bad time to take a new snapshot, because the follower
+ * might have to start catching up all over again.
  */
 export function isCatchingUp(state: State): boolean {
   const { config, commitIndex } = state;
@@ -48,7 +55,8 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
   const { term } = context.state;
   const { snapshot, round } = install;
   if (install.term < term) {
-    // Reset the heartbeat round to 0: the response carries this node's term, in which the former leader's round numbers mean nothing.
+    // Reset the heartbeat round to 0: the response carries this node's term, in which the former
+    // leader's round numbers mean nothing.
     if (isFromFormerLeader(context.state, from, install)) {
       receiveChunk(context, from, { ...install, round: 0 });
     } else if (install.term !== formerLeaderTerm) {
@@ -67,8 +75,8 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
 }
 
 /**
- * The placeholder term in snapshot chunks from a former leader that is finishing a transfer. It is lower than any real term, so the follower does not
- * mistake the sender for the current leader.
+ * The placeholder term in snapshot chunks from a former leader that is finishing a transfer. It is
+ * lower than any real term, so the follower does not mistake the sender for the current leader.
  */
 const formerLeaderTerm = 0;
 
@@ -81,11 +89,12 @@ function isFromFormerLeader(
 }
 
 /**
- * Handles a snapshot chunk from a new leader while this follower is still receiving the former leader's snapshot. Returns true if the follower
- * ignores the chunk and asks the former leader for more. This is safe because any snapshot contains only committed entries.
+ * Handles a snapshot chunk from a new leader while this follower is still receiving the former
+ * leader's snapshot. Returns true if the follower ignores the chunk and asks the former leader for
+ * more. This is safe because any snapshot contains only committed entries.
  *
- * The follower switches to the new leader's snapshot if that one is newer. It also switches if the old transfer has made no progress since the new
- * leader's previous attempt.
+ * The follower switches to the new leader's snapshot if that one is newer. It also switches if the
+ * old transfer has made no progress since the new leader's previous attempt.
  */
 function resumeFromFormerLeader(context: StepContext, leader: NodeId, offered: SnapshotMeta): boolean {
   const { role, term } = context.state;
@@ -130,14 +139,17 @@ function receiveChunk(context: StepContext, from: NodeId, install: MessageOf<'in
 }
 
 /**
- * Whether a chunk belongs to the snapshot that this node is receiving. The sender must match, because two nodes' snapshots at the same index may not
- * be byte-identical.
+ * Whether a chunk belongs to the snapshot that this node is receiving. The sender must match,
+ * because two nodes' snapshots at the same index may not be byte-identical.
  */
 function isSameTransfer(transfer: SnapshotReceiving | null, from: NodeId, { index, term }: SnapshotMeta): boolean {
   return transfer?.from === from && transfer.snapshot.index === index && transfer.snapshot.term === term;
 }
 
-/** Compacts the log after a local snapshot becomes durable. The most recent entries covered by the snapshot are retained. */
+/**
+ * Compacts the log after a local snapshot becomes durable. The most recent entries covered by the
+ * snapshot are retained.
+ */
 export function onLocalSnapshot(context: StepContext, snapshot: SnapshotMeta): void {
   const { state } = context;
   if (isNewer(state, snapshot)) {
@@ -151,8 +163,9 @@ export function onLocalSnapshot(context: StepContext, snapshot: SnapshotMeta): v
 }
 
 /**
- * Returns the index of the last log entry to drop after a snapshot. Some recent entries are retained even though the snapshot covers them, because a
- * follower that lacks them would otherwise need the entire snapshot.
+ * Returns the index of the last log entry to drop after a snapshot. Some recent entries are
+ * retained even though the snapshot covers them, because a follower that lacks them would otherwise
+ * need the entire snapshot.
  */
 function compactionIndex(state: State, index: number): number {
   const { logStart, log, config } = state;
@@ -171,20 +184,26 @@ function compactionIndex(state: State, index: number): number {
   return last;
 }
 
-/** Returns the lowest match index among responsive followers, ignoring those that are receiving a snapshot. */
+/**
+ * Returns the lowest match index among responsive followers, ignoring those that are receiving a
+ * snapshot.
+ */
 function minMatchIndex(state: State): number {
   const matches = activeFollowers(state).flatMap(({ mode, match }) => (mode.name === 'snapshot' ? [] : [match]));
   return Math.min(state.log.last, ...matches);
 }
 
-/** Replaces a prefix of the log with a leader's snapshot once that snapshot is durable (figure 13, steps 6 to 8). */
+/**
+ * Replaces a prefix of the log with a leader's snapshot once that snapshot is durable (figure 13,
+ * steps 6 to 8).
+ */
 export function onSnapshotReceived(context: StepContext, snapshot: SnapshotMeta): void {
   const { state } = context;
   if (isNewer(state, snapshot)) {
     context.update({ snapshot });
   }
-  // This node may have become a candidate or leader while the snapshot was being stored. If so, it does not install the snapshot, and its log and
-  // commit index stay as they are.
+  // This node may have become a candidate or leader while the snapshot was being stored. If so, it
+  // does not install the snapshot, and its log and commit index stay as they are.
   if (state.role.name !== 'follower' && state.role.name !== 'pre-candidate') {
     return;
   }

@@ -4,43 +4,72 @@ import type { Sequence } from './sequence.ts';
 /** The protocol's settings. They do not change while the node is running. */
 export interface ProtocolConfig {
   readonly id: NodeId;
-  /** The membership to use while the log contains no configuration. It is the same on all founding members and empty on a joining node. */
+  /**
+   * The membership to use while the log contains no configuration. It is the same on all founding
+   * members and empty on a joining node.
+   */
   readonly initial: Configuration;
-  /** A random ID for the cluster's log, used only if this node writes the first log entry. If null, that entry is a plain no-op. */
+  /**
+   * A random ID for the cluster's log, used only if this node writes the first log entry. If null,
+   * that entry is a plain no-op.
+   */
   readonly newLogId: number | null;
   /** The maximum number of entries in one message. */
   readonly maxEntriesPerMessage: number;
-  /** The maximum total size of the entries in one message. A single entry that exceeds the limit is still sent. */
+  /**
+   * The maximum total size of the entries in one message. A single entry that exceeds the limit is
+   * still sent.
+   */
   readonly maxBytesPerMessage: number;
-  /** The maximum number of unacknowledged entry-carrying messages per follower. A message with an oversized entry counts as several. */
+  /**
+   * The maximum number of unacknowledged entry-carrying messages per follower. A message with an
+   * oversized entry counts as several.
+   */
   readonly maxInflightMessages: number;
-  /** The memory limit for a leader's uncommitted entries, in bytes. Above this limit, the leader rejects requests. */
+  /**
+   * The memory limit for a leader's uncommitted entries, in bytes. Above this limit, the leader
+   * rejects requests.
+   */
   readonly maxUncommittedBytes: number;
-  /** The initial chunk size for sending a snapshot to a follower, in bytes. Later chunks are larger. */
+  /**
+   * The initial chunk size for sending a snapshot to a follower, in bytes. Later chunks are larger.
+   */
   readonly chunkBytes: number;
-  /** The number of log entries to keep in memory after a snapshot has covered them, for followers that are slightly behind. */
+  /**
+   * The number of log entries to keep in memory after a snapshot has covered them, for followers
+   * that are slightly behind.
+   */
   readonly keptEntries: number;
   /**
-   * The number of log entries to keep in memory after a snapshot has covered them, if a responsive follower has not received them yet. For such
-   * entries, this limit replaces `keptEntries` if it is higher.
+   * The number of log entries to keep in memory after a snapshot has covered them, if a responsive
+   * follower has not received them yet. For such entries, this limit replaces `keptEntries` if it
+   * is higher.
    */
   readonly maxCatchUpEntries: number;
-  /** The approximate size limit, in bytes, for log entries kept in memory after a snapshot has covered them. */
+  /**
+   * The approximate size limit, in bytes, for log entries kept in memory after a snapshot has
+   * covered them.
+   */
   readonly keptBytes: number;
   /** The maximum number of sessions. It must be the same on all nodes. */
   readonly maxSessions: number;
-  /** Whether a node asks the others for a prevote before it starts an election (dissertation, section 9.6). */
+  /**
+   * Whether a node asks the others for a prevote before it starts an election (dissertation,
+   * section 9.6).
+   */
   readonly preVote: boolean;
   /**
-   * Enables two related rules. A leader steps down when a quorum stops responding (dissertation, section 6.2). A node ignores vote requests while it
-   * is hearing from a leader (dissertation, section 4.2.3).
+   * Enables two related rules. A leader steps down when a quorum stops responding (dissertation,
+   * section 6.2). A node ignores vote requests while it is hearing from a leader (dissertation,
+   * section 4.2.3).
    */
   readonly checkQuorum: boolean;
   /** The shortest election timeout that any node uses. */
   readonly minElectionTimeoutMs: number;
   /**
-   * How long a leader may serve reads after a quorum has responded (dissertation, section 6.4.1). It is shorter than any election timeout by a margin
-   * that covers clock drift. If null, leases are disabled and every read needs fresh responses from a quorum.
+   * How long a leader may serve reads after a quorum has responded (dissertation, section 6.4.1).
+   * It is shorter than any election timeout by a margin that covers clock drift. If null, leases
+   * are disabled and every read needs fresh responses from a quorum.
    */
   readonly leaseMs: number | null;
 }
@@ -49,12 +78,14 @@ export interface ProtocolConfig {
 export interface Progress {
   /** The index of the next entry to send (nextIndex, figure 2). */
   readonly next: number;
-  /** The index of the last entry that is known to be durable on the follower (matchIndex, figure 2). */
+  /**
+   * The index of the last entry that is known to be durable on the follower (matchIndex, figure 2).
+   */
   readonly match: number;
   readonly mode: ReplicationMode;
   /**
-   * The number of quorum checks since the follower's last response. The leader runs one check per election timeout. The count stops at 2, at which
-   * point the follower is considered unresponsive.
+   * The number of quorum checks since the follower's last response. The leader runs one check per
+   * election timeout. The count stops at 2, at which point the follower is considered unresponsive.
    */
   readonly missedQuorumChecks: number;
   readonly sentCommitIndex: number;
@@ -64,19 +95,31 @@ export interface Progress {
 
 /** How a leader is currently sending its log to a follower. */
 export type ReplicationMode =
-  /** The leader sends one message at a time to find the last entry that both logs share. `awaitsResponse` is true while a message is outstanding. */
+  /**
+   * The leader sends one message at a time to find the last entry that both logs share.
+   * `awaitsResponse` is true while a message is outstanding.
+   */
   | { readonly name: 'probe'; readonly awaitsResponse: boolean }
-  /** The leader pipelines entries without waiting for responses. `inflight` is the number of unacknowledged messages. */
+  /**
+   * The leader pipelines entries without waiting for responses. `inflight` is the number of
+   * unacknowledged messages.
+   */
   | { readonly name: 'replicate'; readonly inflight: number }
   | SnapshotSending;
 
-/** The state of a snapshot transfer to a follower that needs entries the leader has already compacted. */
+/**
+ * The state of a snapshot transfer to a follower that needs entries the leader has already
+ * compacted.
+ */
 export interface SnapshotSending {
   readonly name: 'snapshot';
   readonly snapshot: SnapshotMeta;
   /** The number of snapshot bytes that the follower has received. */
   readonly offset: number;
-  /** The number of heartbeats since a snapshot chunk was last sent or acknowledged. After several heartbeats, the chunk counts as lost. */
+  /**
+   * The number of heartbeats since a snapshot chunk was last sent or acknowledged. After several
+   * heartbeats, the chunk counts as lost.
+   */
   readonly idleHeartbeats: number;
 }
 
@@ -88,8 +131,9 @@ export interface SnapshotReceiving {
   /** The number of snapshot bytes that this node has received. */
   readonly received: number;
   /**
-   * Detects a stalled transfer from a former leader. Each time the new leader tries to send its own snapshot, the current value of `received` is
-   * saved here. If `received` has not grown by the next attempt, this node switches to the new leader's snapshot.
+   * Detects a stalled transfer from a former leader. Each time the new leader tries to send its own
+   * snapshot, the current value of `received` is saved here. If `received` has not grown by the
+   * next attempt, this node switches to the new leader's snapshot.
    */
   readonly receivedAtLastOffer: number;
   /** Whether the entire snapshot has been received. It may not be durable yet. */
@@ -100,7 +144,10 @@ export interface SnapshotReceiving {
 export interface PendingRead {
   readonly origin: NodeId;
   readonly requestId: number;
-  /** The index up to which the log must be applied before the read is served (readIndex, dissertation, section 6.4). */
+  /**
+   * The index up to which the log must be applied before the read is served (readIndex,
+   * dissertation, section 6.4).
+   */
   readonly index: number;
   /** The heartbeat round that a quorum must acknowledge to confirm the read. */
   readonly round: number;
@@ -129,22 +176,29 @@ export interface MembershipChange {
   readonly requesters: readonly Requester[];
   readonly target: Configuration;
   /**
-   * The log index of the change's final configuration, or null until it has been appended. The change is complete once that configuration is
-   * committed.
+   * The log index of the change's final configuration, or null until it has been appended. The
+   * change is complete once that configuration is committed.
    */
   readonly finalIndex: number | null;
-  /** The number of completed catch-up rounds. In each round, the new voters receive the entries that were in the log when the round began. */
+  /**
+   * The number of completed catch-up rounds. In each round, the new voters receive the entries that
+   * were in the log when the round began.
+   */
   readonly rounds: number;
-  /** The last log index at the start of the current catch-up round. The round ends when all new voters have reached this index. */
+  /**
+   * The last log index at the start of the current catch-up round. The round ends when all new
+   * voters have reached this index.
+   */
   readonly roundEnd: number;
   /**
-   * The duration of the current catch-up round, counted in quorum checks (one per election timeout). The count stops at 2. If the last allowed round
-   * reaches 2, the new voters are too slow and the change is abandoned.
+   * The duration of the current catch-up round, counted in quorum checks (one per election
+   * timeout). The count stops at 2. If the last allowed round reaches 2, the new voters are too
+   * slow and the change is abandoned.
    */
   readonly checksInRound: number;
   /**
-   * The number of consecutive quorum checks (one per election timeout) in which a lagging new voter was unresponsive. The change is abandoned if this
-   * exceeds 10.
+   * The number of consecutive quorum checks (one per election timeout) in which a lagging new voter
+   * was unresponsive. The change is abandoned if this exceeds 10.
    */
   readonly unresponsiveChecks: number;
 }
@@ -153,7 +207,10 @@ export type Role =
   | {
       readonly name: 'follower';
       readonly leader: NodeId | null;
-      /** The IDs of the unanswered requests and reads that this follower has forwarded to the leader. */
+      /**
+       * The IDs of the unanswered requests and reads that this follower has forwarded to the
+       * leader.
+       */
       readonly forwarded: readonly number[];
       readonly receiving: SnapshotReceiving | null;
     }
@@ -162,33 +219,47 @@ export type Role =
   | {
       readonly name: 'candidate';
       readonly votes: readonly NodeId[];
-      /** The sequence number of the write that persists the candidate's vote for itself. The vote counts once this write is durable. */
+      /**
+       * The sequence number of the write that persists the candidate's vote for itself. The vote
+       * counts once this write is durable.
+       */
       readonly selfVoteWrite: number;
     }
   | {
       readonly name: 'leader';
-      /** The progress of each member, in the order of the latest configuration. The leader's own element is unused. */
+      /**
+       * The progress of each member, in the order of the latest configuration. The leader's own
+       * element is unused.
+       */
       readonly progress: readonly Progress[];
       readonly pending: Sequence<PendingRequest>;
       /** The approximate memory used by uncommitted entries, in bytes. See `bytesOf`. */
       readonly uncommittedBytes: number;
       /**
-       * The index of the no-op at the start of this leader's term. Once it is committed, the leader knows which entries earlier leaders committed.
+       * The index of the no-op at the start of this leader's term. Once it is committed, the leader
+       * knows which entries earlier leaders committed.
        */
       readonly termStart: number;
-      /** The number of the latest heartbeat round. Responses to a round confirm that this node is still the leader. */
+      /**
+       * The number of the latest heartbeat round. Responses to a round confirm that this node is
+       * still the leader.
+       */
       readonly round: number;
       /** The latest heartbeat round that a quorum has acknowledged. */
       readonly confirmedRound: number;
       /** The time at which the latest heartbeat round began. */
       readonly roundStartMs: number;
       /**
-       * The time at which the read lease expires. Until then, the leader serves reads without contacting its followers. A leadership transfer gives
-       * up the lease: once the target has been told to start an election, this stays null for the rest of the term.
+       * The time at which the read lease expires. Until then, the leader serves reads without
+       * contacting its followers. A leadership transfer gives up the lease: once the target has
+       * been told to start an election, this stays null for the rest of the term.
        */
       readonly leaseUntilMs: number | null;
       readonly reads: readonly PendingRead[];
-      /** The leadership transfer in progress, if any. `timeoutNowSent` is true once the target has been asked to start an election. */
+      /**
+       * The leadership transfer in progress, if any. `timeoutNowSent` is true once the target has
+       * been asked to start an election.
+       */
       readonly transfer: (Requester & { readonly to: NodeId; readonly timeoutNowSent: boolean }) | null;
       readonly change: MembershipChange | null;
     };
@@ -200,13 +271,16 @@ export type Leader = Extract<Role, { readonly name: 'leader' }>;
 export interface UnsyncedWrite {
   readonly write: number;
   /**
-   * The index of the last log entry at the time of this write. Once the write is durable, so is the log up to this index. If the log is truncated in
-   * the meantime, the index is lowered to match.
+   * The index of the last log entry at the time of this write. Once the write is durable, so is the
+   * log up to this index. If the log is truncated in the meantime, the index is lowered to match.
    */
   readonly lastIndex: number;
 }
 
-/** The entry just before the in-memory part of the log. It is covered by a snapshot. The index and term are 0 if the entire log is in memory. */
+/**
+ * The entry just before the in-memory part of the log. It is covered by a snapshot. The index and
+ * term are 0 if the entire log is in memory.
+ */
 export interface LogStart {
   readonly index: number;
   readonly term: number;
@@ -229,14 +303,21 @@ export interface State {
   readonly logStart: LogStart;
   /** The newest stored snapshot. */
   readonly snapshot: SnapshotMeta | null;
-  /** The last committed configuration and all later ones. A node uses the latest one (section 6). */
+  /**
+   * The last committed configuration and all later ones. A node uses the latest one (section 6).
+   */
   readonly configurations: readonly { readonly index: number; readonly configuration: Configuration }[];
   readonly commitIndex: number;
   readonly applied: AppliedState;
   readonly role: Role;
-  /** The time of the last message from a leader. Null if there has been none, or if an election timeout has elapsed since then. */
+  /**
+   * The time of the last message from a leader. Null if there has been none, or if an election
+   * timeout has elapsed since then.
+   */
   readonly lastContactMs: number | null;
-  /** The sequence number of the last disk write. Numbering restarts at 1 each time the node starts. */
+  /**
+   * The sequence number of the last disk write. Numbering restarts at 1 each time the node starts.
+   */
   readonly lastWrite: number;
   /** The sequence number of the last durable write. All earlier writes are durable too. */
   readonly durableWrite: number;
@@ -245,7 +326,10 @@ export interface State {
   /** The index of the last durable log entry. */
   readonly durableIndex: number;
   readonly waitingReads: readonly WaitingRead[];
-  /** Requests forwarded to the previous leader, which may still respond until `untilMs`. Null if there are none. See `abandonForwarded`. */
+  /**
+   * Requests forwarded to the previous leader, which may still respond until `untilMs`. Null if
+   * there are none. See `abandonForwarded`.
+   */
   readonly draining: { readonly requestIds: readonly number[]; readonly untilMs: number } | null;
 }
 

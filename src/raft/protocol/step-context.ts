@@ -6,13 +6,19 @@ import type { ClientResponse, Entry, Message, NodeId, RequestErrorCode, RequestR
 import { Sequence } from './sequence.ts';
 import type { Follower, Leader, LogStart, Requester, State } from './state.ts';
 
-/** Holds the node's state during a step, along with the effects produced so far. Handlers replace `state` rather than mutate it. */
+/**
+ * Holds the node's state during a step, along with the effects produced so far. Handlers replace
+ * `state` rather than mutate it.
+ */
 export class StepContext {
   state: State;
   readonly effects: Effect[] = [];
   /** The event's monotonic timestamp in milliseconds, or 0 if it has none. */
   nowMs = 0;
-  /** Whether the leader should send new entries to its followers at the end of the step. Sending once per step results in fewer, larger messages. */
+  /**
+   * Whether the leader should send new entries to its followers at the end of the step. Sending
+   * once per step results in fewer, larger messages.
+   */
   shouldReplicate = false;
 
   constructor(state: State) {
@@ -20,8 +26,8 @@ export class StepContext {
   }
 
   /**
-   * Replaces the state with an updated copy. Fields are copied by name because a spread is six times slower in V8, and nearly every step calls this
-   * several times.
+   * Replaces the state with an updated copy. Fields are copied by name because a spread is six
+   * times slower in V8, and nearly every step calls this several times.
    */
   update(change: Partial<Omit<State, 'config'>>): void {
     const old = this.state;
@@ -90,12 +96,17 @@ export class StepContext {
     this.effects.push(effect);
   }
 
-  /** Sends a message immediately. The message must not depend on writes that are not yet durable. */
+  /**
+   * Sends a message immediately. The message must not depend on writes that are not yet durable.
+   */
   send(to: NodeId, message: Message): void {
     this.emit({ type: 'send', to, message, afterWrite: 0 });
   }
 
-  /** Sends a message once all earlier writes are durable. The receiver relies on those writes surviving a crash of this node. */
+  /**
+   * Sends a message once all earlier writes are durable. The receiver relies on those writes
+   * surviving a crash of this node.
+   */
   sendWhenDurable(to: NodeId, message: Message): void {
     const { lastWrite, durableWrite } = this.state;
     this.emit({ type: 'send', to, message, afterWrite: lastWrite > durableWrite ? lastWrite : 0 });
@@ -112,7 +123,10 @@ export class StepContext {
     }
   }
 
-  /** Truncates the log at `truncateFrom` unless it is null, appends the entries, and persists the result. */
+  /**
+   * Truncates the log at `truncateFrom` unless it is null, appends the entries, and persists the
+   * result.
+   */
   persistLog(truncateFrom: number | null, entries: readonly Entry[]): void {
     if (truncateFrom !== null) {
       this.#truncate(truncateFrom);
@@ -126,7 +140,10 @@ export class StepContext {
     }
   }
 
-  /** Clears the log and persists the change. The log restarts after `start`, which is covered by a stored snapshot. */
+  /**
+   * Clears the log and persists the change. The log restarts after `start`, which is covered by a
+   * stored snapshot.
+   */
   restartLog(start: LogStart): void {
     this.update({ log: Sequence.of(start.index + 1), logStart: start });
     this.markDurableUpTo(start.index);
@@ -191,10 +208,12 @@ export function termAt(state: State, index: number): number {
 }
 
 /**
- * Returns the highest index at which this log might still match another node's log (fast backtracking, section 5.3).
+ * Returns the highest index at which this log might still match another node's log (fast
+ * backtracking, section 5.3).
  *
- * The other log's entry at `index` has term `term`, so none of its earlier entries has a higher term. The search therefore walks back from `index`
- * and skips local entries with a higher term. It stops at `knownMatch`, up to which the logs are known to match.
+ * The other log's entry at `index` has term `term`, so none of its earlier entries has a higher
+ * term. The search therefore walks back from `index` and skips local entries with a higher term. It
+ * stops at `knownMatch`, up to which the logs are known to match.
  */
 export function lastPossibleMatch(state: State, index: number, term: number, knownMatch: number): number {
   let candidate = Math.min(index, state.log.last);
@@ -242,7 +261,9 @@ export function sendReadIndex(context: StepContext, origin: NodeId, requestId: n
   context.send(origin, { kind: 'read-index', term: context.state.term, requestId, index });
 }
 
-/** Responds to a local client's confirmed read once all entries up to `index` have been delivered. */
+/**
+ * Responds to a local client's confirmed read once all entries up to `index` have been delivered.
+ */
 export function serveRead(context: StepContext, requestId: number, index: number): void {
   context.update({ waitingReads: [...context.state.waitingReads, { requestId, index }] });
   serveWaitingReads(context);
@@ -261,7 +282,10 @@ export function serveWaitingReads(context: StepContext): void {
   }
 }
 
-/** Stops waiting for responses to these forwarded requests. Returns the IDs that this node was still waiting for. */
+/**
+ * Stops waiting for responses to these forwarded requests. Returns the IDs that this node was still
+ * waiting for.
+ */
 export function takeForwarded(context: StepContext, requestIds: readonly number[]): ReadonlySet<number> {
   const { role, draining } = context.state;
   const idSet = new Set(requestIds);
@@ -277,7 +301,10 @@ export function takeForwarded(context: StepContext, requestIds: readonly number[
   return removed;
 }
 
-/** Forgets forwarded requests and reads whose clients have stopped waiting. Otherwise, requests that never get a response would accumulate. */
+/**
+ * Forgets forwarded requests and reads whose clients have stopped waiting. Otherwise, requests that
+ * never get a response would accumulate.
+ */
 export function forgetRequests(context: StepContext, requestIds: readonly number[]): void {
   const { waitingReads } = context.state;
   const forgotten = new Set(requestIds);

@@ -10,7 +10,10 @@ import {
   sendReadIndex,
 } from './step-context.ts';
 
-/** Functions that revert a node to follower and respond to any requests interrupted by the transition. */
+/**
+ * Functions that revert a node to follower and respond to any requests interrupted by the
+ * transition.
+ */
 
 /** Becomes a follower after seeing a higher term in a message sent by `from` (section 5.1). */
 export function adoptTerm(context: StepContext, term: number, from: NodeId): void {
@@ -50,7 +53,8 @@ export function becomeFollower(context: StepContext, leader: NodeId | null): voi
 }
 
 /**
- * Fails the requests whose entries are uncommitted. The error reports the outcome as unknown, because a later leader may still commit those entries.
+ * Fails the requests whose entries are uncommitted. The error reports the outcome as unknown,
+ * because a later leader may still commit those entries.
  */
 function abandonPending(context: StepContext, pending: readonly PendingRequest[]): void {
   replyToAll(
@@ -71,9 +75,10 @@ function abandonReads(context: StepContext, reads: readonly PendingRead[]): void
 }
 
 /**
- * Handles the requests that this node forwarded to its former leader. If that leader has gone silent, they fail with an unknown outcome, because it
- * may have appended them to its log. A leader that was heard recently has probably handed over, and its responses are on their way. This node waits
- * for them until that leader would count as silent.
+ * Handles the requests that this node forwarded to its former leader. If that leader has gone
+ * silent, they fail with an unknown outcome, because it may have appended them to its log. A leader
+ * that was heard recently has probably handed over, and its responses are on their way. This node
+ * waits for them until that leader would count as silent.
  */
 export function abandonForwarded(context: StepContext, forwarded: readonly number[]): void {
   if (forwarded.length === 0) {
@@ -84,7 +89,10 @@ export function abandonForwarded(context: StepContext, forwarded: readonly numbe
   context.update({ draining: { requestIds: [...(draining?.requestIds ?? []), ...forwarded], untilMs } });
 }
 
-/** Extends the wait for the former leader's responses to forwarded requests, because a large request may still be in transit. */
+/**
+ * Extends the wait for the former leader's responses to forwarded requests, because a large request
+ * may still be in transit.
+ */
 export function extendDraining(context: StepContext): void {
   const { draining, config } = context.state;
   if (draining !== null) {
@@ -92,7 +100,9 @@ export function extendDraining(context: StepContext): void {
   }
 }
 
-/** Fails the requests that the former leader has not responded to in time. Called after every event. */
+/**
+ * Fails the requests that the former leader has not responded to in time. Called after every event.
+ */
 export function expireDraining(context: StepContext): void {
   const { draining, lastContactMs, config } = context.state;
   if (draining === null || (lastContactMs !== null && context.nowMs < draining.untilMs)) {
@@ -105,8 +115,9 @@ export function expireDraining(context: StepContext): void {
 }
 
 /**
- * Ends a leadership transfer and responds to the caller. `deposedBy` is the node whose higher term deposed this leader, or null if the transfer ends for
- * another reason. The transfer has succeeded if `deposedBy` is its target, and has failed otherwise.
+ * Ends a leadership transfer and responds to the caller. `deposedBy` is the node whose higher term
+ * deposed this leader, or null if the transfer ends for another reason. The transfer has succeeded
+ * if `deposedBy` is its target, and has failed otherwise.
  */
 export function abandonTransfer(context: StepContext, deposedBy: NodeId | null): void {
   const { role, commitIndex, applied } = context.state;
@@ -127,8 +138,8 @@ export function abandonTransfer(context: StepContext, deposedBy: NodeId | null):
 }
 
 /**
- * Fails a membership change with the error `code`. After `leadership-lost`, the next leader may still complete the change. After any other error, the
- * voters remain unchanged.
+ * Fails a membership change with the error `code`. After `leadership-lost`, the next leader may
+ * still complete the change. After any other error, the voters remain unchanged.
  */
 export function abandonChange(
   context: StepContext,

@@ -23,7 +23,10 @@ import type { DurableState, ProtocolConfig, State } from './state.ts';
 import { configurationsIn, forgetRequests, StepContext } from './step-context.ts';
 import { adoptTerm, expireDraining, extendDraining } from './step-down.ts';
 
-/** The protocol's entry point. Computes a node's reaction to an event. If it throws, an invariant is violated and the node must stop. */
+/**
+ * The protocol's entry point. Computes a node's reaction to an event. If it throws, an invariant is
+ * violated and the node must stop.
+ */
 export const step: Step = (state, event) => stepBatch(state, [event]);
 
 /** Handles several events in order. A leader sends its entries only once, at the end. */
@@ -99,7 +102,10 @@ function onTimeout(context: StepContext, timer: TimerName): void {
   }
 }
 
-/** Builds a node's startup state from its durable state, which at the first start is term 0, no vote, no snapshot and no entries. */
+/**
+ * Builds a node's startup state from its durable state, which at the first start is term 0, no
+ * vote, no snapshot and no entries.
+ */
 export function recover(config: ProtocolConfig, durable: DurableState, nowMs: number): Transition {
   const { term, votedFor, snapshot, entries } = durable;
   const logStart = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
@@ -117,8 +123,9 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
     commitIndex: logStart.index,
     applied: { position: snapshot?.position ?? 0, sessions: snapshot?.sessions ?? [] },
     role: { name: 'follower', leader: null, forwarded: [], receiving: null },
-    // With leases, act as if a leader had just been heard from, so that this node refuses to vote for the minimum election timeout. It may have
-    // acknowledged a heartbeat just before it restarted, and the leader's read lease relies on it not voting that soon.
+    // With leases, act as if a leader had just been heard from, so that this node refuses to vote
+    // for the minimum election timeout. It may have acknowledged a heartbeat just before it
+    // restarted, and the leader's read lease relies on it not voting that soon.
     lastContactMs: config.leaseMs === null ? null : nowMs,
     lastWrite: 0,
     durableWrite: 0,
@@ -137,9 +144,11 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
 }
 
 /**
- * Handles a message from another node. If the message has a higher term, this node first moves to that term. There are two exceptions:
+ * Handles a message from another node. If the message has a higher term, this node first moves to
+ * that term. There are two exceptions:
  * - Prevote messages carry a term that has not begun yet, so that term is not adopted.
- * - Vote requests are ignored while this node is hearing from a leader, unless they are part of a leadership transfer.
+ * - Vote requests are ignored while this node is hearing from a leader, unless they are part of a
+ *   leadership transfer.
  */
 function onMessage(context: StepContext, from: NodeId, message: Message): void {
   if (message.kind === 'request-prevote') {
@@ -217,7 +226,10 @@ function onPersisted(context: StepContext, write: number): void {
   advanceCommitIndex(context);
 }
 
-/** Checks the invariants that a single step must preserve. The model checker checks the properties that involve several nodes. */
+/**
+ * Checks the invariants that a single step must preserve. The model checker checks the properties
+ * that involve several nodes.
+ */
 function assertInvariants(before: State, after: State): void {
   assert(after.term >= before.term, 'the term must never decrease');
   assert(

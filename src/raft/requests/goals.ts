@@ -9,19 +9,25 @@ import type { Configuration, NodeId } from '../protocol/messages.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
 
 /**
- * A cluster change, such as a new leader, that a node can detect from its own state. This lets the node notice the change even if the response to its
- * request was lost.
+ * A cluster change, such as a new leader, that a node can detect from its own state. This lets the
+ * node notice the change even if the response to its request was lost.
  */
 export interface ClusterCondition {
   readonly isReached: (state: State) => boolean;
   /**
-   * Whether this node's state shows a change still in progress, such as an uncommitted or joint configuration. A later leader may complete such a
-   * change even if the request failed.
+   * Whether this node's state shows a change still in progress, such as an uncommitted or joint
+   * configuration. A later leader may complete such a change even if the request failed.
    */
   readonly isInProgress: (state: State) => boolean;
-  /** Whether a successful response is enough to prove that the change happened. If not, this node must also observe the change in its own state. */
+  /**
+   * Whether a successful response is enough to prove that the change happened. If not, this node
+   * must also observe the change in its own state.
+   */
   readonly isConfirmedByReply: boolean;
-  /** The error message to use if this node does not observe the change in time, such as `n2 did not become leader`. */
+  /**
+   * The error message to use if this node does not observe the change in time, such as
+   * `n2 did not become leader`.
+   */
   readonly timeoutMessage: string;
 }
 
@@ -34,7 +40,10 @@ export function leaderCondition(node: NodeId): ClusterCondition {
   };
 }
 
-/** Returns the completion condition for a membership change: the committed configuration has exactly these members. */
+/**
+ * Returns the completion condition for a membership change: the committed configuration has exactly
+ * these members.
+ */
 export function membershipCondition(members: Configuration): ClusterCondition {
   const target = sortById(members);
   return {

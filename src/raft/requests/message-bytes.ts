@@ -3,7 +3,9 @@ import { RaftError } from '../errors.ts';
 /** The maximum message size in bytes. A message must fit in a single transport frame. */
 const maxMessageBytes = 4 * 1024 * 1024;
 
-/** Copies a user's message, because the log retains the bytes and the user might modify them later. */
+/**
+ * Copies a user's message, because the log retains the bytes and the user might modify them later.
+ */
 export function copyPayload(payload: Uint8Array): Uint8Array {
   if (!(payload instanceof Uint8Array)) {
     throw new RaftError('bad-message', 'the message must be a Uint8Array', true);

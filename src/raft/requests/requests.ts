@@ -15,15 +15,23 @@ export interface RequestRunnerDeps {
   readonly clock: Clock;
   /** Returns the node's driver. Throws `stopped` if the node no longer accepts requests. */
   readonly driver: () => RaftDriver;
-  /** Returns this node's state, or null before it has started. The state remains available while the node is stopping. */
+  /**
+   * Returns this node's state, or null before it has started. The state remains available while the
+   * node is stopping.
+   */
   readonly state: () => State | null;
-  /** Returns the reason the other members permanently reject this node, or null if they accept it. */
+  /**
+   * Returns the reason the other members permanently reject this node, or null if they accept it.
+   */
   readonly exclusion: () => ExclusionReason | null;
   /** The reasons why other members are not connected. */
   readonly connectionProblems: () => readonly ConnectionProblem[];
 }
 
-/** The interval, in milliseconds, at which this node checks whether a cluster change has taken effect after the response to it was lost. */
+/**
+ * The interval, in milliseconds, at which this node checks whether a cluster change has taken
+ * effect after the response to it was lost.
+ */
 const pollIntervalMs = 50;
 /** The error codes that a request fails with when there is no leader. */
 const noLeaderCodes = ['no-leader', 'leadership-lost'];
@@ -32,7 +40,10 @@ const noLeaderCodes = ['no-leader', 'leadership-lost'];
 export class RequestRunner {
   readonly #ports: RequestRunnerDeps;
   readonly #retryGate: LeaderRetryGate;
-  /** Callers waiting for this node to observe a requested change, or for all in-flight requests to finish. */
+  /**
+   * Callers waiting for this node to observe a requested change, or for all in-flight requests to
+   * finish.
+   */
   readonly #waiters: Waiters;
   /** The number of requests that have been passed to the driver but not yet answered. */
   #inFlight = 0;
@@ -76,11 +87,11 @@ export class RequestRunner {
   }
 
   /**
-   * Requests a cluster change by calling `submit`. Resolves as soon as this node's own state shows the change, without waiting for the response, which
-   * may be lost.
+   * Requests a cluster change by calling `submit`. Resolves as soon as this node's own state shows
+   * the change, without waiting for the response, which may be lost.
    *
-   * If the state showed the desired result even before the request, that proves nothing, because the state may be stale. In that case, this waits for
-   * a successful response.
+   * If the state showed the desired result even before the request, that proves nothing, because
+   * the state may be stale. In that case, this waits for a successful response.
    */
   async submitAndAwait(condition: ClusterCondition, timeoutMs: number, submit: () => Promise<unknown>): Promise<void> {
     let response: 'none' | 'done' | { readonly error: unknown } = 'none';
@@ -113,8 +124,9 @@ export class RequestRunner {
   }
 
   /**
-   * Sends a request for a cluster change, such as a new membership. If the request ends with an unknown outcome, this node performs a linearizable
-   * read and then looks for the change in its own state:
+   * Sends a request for a cluster change, such as a new membership. If the request ends with an
+   * unknown outcome, this node performs a linearizable read and then looks for the change in its
+   * own state:
    * - If the change is complete, the call succeeds.
    * - If a later leader could still complete it, the node looks again, until the timeout expires.
    * - Otherwise, the call rejects with the original error.
@@ -143,7 +155,10 @@ export class RequestRunner {
     }
   }
 
-  /** Fails the requests that are waiting for a leader. Resolves once all other requests have been answered or the timeout expires. */
+  /**
+   * Fails the requests that are waiting for a leader. Resolves once all other requests have been
+   * answered or the timeout expires.
+   */
   async drain(timeoutMs: number): Promise<void> {
     this.#retryGate.end();
     await this.#waiters.until(() => this.#inFlight === 0 || null, { timeoutMs, onTimeout: () => true });
@@ -158,7 +173,8 @@ export class RequestRunner {
     options: RequestOptions,
     attempt: (remainingMs: number) => Promise<LogPosition>,
   ): Promise<LogPosition> {
-    // Fail immediately if the node is not running. The call is made only because it throws in that case.
+    // Fail immediately if the node is not running. The call is made only because it throws in that
+    // case.
     this.#ports.driver();
     return await withRetries(this.#ports.clock, this.#retryGate, options, (remainingMs) =>
       this.#trackInFlight(() => attempt(remainingMs).catch((error: unknown) => this.#rethrowIfExcluded(error))),
@@ -166,8 +182,9 @@ export class RequestRunner {
   }
 
   /**
-   * Makes one attempt at a request. If the attempt fails for a session message, this node looks up the message's sequence number in its own copy of
-   * the session. If the message was delivered after all, the attempt succeeds with that position.
+   * Makes one attempt at a request. If the attempt fails for a session message, this node looks up
+   * the message's sequence number in its own copy of the session. If the message was delivered
+   * after all, the attempt succeeds with that position.
    */
   async #attempt(request: Request, remainingMs: number): Promise<LogPosition> {
     const { clock, driver } = this.#ports;
@@ -185,8 +202,9 @@ export class RequestRunner {
   }
 
   /**
-   * Rethrows the error from a failed attempt. If the attempt found no leader and the other members permanently refuse this node, throws an error that
-   * explains the rejection instead. That error is not retried, because this node will never find a leader.
+   * Rethrows the error from a failed attempt. If the attempt found no leader and the other members
+   * permanently refuse this node, throws an error that explains the rejection instead. That error
+   * is not retried, because this node will never find a leader.
    */
   #rethrowIfExcluded(error: unknown): never {
     const exclusion = this.#ports.exclusion();
@@ -197,8 +215,8 @@ export class RequestRunner {
   }
 
   /**
-   * Throws a request's final error. If this node still knows of no leader, the error also lists the disconnected members and why they are
-   * disconnected.
+   * Throws a request's final error. If this node still knows of no leader, the error also lists the
+   * disconnected members and why they are disconnected.
    */
   #rethrowWithProblems(error: unknown): never {
     const state = this.#ports.state();

@@ -1,24 +1,27 @@
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { RaftError } from '../errors.ts';
 
-/** The error codes worth retrying, because a new leader will soon be elected or the load will drop. */
+/**
+ * The error codes worth retrying, because a new leader will soon be elected or the load will drop.
+ */
 const transientCodes = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'overloaded'];
 
 /** Holds back requests that found no leader until a retry might succeed. */
 export interface RetryGate {
   /**
-   * Returns a counter that increases whenever the leader status changes, for example after an election. A request reads it before each attempt and
-   * passes it to `waitForChange`, so that a change during the attempt is not missed.
+   * Returns a counter that increases whenever the leader status changes, for example after an
+   * election. A request reads it before each attempt and passes it to `waitForChange`, so that a
+   * change during the attempt is not missed.
    */
   generation(): number;
   /**
-   * Resolves when a retry might succeed, for example because a new leader has been elected since `generation` was read. Also resolves when the timeout
-   * expires.
+   * Resolves when a retry might succeed, for example because a new leader has been elected since
+   * `generation` was read. Also resolves when the timeout expires.
    */
   waitForChange(generation: number, timeoutMs: number): Promise<void>;
   /**
-   * Reports that a retried request has succeeded. The cluster is evidently serving requests again, so all other waiting requests are retried
-   * immediately.
+   * Reports that a retried request has succeeded. The cluster is evidently serving requests again,
+   * so all other waiting requests are retried immediately.
    */
   onSuccess(): void;
 }
@@ -31,16 +34,24 @@ export interface RequestOptions {
   readonly payloadBytes?: number;
 }
 
-/** The timeout for an idempotent request's first attempt, in milliseconds. It doubles with each attempt to avoid overloading a slow cluster. */
+/**
+ * The timeout for an idempotent request's first attempt, in milliseconds. It doubles with each
+ * attempt to avoid overloading a slow cluster.
+ */
 const firstAttemptMs = 1000;
-/** The link speed that the first attempt allows for (2 Mbit/s). Retrying a request that is still in transit would only add to the backlog. */
+/**
+ * The link speed that the first attempt allows for (2 Mbit/s). Retrying a request that is still in
+ * transit would only add to the backlog.
+ */
 const slowLinkBytesPerMs = 250;
 
 /**
- * Retries a request until it succeeds, fails permanently, or runs out of time. An idempotent request is also retried if its response is late; any
- * other request keeps waiting for the response.
+ * Retries a request until it succeeds, fails permanently, or runs out of time. An idempotent
+ * request is also retried if its response is late; any other request keeps waiting for the
+ * response.
  *
- * When time runs out, rejects with the last error if no attempt could have taken effect, and with `timeout` otherwise.
+ * When time runs out, rejects with the last error if no attempt could have taken effect, and with
+ * `timeout` otherwise.
  */
 export async function withRetries<T>(
   clock: Clock,
@@ -68,8 +79,8 @@ export async function withRetries<T>(
       if (timedOut) {
         attemptTimeoutMs *= 2;
       }
-      // Give up on an error that is not worth retrying. If an earlier attempt may have taken effect, mark the error as indefinite, even if this
-      // attempt had no effect.
+      // Give up on an error that is not worth retrying. If an earlier attempt may have taken
+      // effect, mark the error as indefinite, even if this attempt had no effect.
       if (!timedOut && !transientCodes.includes(error.code)) {
         throw isIndefinite ? error.toIndefinite() : error;
       }
@@ -82,7 +93,8 @@ export async function withRetries<T>(
       if (!timedOut && remainingMs > 0) {
         await gate.waitForChange(generation, remainingMs);
       }
-      // Check the deadline again after waiting. It may have passed even if the wait ended early, for example because the process was suspended.
+      // Check the deadline again after waiting. It may have passed even if the wait ended early,
+      // for example because the process was suspended.
       if (nowMs(clock) >= deadlineMs) {
         throw isIndefinite ? timeoutError(timeoutMs, error) : error;
       }

@@ -11,18 +11,30 @@ import { Waiters } from './waiters.ts';
 export interface SessionDeps<Result> {
   readonly clock: Clock;
   readonly defaultTimeoutMs: number;
-  /** Counts a pending message's memory toward the node's limit until `wait` settles. Rejects with `overloaded` if the limit would be exceeded. */
+  /**
+   * Counts a pending message's memory toward the node's limit until `wait` settles. Rejects with
+   * `overloaded` if the limit would be exceeded.
+   */
   trackPending<T>(bytes: number, wait: () => Promise<T>): Promise<T>;
-  /** Sends a message with its stamp (session and sequence number), retrying until it is answered. Resolves to the message's position. */
+  /**
+   * Sends a message with its stamp (session and sequence number), retrying until it is answered.
+   * Resolves to the message's position.
+   */
   send(payload: Uint8Array, stamp: SessionStamp, timeoutMs: number): Promise<number>;
-  /** Broadcasts a message by calling `broadcast`, then waits for the state machine's result for that message. */
+  /**
+   * Broadcasts a message by calling `broadcast`, then waits for the state machine's result for that
+   * message.
+   */
   broadcastAndApply(
     broadcast: (timeoutMs: number) => Promise<number>,
     timeoutMs: number,
   ): Promise<AppliedMessage<Result>>;
 }
 
-/** A session delivers each of its messages exactly once, no matter how many times it is sent (dissertation, section 6.3). */
+/**
+ * A session delivers each of its messages exactly once, no matter how many times it is sent
+ * (dissertation, section 6.3).
+ */
 export class Session<Result = unknown> {
   readonly id: number;
   readonly #ports: SessionDeps<Result>;
@@ -40,10 +52,14 @@ export class Session<Result = unknown> {
   }
 
   /**
-   * Broadcasts a message, retrying until it is delivered or the call times out. Resolves to its position. Rejects with:
-   * - `timeout`: the message may still be delivered, but at most once. To resend without a duplicate, use the method `message()`.
-   * - `overloaded`: the session has 100 unanswered messages, and none was answered in time. This message was not sent.
-   * - `session-expired`: the session was idle for too long and was evicted to make room for others. The message may or may not have been delivered.
+   * Broadcasts a message, retrying until it is delivered or the call times out. Resolves to its
+   * position. Rejects with:
+   * - `timeout`: the message may still be delivered, but at most once. To resend without a
+   *   duplicate, use the method `message()`.
+   * - `overloaded`: the session has 100 unanswered messages, and none was answered in time. This
+   *   message was not sent.
+   * - `session-expired`: the session was idle for too long and was evicted to make room for others.
+   *   The message may or may not have been delivered.
    */
   async broadcast(payload: Uint8Array, timeoutMs: number = this.#ports.defaultTimeoutMs): Promise<number> {
     const message = this.message(payload);
@@ -54,12 +70,18 @@ export class Session<Result = unknown> {
     }
   }
 
-  /** Like `broadcast`, but also waits for the result from this node's state machine. See `Raft.apply`. */
+  /**
+   * Like `broadcast`, but also waits for the result from this node's state machine. See
+   * `Raft.apply`.
+   */
   async apply(payload: Uint8Array, timeoutMs: number = this.#ports.defaultTimeoutMs): Promise<AppliedMessage<Result>> {
     return await this.#ports.broadcastAndApply((remainingMs) => this.broadcast(payload, remainingMs), timeoutMs);
   }
 
-  /** Creates a message that can be rebroadcast after a timeout and will still be delivered only once. */
+  /**
+   * Creates a message that can be rebroadcast after a timeout and will still be delivered only
+   * once.
+   */
   message(payload: Uint8Array): SessionMessage {
     const copy = copyPayload(payload);
     return new SessionMessage(this.#ports.defaultTimeoutMs, {
@@ -70,7 +92,10 @@ export class Session<Result = unknown> {
     });
   }
 
-  /** Waits until the session may send another message. Resolves to that message's sequence number and the time remaining from `timeoutMs`. */
+  /**
+   * Waits until the session may send another message. Resolves to that message's sequence number
+   * and the time remaining from `timeoutMs`.
+   */
   async #reserveSequence(
     bytes: number,
     timeoutMs: number,
@@ -104,8 +129,9 @@ export class Session<Result = unknown> {
   }
 
   /**
-   * Returns the lowest sequence number whose outcome is unknown, or the next sequence number if there is none. The cluster detects duplicates only
-   * within a window of 100 sequence numbers, so the session must not get 100 or more ahead of this one.
+   * Returns the lowest sequence number whose outcome is unknown, or the next sequence number if
+   * there is none. The cluster detects duplicates only within a window of 100 sequence numbers, so
+   * the session must not get 100 or more ahead of this one.
    */
   #oldestPending(): number {
     const [first = this.#lastSequence + 1] = this.#unacknowledged;
@@ -120,7 +146,10 @@ interface SessionHandle {
   release(sequence: number): void;
 }
 
-/** A message within a session. It keeps its sequence number, so it is delivered only once no matter how many times it is broadcast. */
+/**
+ * A message within a session. It keeps its sequence number, so it is delivered only once no matter
+ * how many times it is broadcast.
+ */
 export class SessionMessage {
   readonly #defaultTimeoutMs: number;
   readonly #session: SessionHandle;
@@ -136,8 +165,9 @@ export class SessionMessage {
   }
 
   /**
-   * Like `Session.broadcast`. May be called again after `timeout` or any other error that is not `definite`. Concurrent calls share the same outcome.
-   * The session can send at most 99 more messages until this message's outcome is known or `abandon` is called.
+   * Like `Session.broadcast`. May be called again after `timeout` or any other error that is not
+   * `definite`. Concurrent calls share the same outcome. The session can send at most 99 more
+   * messages until this message's outcome is known or `abandon` is called.
    */
   async broadcast(timeoutMs: number = this.#defaultTimeoutMs): Promise<number> {
     checkTimeout('timeoutMs', timeoutMs);
@@ -154,8 +184,9 @@ export class SessionMessage {
   }
 
   /**
-   * Abandons the message, so that it no longer counts toward the session's limit of 100 unanswered messages. The message cannot be broadcast again,
-   * but an earlier broadcast may still take effect.
+   * Abandons the message, so that it no longer counts toward the session's limit of 100 unanswered
+   * messages. The message cannot be broadcast again, but an earlier broadcast may still take
+   * effect.
    */
   abandon(): void {
     this.#isAbandoned = true;
@@ -178,7 +209,8 @@ export class SessionMessage {
     try {
       this.#position = await this.#session.send(this.#sequence, remainingMs);
     } catch (error) {
-      // Abandon the message if its session has expired or the cluster no longer tracks its sequence number. Every retry would fail in the same way.
+      // Abandon the message if its session has expired or the cluster no longer tracks its sequence
+      // number. Every retry would fail in the same way.
       if (error instanceof RaftError && finalCodes.includes(error.code)) {
         this.abandon();
       }

@@ -2,14 +2,20 @@ import type { Clock, Timer } from '../../base/ports/clock.ts';
 
 export interface WaitTimeout<T> {
   readonly timeoutMs: number;
-  /** Called when the timeout expires. The wait resolves to its return value, or rejects with the error it throws. */
+  /**
+   * Called when the timeout expires. The wait resolves to its return value, or rejects with the
+   * error it throws.
+   */
   readonly onTimeout: () => T;
 }
 
 /** The callers waiting for a condition on this node, oldest first. */
 export class Waiters {
   readonly #clock: Clock;
-  /** One function per waiting caller. Each checks the caller's condition and ends the wait if it is met. */
+  /**
+   * One function per waiting caller. Each checks the caller's condition and ends the wait if it is
+   * met.
+   */
   readonly #waiting = new Set<() => void>();
 
   constructor(clock: Clock) {
@@ -20,7 +26,10 @@ export class Waiters {
     return this.#waiting.size;
   }
 
-  /** Resolves to the first non-null result of `poll`. Calls `poll` immediately, and again on every call to `check`. */
+  /**
+   * Resolves to the first non-null result of `poll`. Calls `poll` immediately, and again on every
+   * call to `check`.
+   */
   until<T>(poll: () => T | null, limit: WaitTimeout<T> | null = null): Promise<T> {
     return this.#clock.promise((resolve, reject) => {
       let timer: Timer | null = null;
@@ -47,7 +56,9 @@ export class Waiters {
     });
   }
 
-  /** Calls the `poll` function of each waiting caller, oldest first, for up to `maxCount` callers. */
+  /**
+   * Calls the `poll` function of each waiting caller, oldest first, for up to `maxCount` callers.
+   */
   check(maxCount = Number.POSITIVE_INFINITY): void {
     let remaining = maxCount;
     for (const attempt of this.#waiting) {

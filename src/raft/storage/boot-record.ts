@@ -24,13 +24,20 @@ export const backupOwner = { id: '' };
 export interface BootInfo {
   /** The number of times the node has started, including this time. */
   readonly count: number;
-  /** The cluster's initial members, as of the node's first start. Empty if the node joined an existing cluster. */
+  /**
+   * The cluster's initial members, as of the node's first start. Empty if the node joined an
+   * existing cluster.
+   */
   readonly initialMembers: Configuration;
-  /** A random ID assigned when the directory was created. Peers use it to detect a node that has lost its directory. */
+  /**
+   * A random ID assigned when the directory was created. Peers use it to detect a node that has
+   * lost its directory.
+   */
   readonly directoryId: number;
   /**
-   * The random IDs of the node's most recent incarnations, ending with the current one. Each start generates a new ID. An older copy of the directory lacks
-   * the latest ID, which is how peers recognize it as a copy.
+   * The random IDs of the node's most recent incarnations, ending with the current one. Each start
+   * generates a new ID. An older copy of the directory lacks the latest ID, which is how peers
+   * recognize it as a copy.
    */
   readonly incarnationIds: readonly number[];
   readonly cluster: KnownCluster;
@@ -48,11 +55,13 @@ export interface BootRecord extends Pick<BootInfo, 'count' | 'initialMembers' | 
  *   preamble | checksum of the rest (u32) | node id | cluster id | count (u53) | initial members (configuration)
  *   | directoryId (u53) | number of peer directories (u32) | node id and directoryId (u53) of each
  *
- * No two starts get the same count, because the caller holds the directory lock and the file is durable before this function resolves. The initial members
- * from the first start are preserved, because a majority of a different set of initial members could form a second cluster. The file is replaced with an
- * atomic rename, so a crash leaves either the old or the new version.
+ * No two starts get the same count, because the caller holds the directory lock and the file is
+ * durable before this function resolves. The initial members from the first start are preserved,
+ * because a majority of a different set of initial members could form a second cluster. The file is
+ * replaced with an atomic rename, so a crash leaves either the old or the new version.
  *
- * The log is created before this file, so a directory that has a boot record but no log has lost its log.
+ * The log is created before this file, so a directory that has a boot record but no log has lost
+ * its log.
  */
 export async function recordBoot(
   directory: Directory,
@@ -92,8 +101,9 @@ export async function recordBoot(
 }
 
 /**
- * Persists the cluster's log ID, and the directory ID and latest incarnation of each member that this node has seen. `previous` is the state currently on
- * disk. It is used to avoid rewriting the `boot` file if nothing in it has changed.
+ * Persists the cluster's log ID, and the directory ID and latest incarnation of each member that
+ * this node has seen. `previous` is the state currently on disk. It is used to avoid rewriting the
+ * `boot` file if nothing in it has changed.
  */
 export async function storeCluster(
   directory: Directory,
@@ -150,7 +160,10 @@ export function decodeBoot(path: string, bytes: Uint8Array): BootRecord & { owne
   return decodeFile(bootFile, bootCodec, path, bytes);
 }
 
-/** Throws if the directory is a backup, complete or not. It needs no lock, which would leave a file in the backup. */
+/**
+ * Throws if the directory is a backup, complete or not. It needs no lock, which would leave a file
+ * in the backup.
+ */
 export async function assertNotBackup(directory: Directory): Promise<void> {
   const owner = (await readBoot(directory))?.owner;
   if (owner?.id !== backupOwner.id && (await directory.read(manifestName)) === null) {
@@ -163,8 +176,8 @@ export async function assertNotBackup(directory: Directory): Promise<void> {
 }
 
 /**
- * Throws if the directory belongs to another node or cluster. Using it could make this node vote twice in a term or deliver another cluster's
- * messages.
+ * Throws if the directory belongs to another node or cluster. Using it could make this node vote
+ * twice in a term or deliver another cluster's messages.
  */
 function checkOwner(directory: string, actual: DirectoryOwner, { id, clusterId }: DirectoryOwner): void {
   if (actual.id === id && actual.clusterId === clusterId) {
@@ -178,8 +191,8 @@ function checkOwner(directory: string, actual: DirectoryOwner, { id, clusterId }
 }
 
 /**
- * Creates an empty log, unless an interrupted first start already did. Throws if there are entries or a snapshot, because then the boot record
- * was lost, or a backup or recovery was interrupted.
+ * Creates an empty log, unless an interrupted first start already did. Throws if there are entries
+ * or a snapshot, because then the boot record was lost, or a backup or recovery was interrupted.
  */
 async function createEmptyLog(directory: Directory, names: readonly string[]): Promise<void> {
   const missingBootError = (description: string) =>

@@ -78,7 +78,10 @@ function openFile(clock: Clock, port: DiskFile) {
       toPromise<void>(clock, (done) => port.writeDurably(position, bytes, done)),
     truncate: (length: number) => toPromise<void>(clock, (done) => port.truncate(length, done)),
     sync: () => toPromise<void>(clock, (done) => port.fdatasync(done)),
-    /** Runs `action` and closes the file if it fails. Otherwise a program that retries would run out of file handles. */
+    /**
+     * Runs `action` and closes the file if it fails. Otherwise a program that retries would run out
+     * of file handles.
+     */
     closeOnError: async <T>(action: () => Promise<T>): Promise<T> => {
       try {
         return await action();

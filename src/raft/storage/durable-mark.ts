@@ -7,10 +7,16 @@ import type { SegmentOffset } from './fragments.ts';
 import type { LogReplay } from './log-replay.ts';
 import { segmentNameOf } from './segments.ts';
 
-/** The file that records how far the log is synced. Its name sorts before the segments', so a copy made in name order is never ahead of the log. */
+/**
+ * The file that records how far the log is synced. Its name sorts before the segments', so a copy
+ * made in name order is never ahead of the log.
+ */
 export const markFileName = 'durable';
 
-/** Rate limit for updating the `durable` file: a burst of `maxBurstWrites` writes, then one per `intervalMs`. One write per sync would slow a busy log. */
+/**
+ * Rate limit for updating the `durable` file: a burst of `maxBurstWrites` writes, then one per
+ * `intervalMs`. One write per sync would slow a busy log.
+ */
 const intervalMs = 50;
 const maxBurstWrites = 100;
 const markCodec = record<SegmentOffset>((field) => ({ segment: field(u53), offset: field(u53) }));
@@ -18,12 +24,14 @@ const markCodec = record<SegmentOffset>((field) => ({ segment: field(u53), offse
 export type DurableMark = Awaited<ReturnType<typeof openMark>>;
 
 /**
- * Opens the `durable` file, a lower bound of the synced log. Without it, a truncated log would look like a torn write.
+ * Opens the `durable` file, a lower bound of the synced log. Without it, a truncated log would look
+ * like a torn write.
  *
  *   preamble | checksum of the rest (u32) | segment number (u53) | offset of the end of a synced group (u53)
  *
- * The mark is written after the log's sync, so it is never ahead of the log. It is not synced, and nothing waits for it. Its write errors are
- * ignored: an old, torn or missing mark only detects less, and the log's own writes report a failing disk.
+ * The mark is written after the log's sync, so it is never ahead of the log. It is not synced, and
+ * nothing waits for it. Its write errors are ignored: an old, torn or missing mark only detects
+ * less, and the log's own writes report a failing disk.
  */
 export async function openMark(clock: Clock, directory: Directory) {
   const file = await directory.open(markFileName);
@@ -50,7 +58,9 @@ export async function openMark(clock: Clock, directory: Directory) {
       pending = end;
       writing ??= writePending();
     },
-    /** Immediately writes any synced position that the rate limit has delayed, and closes the file. */
+    /**
+     * Immediately writes any synced position that the rate limit has delayed, and closes the file.
+     */
     close: async (): Promise<void> => {
       pause.cancel();
       if (writing !== null) {
@@ -61,7 +71,10 @@ export async function openMark(clock: Clock, directory: Directory) {
   };
 }
 
-/** Returns the position up to which the log was synced, or null if the `durable` file is missing or torn. */
+/**
+ * Returns the position up to which the log was synced, or null if the `durable` file is missing or
+ * torn.
+ */
 export async function readMark(directory: Directory): Promise<SegmentOffset | null> {
   const bytes = await directory.read(markFileName);
   try {
@@ -74,7 +87,10 @@ export async function readMark(directory: Directory): Promise<SegmentOffset | nu
   }
 }
 
-/** Throws `corrupt-log` if the log ends before the position known to be synced. Compaction may delete that segment, but only if later ones exist. */
+/**
+ * Throws `corrupt-log` if the log ends before the position known to be synced. Compaction may
+ * delete that segment, but only if later ones exist.
+ */
 export function checkMark(directory: Directory, { segment, offset }: SegmentOffset, { segments }: LogReplay): void {
   const marked = segments.find(({ number }) => number >= segment);
   if (marked !== undefined && (marked.number > segment || marked.end >= offset)) {

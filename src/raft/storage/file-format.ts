@@ -4,7 +4,8 @@ import { checksum } from '../checksum.ts';
 import type { Codec } from '../codec/values.ts';
 
 /**
- * Every storage file begins with a preamble. Its layout must never change, so that any version can recognize files written by any other:
+ * Every storage file begins with a preamble. Its layout must never change, so that any version can
+ * recognize files written by any other:
  *
  *   magic (8 bytes) | format version (u32) | checksum of these twelve bytes (u32)
  */
@@ -81,7 +82,10 @@ export function writePreamble(writer: ByteWriter, { magic, version }: Pick<FileK
   writer.text(magic).u32(version).u32(preambleChecksum(magic, version));
 }
 
-/** Throws unless the file begins with this kind's preamble and has the format version that this program supports. */
+/**
+ * Throws unless the file begins with this kind's preamble and has the format version that this
+ * program supports.
+ */
 export function checkPreamble({ magic, version, corruptionError }: FileKind, path: string, file: Uint8Array): void {
   if (file.length < preambleBytes) {
     throw corruptionError(path, 0, 'has a truncated header');

@@ -20,7 +20,10 @@ import type { RecoveredState, SnapshotChunk, SnapshotChunkWrite, Storage, Storag
 export interface FileStorageOptions {
   /** The approximate maximum size of a log file, in bytes. */
   readonly segmentBytes?: number;
-  /** The size of a snapshot chunk, in bytes. Each chunk has its own checksum and is always read in full. */
+  /**
+   * The size of a snapshot chunk, in bytes. Each chunk has its own checksum and is always read in
+   * full.
+   */
   readonly snapshotChunkBytes?: number;
   /** Whether the caller has created and locked the directory, and will unlock it. */
   readonly isLocked?: boolean;
@@ -32,8 +35,9 @@ export const defaultSizes = {
 } satisfies FileStorageOptions;
 
 /**
- * Stores the log and snapshots as files in a single directory, leaving any other files there untouched. Failed operations are never retried. Instead,
- * the node must stop and reread the disk's actual contents on its next start.
+ * Stores the log and snapshots as files in a single directory, leaving any other files there
+ * untouched. Failed operations are never retried. Instead, the node must stop and reread the disk's
+ * actual contents on its next start.
  */
 export class FileStorage implements Storage {
   readonly #clock: Clock;
@@ -59,8 +63,9 @@ export class FileStorage implements Storage {
   }
 
   /**
-   * Locks the directory, verifies its owner and increments the boot count. Call this before `open`. The first start also stores the cluster's
-   * initial members and a random directory ID. If the directory has a different owner, this fails with `wrong-directory` and leaves it unchanged.
+   * Locks the directory, verifies its owner and increments the boot count. Call this before `open`.
+   * The first start also stores the cluster's initial members and a random directory ID. If the
+   * directory has a different owner, this fails with `wrong-directory` and leaves it unchanged.
    */
   claim(owner: DirectoryOwner, initialMembers: Configuration, random: Random, done: Callback<BootInfo>): void {
     const lockAndRecordBoot = async (): Promise<BootInfo> => {
@@ -73,7 +78,9 @@ export class FileStorage implements Storage {
     this.#enqueue(`opening ${this.#directory.path}`, () => this.#closeOnError(lockAndRecordBoot), done);
   }
 
-  /** Persists what this node knows about the other members. The directory must already be claimed. */
+  /**
+   * Persists what this node knows about the other members. The directory must already be claimed.
+   */
   saveCluster(cluster: KnownCluster, done: Callback<void>): void {
     const { owner, boot } = present(this.#claimed, 'the data directory must be claimed before it is written');
     const store = async () => {
@@ -106,7 +113,8 @@ export class FileStorage implements Storage {
   }
 
   /**
-   * Unlocks the directory once all pending operations have finished. Otherwise a late write could corrupt the files of the next process to lock it.
+   * Unlocks the directory once all pending operations have finished. Otherwise a late write could
+   * corrupt the files of the next process to lock it.
    */
   close(done: Callback<void>): void {
     assert(!this.#closed, 'the storage must be closed only once');
@@ -121,8 +129,9 @@ export class FileStorage implements Storage {
   }
 
   #enqueue<T>(context: string, job: () => Promise<T>, done: Callback<T>): void {
-    // Start the job from a promise created by the clock. The simulator tracks such promises, and lets the callbacks chained to them run before it
-    // advances virtual time. With a plain promise, time could jump ahead while the job was ready to continue.
+    // Start the job from a promise created by the clock. The simulator tracks such promises, and
+    // lets the callbacks chained to them run before it advances virtual time. With a plain promise,
+    // time could jump ahead while the job was ready to continue.
     const begin = (): Promise<T> => this.#clock.promise<void>((resolve) => resolve()).then(job);
     if (!this.#closed) {
       this.#jobs.enqueue(context, begin, done);
@@ -142,8 +151,8 @@ export class FileStorage implements Storage {
     try {
       return await open();
     } catch (error) {
-      // If `open` fails, unlock the directory for other processes. Ignore any error from closing the files, because the original error is the one
-      // that matters.
+      // If `open` fails, unlock the directory for other processes. Ignore any error from closing
+      // the files, because the original error is the one that matters.
       await this.#closeFiles().catch(() => undefined);
       throw error;
     }
@@ -160,7 +169,8 @@ export class FileStorage implements Storage {
   async #recover(events: StorageEvents): Promise<RecoveredState> {
     const directory = this.#directory;
     await this.#lock();
-    // `readStored` modifies no files, so if it throws on corruption, the directory is left untouched.
+    // `readStored` modifies no files, so if it throws on corruption, the directory is left
+    // untouched.
     const { names, snapshot, replay, entries } = await readStored(directory, this.#snapshots);
     await directory.sync();
     for (const name of leftoverFiles(names)) {
@@ -175,7 +185,10 @@ export class FileStorage implements Storage {
     return { durable: { term, votedFor, snapshot, entries: entries === 'stale' ? [] : entries }, tornBytes };
   }
 
-  /** Opens the log for writing. If `restart` is given, durably resets the log to start after that snapshot. */
+  /**
+   * Opens the log for writing. If `restart` is given, durably resets the log to start after that
+   * snapshot.
+   */
   async #startLog(events: StorageEvents, opened: OpenedLog, restart: SnapshotMeta | null): Promise<void> {
     let listener = events;
     const log = new SegmentedLog(this.#directory, this.#segmentBytes, opened, this.#jobs, {
@@ -227,13 +240,20 @@ interface StoredState {
   readonly names: readonly string[];
   readonly snapshot: SnapshotMeta | null;
   readonly replay: LogReplay;
-  /** The log entries after the snapshot, or `stale` if the log does not contain the snapshot's last entry and must be replaced. */
+  /**
+   * The log entries after the snapshot, or `stale` if the log does not contain the snapshot's last
+   * entry and must be replaced.
+   */
   readonly entries: readonly Entry[] | 'stale';
 }
 
-/** Reads the stored state from a directory. Modifies nothing, and throws if anything is corrupt or missing. */
+/**
+ * Reads the stored state from a directory. Modifies nothing, and throws if anything is corrupt or
+ * missing.
+ */
 export async function readStored(directory: Directory, snapshots: SnapshotFiles): Promise<StoredState> {
-  // Read the `durable` file (the synced position) before the log, because a running node may advance it while the log is being read.
+  // Read the `durable` file (the synced position) before the log, because a running node may
+  // advance it while the log is being read.
   const mark = await readMark(directory);
   const names = await directory.names();
   const snapshot = await snapshots.open(names);

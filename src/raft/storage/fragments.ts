@@ -9,13 +9,15 @@ import { checksum } from '../checksum.ts';
  *
  * If no fragment fits in the rest of a sector, it is padded with zeros.
  *
- * After a power failure, each sector of a write holds either its old or its new contents. The old contents are either zeros or beyond the end of the
- * file. This makes two cases distinguishable, even in the last record:
- * - *torn*: the fragment is all zeros to the end of the sector, or the file ends inside it. This is what a power failure causes.
+ * After a power failure, each sector of a write holds either its old or its new contents. The old
+ * contents are either zeros or beyond the end of the file. This makes two cases distinguishable,
+ * even in the last record:
+ * - *torn*: the fragment is all zeros to the end of the sector, or the file ends inside it. This is
+ *   what a power failure causes.
  * - *damaged*: any other checksum mismatch.
  *
- * The header has its own checksum, so a flipped bit in the length cannot make a fragment look torn. That checksum also covers the segment number and
- * offset, so a misplaced sector counts as damaged.
+ * The header has its own checksum, so a flipped bit in the length cannot make a fragment look torn.
+ * That checksum also covers the segment number and offset, so a misplaced sector counts as damaged.
  */
 export const sectorBytes = 512;
 const fragmentHeaderBytes = 16;
@@ -28,7 +30,10 @@ export interface SegmentOffset {
   readonly offset: number;
 }
 
-/** Splits a record into fragments. `segment` and `offset` specify where they will be written. The record must not be empty. */
+/**
+ * Splits a record into fragments. `segment` and `offset` specify where they will be written. The
+ * record must not be empty.
+ */
 export function encodeFragments(record: Uint8Array, { segment, offset }: SegmentOffset, number: number): Uint8Array {
   const bytes = new Uint8Array(fragmentedLength(record.length, offset));
   let position = bytesLeftInSector(offset) > fragmentHeaderBytes ? 0 : bytesLeftInSector(offset);
@@ -63,13 +68,17 @@ function bytesLeftInSector(offset: number): number {
 }
 
 function headerChecksum(bytes: Uint8Array, position: number, segment: number, offset: number): number {
-  // Mix the fragment's location into its checksum, so that a fragment in the wrong place fails the check. No two offsets in a segment produce the
-  // same value, because multiplication by an odd number is invertible modulo 2^32.
+  // Mix the fragment's location into its checksum, so that a fragment in the wrong place fails the
+  // check. No two offsets in a segment produce the same value, because multiplication by an odd
+  // number is invertible modulo 2^32.
   const locationHash = Math.imul(segment, 0x9e3779b1) ^ Math.imul(offset, 0x85ebca6b);
   return (checksum(bytes, position + 4, position + fragmentHeaderBytes) ^ locationHash) >>> 0;
 }
 
-/** Reads a log segment one fragment at a time. The fields describe the fragment most recently read by `next`. */
+/**
+ * Reads a log segment one fragment at a time. The fields describe the fragment most recently read
+ * by `next`.
+ */
 export class FragmentReader {
   readonly file: Uint8Array;
   readonly #segment: number;

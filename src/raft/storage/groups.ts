@@ -12,11 +12,15 @@ import type { LogStart } from '../protocol/state.ts';
  *   flags (u8) | optional checkpoint | writes, to the end of the record
  */
 export interface WriteGroup {
-  /** Whether this is the last group in its segment. If so, the log continues in the next segment, which already exists. */
+  /**
+   * Whether this is the last group in its segment. If so, the log continues in the next segment,
+   * which already exists.
+   */
   readonly sealsSegment: boolean;
   /**
-   * The term, vote and last log index just before this group. Only the first group in each segment has this checkpoint. It lets replay start at that
-   * segment once the earlier ones have been deleted.
+   * The term, vote and last log index just before this group. Only the first group in each segment
+   * has this checkpoint. It lets replay start at that segment once the earlier ones have been
+   * deleted.
    */
   readonly checkpoint: Checkpoint | null;
   readonly writes: readonly LoggedWrite[];
@@ -50,14 +54,17 @@ const writeCodec = record<LoggedWrite>((field) => ({
 const sealsFlag = 1;
 const checkpointFlag = 2;
 
-/** The size, in bytes, at which a write group is full. Further writes go into the next group. The limit bounds a group's memory use and sync time. */
+/**
+ * The size, in bytes, at which a write group is full. Further writes go into the next group. The
+ * limit bounds a group's memory use and sync time.
+ */
 const maxGroupBytes = 1024 * 1024;
 
 const groupWriter = new ByteWriter(64 * 1024);
 
 /**
- * Encodes a prefix of these writes as a group, stopping once the group reaches `maxGroupBytes`. `count` is the number of writes included. `writes`
- * must not be empty.
+ * Encodes a prefix of these writes as a group, stopping once the group reaches `maxGroupBytes`.
+ * `count` is the number of writes included. `writes` must not be empty.
  */
 export function encodeGroup(
   writes: readonly Write[],
@@ -82,7 +89,10 @@ export function sealGroup(group: Uint8Array): void {
   group[0] = group[0]! | sealsFlag;
 }
 
-/** Decodes a group produced by `encodeGroup`. Payloads are views into `bytes`. Throws `malformed` if the bytes are not a valid group. */
+/**
+ * Decodes a group produced by `encodeGroup`. Payloads are views into `bytes`. Throws `malformed` if
+ * the bytes are not a valid group.
+ */
 export function decodeGroup(bytes: Uint8Array): WriteGroup {
   const reader = new ByteReader(bytes);
   const flags = reader.u8();

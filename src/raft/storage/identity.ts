@@ -5,19 +5,29 @@ import type { NodeId } from '../protocol/messages.ts';
 import type { Directory } from './directory.ts';
 import { decodeFile, encodeFile, identityFile } from './file-format.ts';
 
-/** The contents of the `identity` file: random IDs that distinguish a directory from its copies, and the cluster's log from other logs. */
+/**
+ * The contents of the `identity` file: random IDs that distinguish a directory from its copies, and
+ * the cluster's log from other logs.
+ */
 export interface StoredIdentity {
-  /** How many times the node had started when this file was written. The last ID in `incarnationIds` belongs to that start. */
+  /**
+   * How many times the node had started when this file was written. The last ID in `incarnationIds`
+   * belongs to that start.
+   */
   readonly count: number;
   readonly incarnationIds: readonly number[];
   readonly logId: number | null;
-  /** For each member, the boot count and random ID of the latest incarnation that this node has seen. */
+  /**
+   * For each member, the boot count and random ID of the latest incarnation that this node has
+   * seen.
+   */
   readonly peerIncarnations: ReadonlyMap<NodeId, Incarnation>;
 }
 
 /**
- * The number of recent incarnation IDs that this node keeps. A peer checks that the last incarnation ID it saw is in this list, because an older copy of the
- * directory would lack it. If the node has restarted so often that the ID has dropped off the list, the peer skips the check.
+ * The number of recent incarnation IDs that this node keeps. A peer checks that the last
+ * incarnation ID it saw is in this list, because an older copy of the directory would lack it. If
+ * the node has restarted so often that the ID has dropped off the list, the peer skips the check.
  */
 const maxIncarnationIds = 100;
 
@@ -27,10 +37,12 @@ export function newId(random: Random): number {
 }
 
 /**
- * Returns the contents of the `identity` file with a new random ID for this start, which is number `count`.
+ * Returns the contents of the `identity` file with a new random ID for this start, which is number
+ * `count`.
  *
- * The file may lag several starts behind, because a node can crash after writing `boot` and before writing this file. Each missed start also gets a
- * random ID. This is safe because no peer has recorded an ID for those starts.
+ * The file may lag several starts behind, because a node can crash after writing `boot` and before
+ * writing this file. Each missed start also gets a random ID. This is safe because no peer has
+ * recorded an ID for those starts.
  */
 export function nextIdentity(count: number, previous: StoredIdentity | null, random: Random): StoredIdentity {
   const { incarnationIds, ...known } = previous ?? {

@@ -2,7 +2,10 @@ import { assert } from '../../base/assert.ts';
 import type { Outcome } from '../../base/errors.ts';
 import { asChaosError, type Callback, failure, success } from '../../base/errors.ts';
 
-/** Runs jobs sequentially and counts the operations in progress, so that the storage can wait for them before closing. */
+/**
+ * Runs jobs sequentially and counts the operations in progress, so that the storage can wait for
+ * them before closing.
+ */
 export class JobQueue {
   readonly #jobs: (() => void)[] = [];
   #inFlight = 0;
@@ -19,7 +22,10 @@ export class JobQueue {
     };
   }
 
-  /** Runs a job after all earlier jobs have finished. `context` describes the job in messages about unexpected errors. */
+  /**
+   * Runs a job after all earlier jobs have finished. `context` describes the job in messages about
+   * unexpected errors.
+   */
   enqueue<T>(context: string, job: () => Promise<T>, done: Callback<T>): void {
     const finish = this.begin();
     const settle = (outcome: Outcome<T>): void => {
@@ -39,7 +45,10 @@ export class JobQueue {
     }
   }
 
-  /** Calls `callback` as soon as no operation is in progress. May be called only once, and no operation may begin afterwards. */
+  /**
+   * Calls `callback` as soon as no operation is in progress. May be called only once, and no
+   * operation may begin afterwards.
+   */
   whenIdle(callback: () => void): void {
     assert(this.#onIdle === null, 'whenIdle must be called only once');
     this.#onIdle = callback;

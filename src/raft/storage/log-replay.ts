@@ -30,22 +30,23 @@ interface ReplayedSegment {
 }
 
 /**
- * The buffer in which a group is reassembled from its fragments. It is small because decoded entries are views into it, so a single retained entry
- * keeps the whole buffer from being garbage collected.
+ * The buffer in which a group is reassembled from its fragments. It is small because decoded
+ * entries are views into it, so a single retained entry keeps the whole buffer from being garbage
+ * collected.
  */
 const groupWriter = new ByteWriter(64 * 1024);
 
 /**
- * Reads a log's segments in ascending order. A power failure can tear only the last group, because each group is durable before the next one is
- * written. Throws `corrupt-log` on any other damage.
+ * Reads a log's segments in ascending order. A power failure can tear only the last group, because
+ * each group is durable before the next one is written. Throws `corrupt-log` on any other damage.
  */
 export class LogReplay {
   image = new LogImage();
   readonly segments: ReplayedSegment[] = [];
   readonly coverage = new SegmentCoverage();
   /**
-   * The sequence number of the last group read so far, modulo 2^32. It is null before the first group if earlier segments have been deleted, because
-   * the numbering could then start anywhere.
+   * The sequence number of the last group read so far, modulo 2^32. It is null before the first
+   * group if earlier segments have been deleted, because the numbering could then start anywhere.
    */
   lastGroup: number | null = 0;
 
@@ -140,8 +141,8 @@ export class LogReplay {
     if (segment.sealed && segment.tornBytes > 0) {
       throw logFile.corruptionError(segment.path, segment.end, 'has bytes after its last record');
     }
-    // A segment that is followed by another must normally be sealed, that is, end with a group marked as its last. The exception is an empty next
-    // segment, which is created ahead of time.
+    // A segment that is followed by another must normally be sealed, that is, end with a group
+    // marked as its last. The exception is an empty next segment, which is created ahead of time.
     const isPreallocated = segment.last === null && segment.tornBytes === 0 && previousSegment?.last !== null;
     if (previousSegment !== undefined && !previousSegment.sealed && !isPreallocated) {
       throw logFile.corruptionError(previousSegment.path, previousSegment.end, 'is unsealed, but not the last segment');
@@ -150,7 +151,10 @@ export class LogReplay {
   }
 }
 
-/** Checks the rest of a segment after a torn fragment. Only fragments of the same group may follow, and they may be torn as well. */
+/**
+ * Checks the rest of a segment after a torn fragment. Only fragments of the same group may follow,
+ * and they may be torn as well.
+ */
 function checkTail(reader: FragmentReader, path: string, group: number | null, first: 'torn' | 'cut'): void {
   for (
     let fragmentStatus: ReturnType<FragmentReader['next']> = first;
@@ -194,7 +198,10 @@ class LogImage {
   start: { readonly index: number; readonly term: number | null } = { index: 0, term: 0 };
   entries: Entry[] = [];
 
-  /** Creates the log state at the start of a segment from that segment's checkpoint. Needed when the earlier segments have been deleted. */
+  /**
+   * Creates the log state at the start of a segment from that segment's checkpoint. Needed when the
+   * earlier segments have been deleted.
+   */
   static after({ term, votedFor, lastIndex }: Checkpoint): LogImage {
     const image = new LogImage();
     image.term = term;
@@ -228,8 +235,10 @@ class LogImage {
   }
 
   /**
-   * Returns the entries after the snapshot, or all entries if there is no snapshot. May instead return:
-   * - `stale`: the log lacks the snapshot's last entry or has a different entry at that index, so none of its entries follow the snapshot.
+   * Returns the entries after the snapshot, or all entries if there is no snapshot. May instead
+   * return:
+   * - `stale`: the log lacks the snapshot's last entry or has a different entry at that index, so
+   *   none of its entries follow the snapshot.
    * - `gap`: entries between the snapshot and the log are missing or may be missing.
    */
   entriesAfter(snapshot: SnapshotMeta | null): Entry[] | 'stale' | 'gap' {
@@ -268,8 +277,9 @@ export interface ResumedLog {
 }
 
 /**
- * Returns the segment numbers that make up the log: the highest one and all consecutive numbers below it. For example, segments 2, 5, 6 and 7 yield
- * 5, 6 and 7. Segments before a gap had already been deleted, but a power failure can undo a deletion.
+ * Returns the segment numbers that make up the log: the highest one and all consecutive numbers
+ * below it. For example, segments 2, 5, 6 and 7 yield 5, 6 and 7. Segments before a gap had already
+ * been deleted, but a power failure can undo a deletion.
  */
 export function liveSegmentNumbers(names: readonly string[]): number[] {
   const numbers = segmentNumbers(names);
@@ -293,12 +303,12 @@ export async function readLog(directory: Directory, names: readonly string[]): P
 }
 
 /**
- * Makes the replayed log durable and opens it for writing. Only the end of the log needs attention, because every group but the last is already
- * durable:
- * - The last group is rewritten and synced, because it may exist only in the page cache. A sync alone is not enough: after a failed sync, the kernel
- *   may have marked the unwritten pages clean.
- * - The file is truncated after the last group, even if it seems to end there already. The previous run may have truncated it without making the
- *   truncation durable.
+ * Makes the replayed log durable and opens it for writing. Only the end of the log needs attention,
+ * because every group but the last is already durable:
+ * - The last group is rewritten and synced, because it may exist only in the page cache. A sync
+ *   alone is not enough: after a failed sync, the kernel may have marked the unwritten pages clean.
+ * - The file is truncated after the last group, even if it seems to end there already. The previous
+ *   run may have truncated it without making the truncation durable.
  */
 export async function resumeLog(directory: Directory, { segments, lastGroup }: LogReplay): Promise<ResumedLog> {
   const nextGroup = ((lastGroup ?? 0) + 1) >>> 0;

@@ -12,7 +12,10 @@ interface FileSummary {
   readonly sha256: string;
 }
 
-/** The contents of a backup's manifest. It is written last, so it also proves that the backup was completed. */
+/**
+ * The contents of a backup's manifest. It is written last, so it also proves that the backup was
+ * completed.
+ */
 export interface Manifest {
   readonly lastTerm: number;
   readonly lastIndex: number;
@@ -47,7 +50,10 @@ export async function storeManifest(backup: Directory, last: Omit<Manifest, 'fil
   await backup.replace(manifestName, encodeFile(manifestFile, manifest, { ...last, files }));
 }
 
-/** Returns the directory's manifest, or null if it has none. Throws `corrupt-backup` if a file is missing, changed or not listed. */
+/**
+ * Returns the directory's manifest, or null if it has none. Throws `corrupt-backup` if a file is
+ * missing, changed or not listed.
+ */
 export async function verifyManifest(backup: Directory): Promise<Manifest | null> {
   const stored = await backup.read(manifestName);
   if (stored === null) {
@@ -77,7 +83,10 @@ export async function verifyManifest(backup: Directory): Promise<Manifest | null
   return decoded;
 }
 
-/** Uses SHA-256, because a CRC of a whole file does not change when a block is replaced together with its own trailing CRC. */
+/**
+ * Uses SHA-256, because a CRC of a whole file does not change when a block is replaced together
+ * with its own trailing CRC.
+ */
 async function summarize(directory: Directory, name: string): Promise<FileSummary> {
   const file = await directory.open(name, 'read');
   const hash = createHash('sha256');

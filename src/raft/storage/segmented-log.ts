@@ -18,14 +18,17 @@ export interface OpenedLog {
 }
 
 /**
- * The write side of the log. Writes that arrive while the disk is busy are batched into a group and synced together (group commit). A failed write is
- * never retried, because the contents of the disk are unknown after a failed fdatasync. Instead, the log calls `onFailure` and accepts no more writes.
+ * The write side of the log. Writes that arrive while the disk is busy are batched into a group and
+ * synced together (group commit). A failed write is never retried, because the contents of the disk
+ * are unknown after a failed fdatasync. Instead, the log calls `onFailure` and accepts no more
+ * writes.
  *
- * The next segment is created in the background once the current one is half full. The group that fills a segment is marked as the segment's last
- * group, so switching segments needs no extra write.
+ * The next segment is created in the background once the current one is half full. The group that
+ * fills a segment is marked as the segment's last group, so switching segments needs no extra
+ * write.
  *
- * Segments are not preallocated with zeros. Preallocation would make syncs 25% faster, but a torn write would be indistinguishable from corruption,
- * and every startup would have to read the zeros.
+ * Segments are not preallocated with zeros. Preallocation would make syncs 25% faster, but a torn
+ * write would be indistinguishable from corruption, and every startup would have to read the zeros.
  */
 export class SegmentedLog {
   readonly #directory: Directory;
@@ -76,8 +79,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Stops accepting writes and reporting events. Disk operations that are already in progress run to completion, and the storage still waits for them
-   * before it closes.
+   * Stops accepting writes and reporting events. Disk operations that are already in progress run
+   * to completion, and the storage still waits for them before it closes.
    */
   stop(): void {
     this.#stopped = true;
@@ -160,7 +163,8 @@ export class SegmentedLog {
 
   #prepareNextSegment(): void {
     const { end } = this.#current;
-    // Do not create the next segment while this one has only its header, which may be half of a small segment. Only the last may be empty.
+    // Do not create the next segment while this one has only its header, which may be half of a
+    // small segment. Only the last may be empty.
     if (this.#next !== null || this.#isCreatingSegment || end < this.#segmentBytes / 2 || end === segmentHeaderBytes) {
       return;
     }

@@ -5,11 +5,13 @@ import { checkPreamble, logFile, preambleBytes, writePreamble } from './file-for
 import { sectorBytes } from './fragments.ts';
 
 /**
- * The log consists of segment files named `log-00000001.wal` and so on. Records follow the header, which occupies the first sector of each segment:
+ * The log consists of segment files named `log-00000001.wal` and so on. Records follow the header,
+ * which occupies the first sector of each segment:
  *
  *   preamble | segment number (u53) | checksum of the number (u32) | zeros
  *
- * A segment gets its final name only after its header is durable. An incomplete header therefore indicates corruption, not a torn write.
+ * A segment gets its final name only after its header is durable. An incomplete header therefore
+ * indicates corruption, not a torn write.
  */
 export const segmentHeaderBytes = sectorBytes;
 

@@ -16,8 +16,9 @@ const snapshotNamePattern = /^snapshot-([0-9]+)\.snap$/;
 const maxSnapshots = 2;
 
 /**
- * Manages the `snapshot-<index>.snap` files in a directory. A file gets its final name only after it is complete and durable. Calls must not overlap,
- * because opening a file while it is being removed would recreate it.
+ * Manages the `snapshot-<index>.snap` files in a directory. A file gets its final name only after
+ * it is complete and durable. Calls must not overlap, because opening a file while it is being
+ * removed would recreate it.
  */
 export class SnapshotFiles {
   readonly #directory: Directory;
@@ -32,8 +33,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Verifies the newest snapshot in full, so that a node that cannot restore its state fails to start. Returns the snapshot's metadata, or null if
-   * there is no snapshot.
+   * Verifies the newest snapshot in full, so that a node that cannot restore its state fails to
+   * start. Returns the snapshot's metadata, or null if there is no snapshot.
    */
   async open(names: readonly string[]): Promise<SnapshotMeta | null> {
     this.#indices = snapshotIndices(names);

@@ -27,8 +27,8 @@ export const checksumBytes = 4;
 const headerLengthEnd = preambleBytes + 4 + checksumBytes;
 
 /**
- * Encodes everything in a snapshot file that precedes the chunks. The encoded size is the same for any `dataBytes`, so a writer can reserve the space
- * before it knows the data length.
+ * Encodes everything in a snapshot file that precedes the chunks. The encoded size is the same for
+ * any `dataBytes`, so a writer can reserve the space before it knows the data length.
  */
 export function encodeHeader({ snapshot, dataBytes, chunkBytes }: SnapshotHeader): Uint8Array {
   const writer = new ByteWriter(1024);
@@ -43,7 +43,10 @@ export function encodeHeader({ snapshot, dataBytes, chunkBytes }: SnapshotHeader
   return bytes;
 }
 
-/** Returns the offset of the first chunk in a snapshot file. `bytes` must hold at least the first `headerLengthEnd` bytes of the file. */
+/**
+ * Returns the offset of the first chunk in a snapshot file. `bytes` must hold at least the first
+ * `headerLengthEnd` bytes of the file.
+ */
 function headerEnd(path: string, bytes: Uint8Array): number {
   checkPreamble(snapshotFile, path, bytes);
   const expectedChecksum = checksum(bytes, preambleBytes, preambleBytes + 4);
@@ -75,7 +78,8 @@ function decodeHeader(path: string, bytes: Uint8Array): SnapshotHeader {
 }
 
 /**
- * Returns a chunk's byte offset relative to the end of the header. If `chunk` is one past the last chunk, this is the offset of the end of the file.
+ * Returns a chunk's byte offset relative to the end of the header. If `chunk` is one past the last
+ * chunk, this is the offset of the end of the file.
  */
 function chunkOffset({ dataBytes, chunkBytes }: SnapshotHeader, chunk: number): number {
   const before = Math.min(dataBytes, chunk * chunkBytes);
@@ -91,7 +95,10 @@ export function sealChunk(bytes: Uint8Array, chunk: number): void {
   writeU32(bytes, 0, mixChunkNumber(checksum(bytes, checksumBytes), chunk));
 }
 
-/** Verifies chunks `first` through `end - 1` and returns their data. `bytes` holds the encoded chunks, read from the file at `offset`. */
+/**
+ * Verifies chunks `first` through `end - 1` and returns their data. `bytes` holds the encoded
+ * chunks, read from the file at `offset`.
+ */
 function decodeChunks(
   path: string,
   header: SnapshotHeader,

@@ -3,7 +3,10 @@ import type { SnapshotMeta } from '../protocol/messages.ts';
 import type { Directory, OpenFile } from './directory.ts';
 import { checksumBytes, encodeHeader, type SnapshotHeader, sealChunk } from './snapshot-format.ts';
 
-/** A snapshot file is written and synced in batches of this many bytes. A single sync at the end would stall log writes for too long. */
+/**
+ * A snapshot file is written and synced in batches of this many bytes. A single sync at the end
+ * would stall log writes for too long.
+ */
 const syncBatchBytes = 1024 * 1024;
 
 /** Writes a snapshot file. The header is written last because it contains the data length. */

@@ -10,14 +10,20 @@ export interface Storage {
   /** Appends a write. Writes become durable in order, as reported by `StorageEvents.onDurable`. */
   append(write: Write): void;
   /**
-   * Stores a chunk of a snapshot taken by this node. Chunks arrive in order, and offset 0 starts a new snapshot. Once `done` is called, the caller
-   * may reuse the buffer. For the last chunk, `done` also signals that the snapshot is durable, so the log entries it covers may be deleted. The two
-   * newest snapshots are kept.
+   * Stores a chunk of a snapshot taken by this node. Chunks arrive in order, and offset 0 starts a
+   * new snapshot. Once `done` is called, the caller may reuse the buffer. For the last chunk,
+   * `done` also signals that the snapshot is durable, so the log entries it covers may be deleted.
+   * The two newest snapshots are kept.
    */
   saveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
-  /** Like `saveSnapshot`, but for a snapshot received from the leader. The two may run concurrently. */
+  /**
+   * Like `saveSnapshot`, but for a snapshot received from the leader. The two may run concurrently.
+   */
   receiveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
-  /** Reads a chunk of the snapshot with the given index. The result is null if no such snapshot is stored. */
+  /**
+   * Reads a chunk of the snapshot with the given index. The result is null if no such snapshot is
+   * stored.
+   */
   readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotChunk | null>): void;
   /** Unlocks the storage. */
   close(done: Callback<void>): void;
@@ -37,7 +43,8 @@ export interface SnapshotChunk {
 
 export interface StorageEvents {
   /**
-   * Reports that all writes up to and including this one are durable. Writes that are synced together produce a single call, for the last of them.
+   * Reports that all writes up to and including this one are durable. Writes that are synced
+   * together produce a single call, for the last of them.
    */
   onDurable(write: number): void;
   /** Reports that no further write will become durable, so the node must stop. */
@@ -46,8 +53,9 @@ export interface StorageEvents {
 
 export interface RecoveredState {
   /**
-   * The state read from disk. Its log starts after the snapshot. If the node crashed after storing a snapshot from the leader, the old log might not
-   * contain the snapshot's last entry. In that case, the old log is discarded.
+   * The state read from disk. Its log starts after the snapshot. If the node crashed after storing
+   * a snapshot from the leader, the old log might not contain the snapshot's last entry. In that
+   * case, the old log is discarded.
    */
   readonly durable: DurableState;
   /** The size in bytes of the torn write that was discarded from the end of the log. */

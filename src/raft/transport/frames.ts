@@ -8,7 +8,10 @@ import { type Codec, flag, list, oneOf, optional, record, text, u53 } from '../c
 import type { Message, NodeId } from '../protocol/messages.ts';
 import type { AdvertisedAddress, Hello } from './roster.ts';
 
-/** The version of the peer protocol. Any change to a frame or message requires a new version. Other versions are refused. */
+/**
+ * The version of the peer protocol. Any change to a frame or message requires a new version. Other
+ * versions are refused.
+ */
 export const protocolVersion = 4;
 
 /**
@@ -18,21 +21,27 @@ export const protocolVersion = 4;
  *
  * A connection carries messages in one direction only:
  * 1. The connecting node sends `hello`, which names its protocol version.
- * 2. The accepting node replies with `understands`, which names the newest version it supports. If the `hello` was too new, it then closes the
- *    connection.
- * 3. The accepting node either sends `pong`, or sends `refused` and closes the connection. A `pong` carries the members' directory ids.
+ * 2. The accepting node replies with `understands`, which names the newest version it supports. If
+ *    the `hello` was too new, it then closes the connection.
+ * 3. The accepting node either sends `pong`, or sends `refused` and closes the connection. A `pong`
+ *    carries the members' directory ids.
  * 4. After the first `pong`, the connecting node sends messages.
  *
- * The connecting node also sends a `ping` every 250 ms, and more often between large messages. The `pong` echoes the sequence number of the last ping
- * received. Pongs open the send window (send-window.ts), and missing pongs indicate a dead connection.
+ * The connecting node also sends a `ping` every 250 ms, and more often between large messages. The
+ * `pong` echoes the sequence number of the last ping received. Pongs open the send window
+ * (send-window.ts), and missing pongs indicate a dead connection.
  *
- * So that any two versions can recognize each other, `hello` and `understands` must start with the same fields in all versions.
+ * So that any two versions can recognize each other, `hello` and `understands` must start with the
+ * same fields in all versions.
  */
 export type Frame =
   | ({ readonly kind: 'hello'; readonly version: number } & Hello)
   | { readonly kind: 'message'; readonly number: number; readonly message: Message }
   | { readonly kind: 'ping'; readonly sequence: number }
-  /** `fragments` says how much of the last fragmented frame has arrived, so that a new connection can continue it. */
+  /**
+   * `fragments` says how much of the last fragmented frame has arrived, so that a new connection
+   * can continue it.
+   */
   | ({
       readonly kind: 'pong';
       readonly sequence: number;
@@ -41,9 +50,15 @@ export type Frame =
   /** `isRemoved` is true if the receiver of this frame is no longer a member. */
   | { readonly kind: 'refused'; readonly reason: string; readonly isRemoved: boolean }
   | { readonly kind: 'understands'; readonly newest: number }
-  /** Announces a part of an encoded `message` frame. Its `bytes` follow outside of any frame, so they are neither copied nor checksummed again. */
+  /**
+   * Announces a part of an encoded `message` frame. Its `bytes` follow outside of any frame, so
+   * they are neither copied nor checksummed again.
+   */
   | ({ readonly kind: 'fragment'; readonly bytes: number } & FragmentPosition)
-  /** Follows each `pong` while there are members that the receiver may be unable to find (see `Roster.addressesToRelay`). */
+  /**
+   * Follows each `pong` while there are members that the receiver may be unable to find (see
+   * `Roster.addressesToRelay`).
+   */
   | { readonly kind: 'addresses'; readonly members: readonly AdvertisedAddress[] };
 
 /** A byte offset in a fragmented frame. `stream` identifies the frame among those of its sender. */
@@ -122,8 +137,9 @@ export function encodeFrame(frame: Frame): Uint8Array {
 }
 
 /**
- * Extracts frames from a byte stream that arrives in chunks. After each `push`, call `next` until it returns null. `next` throws `malformed` for a
- * corrupt or oversized frame, and `newer-version` for a hello in a newer protocol version. After either error, the rest of the stream is unusable.
+ * Extracts frames from a byte stream that arrives in chunks. After each `push`, call `next` until
+ * it returns null. `next` throws `malformed` for a corrupt or oversized frame, and `newer-version`
+ * for a hello in a newer protocol version. After either error, the rest of the stream is unusable.
  *
  * Frames hold views into the chunks. A frame is copied only if it spans several chunks.
  */
@@ -132,7 +148,10 @@ export class FrameReader {
   maxBodyBytes: number;
   #chunk: Uint8Array = noBytes;
   #offset = 0;
-  /** Buffers the start of a frame that spans several chunks. Only the first `#partialBytes` bytes are valid. */
+  /**
+   * Buffers the start of a frame that spans several chunks. Only the first `#partialBytes` bytes
+   * are valid.
+   */
   #partial: Uint8Array = noBytes;
   #partialBytes = 0;
 
@@ -171,7 +190,10 @@ export class FrameReader {
     return decodeFrame(bytes, start, start + length);
   }
 
-  /** Consumes up to `maxBytes` of unframed bytes from the current chunk, starting after the last frame. */
+  /**
+   * Consumes up to `maxBytes` of unframed bytes from the current chunk, starting after the last
+   * frame.
+   */
   readRaw(maxBytes: number): Uint8Array {
     const bytes = this.#chunk.subarray(this.#offset, this.#offset + maxBytes);
     this.#offset += bytes.length;
@@ -196,7 +218,10 @@ export class FrameReader {
     return decodeFrame(bytes, 0, length);
   }
 
-  /** Appends bytes from the current chunk to the buffered partial frame, until the buffer holds `length` bytes or the chunk is used up. */
+  /**
+   * Appends bytes from the current chunk to the buffered partial frame, until the buffer holds
+   * `length` bytes or the chunk is used up.
+   */
   #bufferUpTo(length: number): void {
     const rest = this.#chunk.subarray(this.#offset, this.#offset + length - this.#partialBytes);
     const bytes = this.#partialBytes + rest.length;
@@ -220,8 +245,8 @@ export class FrameReader {
 }
 
 /**
- * The buffer for a partial frame is at most this many times as large as the bytes received so far. A peer therefore cannot cause a large allocation
- * just by sending a header with a bogus length.
+ * The buffer for a partial frame is at most this many times as large as the bytes received so far.
+ * A peer therefore cannot cause a large allocation just by sending a header with a bogus length.
  */
 const maxBufferGrowth = 8;
 

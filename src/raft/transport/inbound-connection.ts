@@ -7,7 +7,10 @@ import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVe
 import { handshakeTimeoutMs, maxFrameBytes, maxHelloBytes, maxUnreadReplyBytes, pingIntervalMs } from './limits.ts';
 import { type AdvertisedAddress, formatName, type Hello } from './roster.ts';
 
-/** The reassembly state of a fragmented frame from one node. It survives reconnects. `offset` is where the next fragment must start. */
+/**
+ * The reassembly state of a fragmented frame from one node. It survives reconnects. `offset` is
+ * where the next fragment must start.
+ */
 export interface Reassembly {
   current: { readonly stream: number; readonly reader: FrameReader; offset: number } | null;
 }
@@ -15,12 +18,15 @@ export interface Reassembly {
 export interface InboundEvents {
   reassembly(connection: InboundConnection): Reassembly;
   /**
-   * Decides whether to accept a node that has sent its hello. If this method returns no rejection, the implementation must call `accept` once the
-   * node is allowed to send messages.
+   * Decides whether to accept a node that has sent its hello. If this method returns no rejection,
+   * the implementation must call `accept` once the node is allowed to send messages.
    */
   onHello(hello: Hello, connection: InboundConnection): ConnectionRejection | null;
   onMessage(frame: Frame & { kind: 'message' }, connection: InboundConnection): void;
-  /** Returns the directory ids of this node and the other members, for inclusion in replies to hello frames and pings. */
+  /**
+   * Returns the directory ids of this node and the other members, for inclusion in replies to hello
+   * frames and pings.
+   */
   directories(): KnownDirectories;
   addressesToRelay(connection: InboundConnection): readonly AdvertisedAddress[];
   onNotice(message: string, code: NoticeCode): void;
@@ -97,7 +103,8 @@ export class InboundConnection {
       }
       this.#onFrame(frame);
     }
-    // Bytes that arrive prove that the connection is alive, even if the next ping is still behind a large frame.
+    // Bytes that arrive prove that the connection is alive, even if the next ping is still behind a
+    // large frame.
     if (
       (this.#fragment.bytes > 0 || this.#reader.hasPartialFrame) &&
       nowMs(this.#clock) - this.#lastPongMs > 2 * pingIntervalMs
@@ -142,7 +149,8 @@ export class InboundConnection {
   }
 
   /**
-   * Consumes the bytes of the current fragment, and returns whether it is complete. If a fragment is lost or out of order, its whole message is lost.
+   * Consumes the bytes of the current fragment, and returns whether it is complete. If a fragment
+   * is lost or out of order, its whole message is lost.
    */
   #readFragment(): boolean {
     const { stream, offset, bytes } = this.#fragment;

@@ -1,6 +1,7 @@
 import type { Timing } from '../driver/timers.ts';
 
-// Limits on peer connections. They keep a faulty or hostile peer from blocking a node or exhausting its memory.
+// Limits on peer connections. They keep a faulty or hostile peer from blocking a node or exhausting
+// its memory.
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -9,33 +10,52 @@ const MiB = 1024 * KiB;
 export const maxFrameBytes = 16 * MiB;
 /** The maximum length of the first frame on a connection. */
 export const maxHelloBytes = 8 * KiB;
-/** The maximum length of a reply to a hello or ping. Such a reply contains the directory ids of all members. */
+/**
+ * The maximum length of a reply to a hello or ping. Such a reply contains the directory ids of all
+ * members.
+ */
 export const maxReplyBytes = MiB;
 
-/** The maximum total size of the frames queued for one peer. Further messages are dropped. Urgent messages are counted separately. */
+/**
+ * The maximum total size of the frames queued for one peer. Further messages are dropped. Urgent
+ * messages are counted separately.
+ */
 export const maxQueuedBytes = 8 * MiB;
-/** The maximum total size of the replies that a peer may leave unread before its connection is closed. */
+/**
+ * The maximum total size of the replies that a peer may leave unread before its connection is
+ * closed.
+ */
 export const maxUnreadReplyBytes = 64 * KiB;
 
 /**
- * The maximum number of connections that have not yet sent a hello. Above this limit, the oldest one from the host with the most such connections
- * is closed.
+ * The maximum number of connections that have not yet sent a hello. Above this limit, the oldest
+ * one from the host with the most such connections is closed.
  */
 export const maxPendingHandshakes = 256;
-/** The maximum number of non-members that this node remembers. Above this limit, the oldest is evicted. */
+/**
+ * The maximum number of non-members that this node remembers. Above this limit, the oldest is
+ * evicted.
+ */
 export const maxUnknownNodes = 16;
-/** The maximum number of unverified directory ids that this node remembers for other nodes. Above this limit, the oldest is evicted. */
+/**
+ * The maximum number of unverified directory ids that this node remembers for other nodes. Above
+ * this limit, the oldest is evicted.
+ */
 export const maxUnverifiedIds = 256;
 
 export const handshakeTimeoutMs = 5000;
 export const pingIntervalMs = 250;
-/** How long a peer may be disconnected before a notice is issued, in milliseconds. Most restarts finish sooner. */
+/**
+ * How long a peer may be disconnected before a notice is issued, in milliseconds. Most restarts
+ * finish sooner.
+ */
 export const outageNoticeMs = 5000;
 
 export interface LinkTimeouts {
   /**
-   * The timeout for connecting to a peer, excluding name resolution. It is short because TCP waits longer and longer between retransmissions. After
-   * an outage, a fresh attempt gets through sooner than one that has been backing off.
+   * The timeout for connecting to a peer, excluding name resolution. It is short because TCP waits
+   * longer and longer between retransmissions. After an outage, a fresh attempt gets through sooner
+   * than one that has been backing off.
    */
   readonly connectMs: number;
   /** How long a connection may go without a reply before it is closed. */
@@ -44,7 +64,10 @@ export interface LinkTimeouts {
   readonly queueDelayMs: number;
 }
 
-/** Derives the peer connection timeouts from the election timeouts, which reflect how far apart and how slow the nodes are. */
+/**
+ * Derives the peer connection timeouts from the election timeouts, which reflect how far apart and
+ * how slow the nodes are.
+ */
 export function linkTimeouts([minElectionMs, maxElectionMs]: Timing['electionTimeoutMs']): LinkTimeouts {
   const maxMs = 10_000;
   return {
@@ -54,16 +77,25 @@ export function linkTimeouts([minElectionMs, maxElectionMs]: Timing['electionTim
   };
 }
 /**
- * After a hello from a node, hello frames from that node with a lower boot count are refused for this many milliseconds. They are probably delayed
- * hello frames from before the node restarted.
+ * After a hello from a node, hello frames from that node with a lower boot count are refused for
+ * this many milliseconds. They are probably delayed hello frames from before the node restarted.
  */
 export const staleHelloWindowMs = 5000;
-/** The time allowed for sending queued messages to a peer that was removed from the cluster, in milliseconds. */
+/**
+ * The time allowed for sending queued messages to a peer that was removed from the cluster, in
+ * milliseconds.
+ */
 export const drainTimeoutMs = 2000;
 
-/** The initial delay before reconnecting to a peer, in milliseconds. The delay doubles after each failure. */
+/**
+ * The initial delay before reconnecting to a peer, in milliseconds. The delay doubles after each
+ * failure.
+ */
 export const reconnectDelayMs = 100;
-/** The maximum reconnect delay for an unresponsive peer, in milliseconds. It is short so that nodes reconnect quickly after a partition heals. */
+/**
+ * The maximum reconnect delay for an unresponsive peer, in milliseconds. It is short so that nodes
+ * reconnect quickly after a partition heals.
+ */
 export const maxReconnectDelayMs = 400;
 /** The maximum reconnect delay for a peer that has refused this node, in milliseconds. */
 export const maxRejectedDelayMs = 5000;

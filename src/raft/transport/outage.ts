@@ -6,7 +6,10 @@ import { outageNoticeMs } from './limits.ts';
 
 /** The reason why this node has no connection to a peer. */
 export interface ConnectionProblem {
-  /** A sentence about this node with the subject omitted, such as "cannot reach n2 at 10.0.0.2:7000: connection refused". */
+  /**
+   * A sentence about this node with the subject omitted, such as "cannot reach n2 at 10.0.0.2:7000:
+   * connection refused".
+   */
   readonly message: string;
   /** Advice for the operator. Null if a notice has already reported this problem. */
   readonly remedy: string | null;
@@ -37,8 +40,8 @@ const reasonsByCode: Readonly<Record<string, FailureReason>> = {
 };
 
 /**
- * Explains why a connection closed. If this node closed it because the peer was silent, `expiredTimeoutMs` is the timeout that expired. Otherwise, `expiredTimeoutMs`
- * is null.
+ * Explains why a connection closed. If this node closed it because the peer was silent,
+ * `expiredTimeoutMs` is the timeout that expired. Otherwise, `expiredTimeoutMs` is null.
  */
 export function explainClose(
   isConnected: boolean,
@@ -59,12 +62,18 @@ export function explainClose(
   return known ?? { description: `connection closed${error === null ? '' : ` with ${error.code}`}`, remedy };
 }
 
-/** A period during which a peer is disconnected. A long outage triggers one notice with the reasons, and another when it ends. */
+/**
+ * A period during which a peer is disconnected. A long outage triggers one notice with the reasons,
+ * and another when it ends.
+ */
 export class OutageTracker {
   readonly #clock: Clock;
   readonly #peer: string;
   readonly #notify: (message: string, code: NoticeCode) => void;
-  /** The reason the current connection attempt has not succeeded yet; null if no attempt has been made. */
+  /**
+   * The reason the current connection attempt has not succeeded yet; null if no attempt has been
+   * made.
+   */
   #attempt: ConnectionProblem | null = null;
   /** The last failure at each address. */
   readonly #failures = new Map<string, ConnectionProblem>();
@@ -104,7 +113,10 @@ export class OutageTracker {
     }
   }
 
-  /** Records that either side refused the connection. The rejection is reported in a separate notice. */
+  /**
+   * Records that either side refused the connection. The rejection is reported in a separate
+   * notice.
+   */
   onRejected(address: string, message: string): void {
     this.#isRejected = true;
     this.#failures.set(address, { message, remedy: null });

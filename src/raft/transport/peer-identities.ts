@@ -9,8 +9,8 @@ import { formatName, type Hello, type NodeInfo } from './roster.ts';
 export interface IdentityStore extends Partial<KnownCluster> {
   readonly directoryId: number;
   /**
-   * The random ids of this node's most recent incarnations, ending with the current one. Without them, other nodes cannot distinguish this node's directory
-   * from a copy.
+   * The random ids of this node's most recent incarnations, ending with the current one. Without
+   * them, other nodes cannot distinguish this node's directory from a copy.
    */
   readonly incarnationIds?: readonly number[];
   /** Durably replaces the stored information about the cluster. */
@@ -21,17 +21,21 @@ export interface IdentityStore extends Partial<KnownCluster> {
 type Identity = Omit<Hello, keyof NodeInfo>;
 
 /**
- * Checks that a peer is the same node as before, with its data intact. It uses three kinds of random id:
- * - The directory id is created with a node's data directory. If it changes, the node has lost its votes and log entries, or belongs to another
- *   cluster.
- * - An incarnation id is created each time a node starts. A directory that lacks the node's latest incarnation id is a copy or an old backup. It is missing the
- *   votes and entries stored since.
- * - The log id is created with a cluster's log. It distinguishes two clusters that use the same names and addresses.
+ * Checks that a peer is the same node as before, with its data intact. It uses three kinds of
+ * random id:
+ * - The directory id is created with a node's data directory. If it changes, the node has lost its
+ *   votes and log entries, or belongs to another cluster.
+ * - An incarnation id is created each time a node starts. A directory that lacks the node's latest
+ *   incarnation id is a copy or an old backup. It is missing the votes and entries stored since.
+ * - The log id is created with a cluster's log. It distinguishes two clusters that use the same
+ *   names and addresses.
  *
- * A node that fails a check is refused permanently, because a majority that included it could lose acknowledged messages.
+ * A node that fails a check is refused permanently, because a majority that included it could lose
+ * acknowledged messages.
  *
- * A directory id also serves as a shared secret. A node sends its own only to members' addresses, and members pass it on only to each other. A
- * hello that contains the receiver's directory id must therefore come from a member, or from someone eavesdropping on member traffic.
+ * A directory id also serves as a shared secret. A node sends its own only to members' addresses,
+ * and members pass it on only to each other. A hello that contains the receiver's directory id must
+ * therefore come from a member, or from someone eavesdropping on member traffic.
  */
 export class PeerIdentities {
   readonly #store: IdentityStore;
@@ -40,8 +44,9 @@ export class PeerIdentities {
   readonly #incarnationIds: readonly number[];
   #cluster: KnownCluster;
   /**
-   * The directory ids that unfamiliar nodes have claimed for themselves, which are not verified yet. This node only echoes each id back in its
-   * hello frames to the claimant. That proves to the claimant that this node is a member.
+   * The directory ids that unfamiliar nodes have claimed for themselves, which are not verified
+   * yet. This node only echoes each id back in its hello frames to the claimant. That proves to the
+   * claimant that this node is a member.
    */
   readonly #claimed = new Map<NodeId, number>();
 
@@ -73,7 +78,10 @@ export class PeerIdentities {
     };
   }
 
-  /** Returns a rejection if the other node's directory id differs from the one that this node remembers. */
+  /**
+   * Returns a rejection if the other node's directory id differs from the one that this node
+   * remembers.
+   */
   checkDirectoryId(id: NodeId, directoryId: number): ConnectionRejection | null {
     const peer = this.#cluster.peers.get(id);
     if (peer === undefined || peer.directoryId === directoryId) {
@@ -108,8 +116,8 @@ export class PeerIdentities {
   }
 
   /**
-   * Returns a rejection if the other node's log id differs from this node's, which means that it belongs to another cluster. If either node does not
-   * know its log id yet, there is no rejection.
+   * Returns a rejection if the other node's log id differs from this node's, which means that it
+   * belongs to another cluster. If either node does not know its log id yet, there is no rejection.
    */
   checkLogId({ from, logId }: Pick<Hello, 'from' | 'logId'>): ConnectionRejection | null {
     if (logId === null || this.logId === null || logId === this.logId) {
@@ -124,14 +132,18 @@ export class PeerIdentities {
   }
 
   /**
-   * Whether the hello proves that its sender is a member. It does if it contains this node's directory id, or if this node has seen the sender
-   * before. Call `checkDirectoryId` first to check the sender's own directory id.
+   * Whether the hello proves that its sender is a member. It does if it contains this node's
+   * directory id, or if this node has seen the sender before. Call `checkDirectoryId` first to
+   * check the sender's own directory id.
    */
   isAuthenticated({ from, toDirectoryId }: Hello): boolean {
     return toDirectoryId === this.directoryId || this.isKnown(from);
   }
 
-  /** Returns the directory id to use in hello frames to a node. The id may be an unverified claim by that node. */
+  /**
+   * Returns the directory id to use in hello frames to a node. The id may be an unverified claim by
+   * that node.
+   */
   idOf(id: NodeId): number | null {
     return this.#cluster.peers.get(id)?.directoryId ?? this.#claimed.get(id) ?? null;
   }
@@ -164,7 +176,10 @@ export class PeerIdentities {
     return peers;
   }
 
-  /** Records members permanently and calls `done` once they are durable. If the write fails, the newly added members are forgotten. */
+  /**
+   * Records members permanently and calls `done` once they are durable. If the write fails, the
+   * newly added members are forgotten.
+   */
   addPeers(members: ReadonlyMap<NodeId, KnownPeer>, done: Callback<void>): void {
     const known = this.#cluster.peers;
     for (const id of members.keys()) {
@@ -181,8 +196,8 @@ export class PeerIdentities {
   }
 
   /**
-   * Records the latest incarnation of a member that this node has seen, and calls `done` once the record is durable. `done` is not called if the start was
-   * already known.
+   * Records the latest incarnation of a member that this node has seen, and calls `done` once the
+   * record is durable. `done` is not called if the start was already known.
    */
   recordIncarnation(id: NodeId, incarnation: Incarnation, done: Callback<void>): void {
     const peer = this.#cluster.peers.get(id);
@@ -203,9 +218,10 @@ function rejoinRemedy(id: NodeId): string {
 }
 
 /**
- * Whether a node's directory includes the start that a peer remembers (`start`). If not, the directory is a copy or an old backup. `boot` is the
- * directory's boot count, and `incarnationIds` holds the ids of its most recent incarnations. A start that is too old to be in `incarnationIds` cannot be checked and
- * is accepted.
+ * Whether a node's directory includes the start that a peer remembers (`start`). If not, the
+ * directory is a copy or an old backup. `boot` is the directory's boot count, and `incarnationIds`
+ * holds the ids of its most recent incarnations. A start that is too old to be in `incarnationIds`
+ * cannot be checked and is accepted.
  */
 function includesIncarnation(
   boot: number,

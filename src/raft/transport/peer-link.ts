@@ -29,13 +29,18 @@ export interface PeerLinkDeps {
   /** Reports a notice, even if the same one was reported before. */
   readonly noticeUnfiltered: (message: string, code: NoticeCode) => void;
   readonly timeouts: LinkTimeouts;
-  /** Returns the number for the next frame that is sent in fragments. It increases for as long as this node runs. */
+  /**
+   * Returns the number for the next frame that is sent in fragments. It increases for as long as
+   * this node runs.
+   */
   readonly nextStream: () => number;
 }
 
 /**
- * The outbound connection to one peer. The link reconnects when the connection breaks or goes silent. Frames are flushed at the end of an event loop
- * turn. Large ones are paced (see `SendQueue`). They are held until the peer has answered `hello`, so that they never reach the wrong node.
+ * The outbound connection to one peer. The link reconnects when the connection breaks or goes
+ * silent. Frames are flushed at the end of an event loop turn. Large ones are paced (see
+ * `SendQueue`). They are held until the peer has answered `hello`, so that they never reach the
+ * wrong node.
  */
 export class PeerLink {
   readonly #ports: PeerLinkDeps;
@@ -48,14 +53,23 @@ export class PeerLink {
   #phase: 'waiting' | 'connecting' | 'greeting' | 'open' | 'stopped' = 'waiting';
   readonly #queue: SendQueue;
   #isFlushScheduled = false;
-  /** The callback passed to `drainAndStop`, called once the link has stopped. While it is set, the link accepts no more frames. */
+  /**
+   * The callback passed to `drainAndStop`, called once the link has stopped. While it is set, the
+   * link accepts no more frames.
+   */
   #onDrained: (() => void) | null = null;
-  /** Whether the last attempt ended in a rejection or a wrong certificate. Only then may the reconnect delay grow to the higher limit. */
+  /**
+   * Whether the last attempt ended in a rejection or a wrong certificate. Only then may the
+   * reconnect delay grow to the higher limit.
+   */
   #wasRejected = false;
   #delayMs = reconnectDelayMs;
   #reconnectTimer: Timer | null = null;
   #idleTimer: Timer | null = null;
-  /** The timeout that expired if this node closed the connection because the peer was silent; otherwise null. */
+  /**
+   * The timeout that expired if this node closed the connection because the peer was silent;
+   * otherwise null.
+   */
   #expiredTimeoutMs: number | null = null;
   readonly #outage: OutageTracker;
   #nextPing: Timer | null = null;
@@ -114,8 +128,9 @@ export class PeerLink {
   }
 
   /**
-   * Reconnects immediately in order to send an updated hello, for example after this node has learned the peer's directory id. A connection whose
-   * hello is still unanswered is dropped. An open connection is left alone.
+   * Reconnects immediately in order to send an updated hello, for example after this node has
+   * learned the peer's directory id. A connection whose hello is still unanswered is dropped. An
+   * open connection is left alone.
    */
   restartHandshake(): void {
     if (this.#phase === 'greeting') {
@@ -130,7 +145,8 @@ export class PeerLink {
 
   /** Skips the remaining reconnect delay. Called when the peer appears to be reachable. */
   retryNow(): void {
-    // An attempt that is in progress may still fail, and must not be followed by the long delay of an earlier rejection.
+    // An attempt that is in progress may still fail, and must not be followed by the long delay of
+    // an earlier rejection.
     this.#delayMs = reconnectDelayMs;
     if (this.#phase === 'waiting') {
       this.#connect();
@@ -178,7 +194,8 @@ export class PeerLink {
           this.#formatAddress(),
           inProgress ? pendingReasons.lookingUp : pendingReasons.connecting,
         );
-        // No timeout applies while the peer's name is being resolved, because the lookup always finishes on its own.
+        // No timeout applies while the peer's name is being resolved, because the lookup always
+        // finishes on its own.
         if (inProgress) {
           this.#idleTimer?.cancel();
         } else {
@@ -253,7 +270,10 @@ export class PeerLink {
     }
   }
 
-  /** Handles the peer's reply stating the newest protocol version it understands. If that is too old, the peer closes the connection. */
+  /**
+   * Handles the peer's reply stating the newest protocol version it understands. If that is too
+   * old, the peer closes the connection.
+   */
   #onPeerVersion(newest: number): void {
     if (newest >= protocolVersion) {
       return;
@@ -327,8 +347,8 @@ export class PeerLink {
     for (const frames of this.#queue.take(this.#onDrained !== null)) {
       connection.write(...frames);
     }
-    // If the link is shutting down (see `drainAndStop`), these were its last frames, so stop it. Closing the connection does not discard frames that have
-    // already been written.
+    // If the link is shutting down (see `drainAndStop`), these were its last frames, so stop it.
+    // Closing the connection does not discard frames that have already been written.
     if (this.#onDrained !== null) {
       this.stop();
     }

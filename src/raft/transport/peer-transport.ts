@@ -20,14 +20,23 @@ import { isUrgent, messageId, type Peer, type Transport, type TransportEvents } 
 export interface PeerTransportSettings {
   readonly clusterId: string;
   readonly id: NodeId;
-  /** The number of times this node has started, including the current start. Used to keep message ids unique. */
+  /**
+   * The number of times this node has started, including the current start. Used to keep message
+   * ids unique.
+   */
   readonly boot: number;
   readonly listen: Address;
   /** The `host:port` address at which other nodes can reach this node. */
   readonly address: string;
-  /** Other nodes' addresses from this node's settings. They are tried in addition to the addresses in the log. */
+  /**
+   * Other nodes' addresses from this node's settings. They are tried in addition to the addresses
+   * in the log.
+   */
   readonly configuredAddresses?: ReadonlyMap<NodeId, string>;
-  /** The address at which this node's application can be reached. It is advertised to the other members. */
+  /**
+   * The address at which this node's application can be reached. It is advertised to the other
+   * members.
+   */
   readonly clientAddress?: string | null;
   /** The range of the randomized election timeouts. Connection timeouts are derived from it. */
   readonly electionTimeoutMs?: Timing['electionTimeoutMs'];
@@ -36,7 +45,10 @@ export interface PeerTransportSettings {
 /** State kept for another node's current process, shared by all connections from that process. */
 interface Sender extends Reassembly {
   readonly boot: number;
-  /** Urgent messages may overtake any number of ordered ones, so each kind has its own window for detecting duplicates. */
+  /**
+   * Urgent messages may overtake any number of ordered ones, so each kind has its own window for
+   * detecting duplicates.
+   */
   readonly windows: { readonly urgent: ReplayWindow; readonly ordered: ReplayWindow };
   /** The log id from the node's last hello; null if the node is not bound to a log yet. */
   logId: number | null;
@@ -45,11 +57,12 @@ interface Sender extends Reassembly {
 }
 
 /**
- * Carries messages between members. Each pair of nodes uses one connection per direction. The roster decides which nodes are accepted. With TLS, a
- * node's certificate must also contain the node's name.
+ * Carries messages between members. Each pair of nodes uses one connection per direction. The
+ * roster decides which nodes are accepted. With TLS, a node's certificate must also contain the
+ * node's name.
  *
- * Connections may lose, duplicate and reorder whole frames. Duplicate messages are dropped. If a `hello` is lost, duplicated or late, the connection
- * is closed and the sender opens a new one.
+ * Connections may lose, duplicate and reorder whole frames. Duplicate messages are dropped. If a
+ * `hello` is lost, duplicated or late, the connection is closed and the sender opens a new one.
  */
 export class PeerTransport implements Transport {
   readonly #clock: Clock;
@@ -180,7 +193,10 @@ export class PeerTransport implements Transport {
     return false;
   }
 
-  /** Opens, closes and readdresses the outbound connections to match the current list of accepted peers. */
+  /**
+   * Opens, closes and readdresses the outbound connections to match the current list of accepted
+   * peers.
+   */
   #syncLinks(): void {
     if (this.#listener === null || this.#stopped) {
       return;
@@ -208,7 +224,8 @@ export class PeerTransport implements Transport {
     } else if (link !== undefined) {
       link.setAddresses(addresses);
     } else {
-      // The peer keeps one connection from this node, so a link from before its removal would displace the new one.
+      // The peer keeps one connection from this node, so a link from before its removal would
+      // displace the new one.
       this.#leaving.get(id)?.stop();
       const ports = {
         clock: this.#clock,
@@ -229,7 +246,8 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Parses another node's address. An invalid address yields an empty list instead of an error, because it may have been supplied by a remote node.
+   * Parses another node's address. An invalid address yields an empty list instead of an error,
+   * because it may have been supplied by a remote node.
    */
   #tryParseAddress(id: NodeId, address: string): readonly Address[] {
     try {
@@ -250,8 +268,9 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Closes one connection when too many have not sent a hello yet. It picks the host with the most such connections and closes that host's oldest
-   * one. A connection flood from an outsider therefore displaces the outsider's own connections, not those of members on other hosts.
+   * Closes one connection when too many have not sent a hello yet. It picks the host with the most
+   * such connections and closes that host's oldest one. A connection flood from an outsider
+   * therefore displaces the outsider's own connections, not those of members on other hosts.
    */
   #evictPendingHandshake(): void {
     const byHost = new Map<string, InboundConnection[]>();
@@ -289,7 +308,10 @@ export class PeerTransport implements Transport {
     },
   };
 
-  /** Returns the ID of the node that opened a connection. Also works during the handshake, before `connection.from` is set. */
+  /**
+   * Returns the ID of the node that opened a connection. Also works during the handshake, before
+   * `connection.from` is set.
+   */
   #nodeIdOf(connection: InboundConnection): NodeId {
     return connection.from ?? [...this.#admitted].find(([, admitted]) => admitted === connection)?.[0] ?? '';
   }
@@ -307,9 +329,10 @@ export class PeerTransport implements Transport {
     }
     const isAuthenticated = this.#identities.isAuthenticated(hello);
     if (!isAuthenticated && this.#roster.isPeer(from)) {
-      // The sender uses a member's name, but could be an impostor, because its hello lacks this node's directory id. Close the connection and
-      // send a hello to the member at its known address instead. That hello reveals this node's directory id, so only the genuine member can include it in
-      // its next attempt.
+      // The sender uses a member's name, but could be an impostor, because its hello lacks this
+      // node's directory id. Close the connection and send a hello to the member at its known
+      // address instead. That hello reveals this node's directory id, so only the genuine member
+      // can include it in its next attempt.
       connection.close();
       if (this.#identities.recordClaim(from, directoryId)) {
         this.#links.get(from)?.restartHandshake();
@@ -334,18 +357,21 @@ export class PeerTransport implements Transport {
     }
     this.#admitted.get(from)?.close();
     this.#admitted.set(from, connection);
-    // Only a limited number of non-members is remembered. Admitting this node may have evicted another, which must now be refused.
+    // Only a limited number of non-members is remembered. Admitting this node may have evicted
+    // another, which must now be refused.
     this.#rejectUnknownNodes();
     this.#syncLinks();
-    // A node that has connected to us is probably reachable too, so try connecting to it immediately.
+    // A node that has connected to us is probably reachable too, so try connecting to it
+    // immediately.
     this.#links.get(from)?.retryNow();
     this.#persistAndAccept(hello, connection);
     return null;
   }
 
   /**
-   * Lets a node start sending messages. If it is a member that this node has never seen, its directory id is made durable first. For a known member,
-   * the connection is accepted immediately, and the member's latest incarnation id is stored in the background.
+   * Lets a node start sending messages. If it is a member that this node has never seen, its
+   * directory id is made durable first. For a known member, the connection is accepted immediately,
+   * and the member's latest incarnation id is stored in the background.
    */
   #persistAndAccept({ from, boot, directoryId, incarnationIds }: Hello, connection: InboundConnection): void {
     const id = incarnationIds.at(-1);
@@ -380,9 +406,10 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Handles a peer's reply to this node's hello or ping. The reply is trusted, because this node dialled the peer's known address. It lists the
-   * directory ids of the peer and of the members that the peer has seen. This node records the new ones, so that it can recognize those members when
-   * they connect.
+   * Handles a peer's reply to this node's hello or ping. The reply is trusted, because this node
+   * dialled the peer's known address. It lists the directory ids of the peer and of the members
+   * that the peer has seen. This node records the new ones, so that it can recognize those members
+   * when they connect.
    */
   #onPong(from: NodeId, { directoryId, peerDirectoryIds }: KnownDirectories): ConnectionRejection | null {
     const rejection = this.#identities.checkDirectoryId(from, directoryId);
@@ -404,7 +431,10 @@ export class PeerTransport implements Transport {
     return null;
   }
 
-  /** Tries the addresses that a member has relayed, but never gives up a working connection for them. */
+  /**
+   * Tries the addresses that a member has relayed, but never gives up a working connection for
+   * them.
+   */
   #onAddresses(sender: NodeId, members: readonly AdvertisedAddress[]): void {
     if (!this.#roster.isPeer(sender)) {
       return;
@@ -420,11 +450,12 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Overwrites the directory ids that this node remembers with those reported by another node, wherever they differ. Called only if the other node
-   * has committed entries and this node has not, so the other node's record is more reliable.
+   * Overwrites the directory ids that this node remembers with those reported by another node,
+   * wherever they differ. Called only if the other node has committed entries and this node has
+   * not, so the other node's record is more reliable.
    *
-   * This node may have first seen a member after that member lost its directory. Without the correction, the two could form a majority and start a
-   * second log.
+   * This node may have first seen a member after that member lost its directory. Without the
+   * correction, the two could form a majority and start a second log.
    */
   #correctDirectoryIds(peerDirectoryIds: ReadonlyMap<NodeId, number>): void {
     const mismatched = [...peerDirectoryIds].filter(
@@ -439,7 +470,10 @@ export class PeerTransport implements Transport {
     }
   }
 
-  /** Refuses a previously accepted node and closes the connections to and from it. Does nothing if `rejection` is null. */
+  /**
+   * Refuses a previously accepted node and closes the connections to and from it. Does nothing if
+   * `rejection` is null.
+   */
   #disconnect(id: NodeId, rejection: ConnectionRejection | null): void {
     if (rejection === null) {
       return;
@@ -451,7 +485,10 @@ export class PeerTransport implements Transport {
     this.#syncLinks();
   }
 
-  /** Turns an `unknown-node` rejection into the more precise `former-member` if the node used to be a member. */
+  /**
+   * Turns an `unknown-node` rejection into the more precise `former-member` if the node used to be
+   * a member.
+   */
   #refineRejection(from: NodeId, rejection: ConnectionRejection): ConnectionRejection {
     if (rejection.code !== 'unknown-node' || !this.#identities.isKnown(from)) {
       return rejection;
@@ -473,7 +510,10 @@ export class PeerTransport implements Transport {
     }
   }
 
-  /** Delivers a message unless it is a duplicate. Duplicates are reported only once per connection, because there may be thousands. */
+  /**
+   * Delivers a message unless it is a duplicate. Duplicates are reported only once per connection,
+   * because there may be thousands.
+   */
   #onMessage({ number, message }: Frame & { kind: 'message' }, connection: InboundConnection): void {
     const from = present(connection.from, 'messages must arrive only after the handshake');
     const sender = present(this.#senders.get(from), 'every accepted peer must be registered as a sender');

@@ -15,7 +15,10 @@ export interface NodeInfo {
   readonly address: string;
   /** The log index of the latest configuration known to the sender. */
   readonly configurationIndex: number;
-  /** The address at which the sender's application can be reached; null if the sender advertises none. */
+  /**
+   * The address at which the sender's application can be reached; null if the sender advertises
+   * none.
+   */
   readonly clientAddress: string | null;
 }
 
@@ -24,11 +27,15 @@ export interface Hello extends NodeInfo {
   readonly directoryId: number;
   /** The receiver's directory id, if the sender knows it. */
   readonly toDirectoryId: number | null;
-  /** The random ids of the sender's most recent incarnations. The last id belongs to the current start, which is number `boot`. */
+  /**
+   * The random ids of the sender's most recent incarnations. The last id belongs to the current
+   * start, which is number `boot`.
+   */
   readonly incarnationIds: readonly number[];
   /**
-   * The boot count and random id of the receiver's latest incarnation, as the sender remembers it. The receiver uses it to detect that it is running on an
-   * old copy of its directory. Null if the sender has not seen the receiver.
+   * The boot count and random id of the receiver's latest incarnation, as the sender remembers it.
+   * The receiver uses it to detect that it is running on an old copy of its directory. Null if the
+   * sender has not seen the receiver.
    */
   readonly toIncarnation: Incarnation | null;
   /** The cluster's log id; null until the sender has committed an entry. */
@@ -38,14 +45,17 @@ export interface Hello extends NodeInfo {
 /** The fields of a hello that are the same for all receivers. */
 export type LocalNodeInfo = Omit<NodeInfo, 'to' | 'configurationIndex'>;
 
-/** The address that a node gave in a hello. Of two addresses, the one with the higher boot count is newer. */
+/**
+ * The address that a node gave in a hello. Of two addresses, the one with the higher boot count is
+ * newer.
+ */
 export type AdvertisedAddress = Pick<NodeInfo, 'from' | 'boot' | 'address'>;
 
 interface AdmittedNode {
   readonly info: NodeInfo;
   /**
-   * Whether the sender has proven that it is a member, either by knowing this node's directory id or by having the directory id that this node
-   * remembers for it. See `PeerIdentities`.
+   * Whether the sender has proven that it is a member, either by knowing this node's directory id
+   * or by having the directory id that this node remembers for it. See `PeerIdentities`.
    */
   readonly isAuthenticated: boolean;
   /** When the hello was received. */
@@ -55,26 +65,33 @@ interface AdmittedNode {
 /**
  * Decides which nodes may connect to this node:
  * - Members of the latest configuration that this node knows.
- * - Nodes that report a newer configuration and can prove that they are members (see `PeerIdentities`). This node may have been down while they were
- *   added.
- * - While this node is waiting to join a cluster, the nodes listed in its `peers` setting. If that setting lists no other node, any node may connect.
+ * - Nodes that report a newer configuration and can prove that they are members (see
+ *   `PeerIdentities`). This node may have been down while they were added.
+ * - While this node is waiting to join a cluster, the nodes listed in its `peers` setting. If that
+ *   setting lists no other node, any node may connect.
  */
 export class Roster {
   readonly #self: LocalNodeInfo;
   /** Other nodes' addresses from this node's settings. */
   readonly #configuredAddresses: ReadonlyMap<NodeId, string>;
-  /** The log index of the latest configuration; null while this node is waiting to join a cluster. */
+  /**
+   * The log index of the latest configuration; null while this node is waiting to join a cluster.
+   */
   #configurationIndex: number | null = null;
   #peers: ReadonlyMap<NodeId, string> = new Map();
   /**
-   * Whether this node's address differs from the one recorded for it in the log. If so, the addresses in the `peers` setting replace those in the
-   * log. The node has either been moved or been started from a copy, and a copy must not connect to the original cluster at the old addresses.
-   * A non-member has no recorded address, so it must assume that it is a copy.
+   * Whether this node's address differs from the one recorded for it in the log. If so, the
+   * addresses in the `peers` setting replace those in the log. The node has either been moved or
+   * been started from a copy, and a copy must not connect to the original cluster at the old
+   * addresses. A non-member has no recorded address, so it must assume that it is a copy.
    */
   #hasMoved = false;
   /** The latest hello from each accepted node, oldest first. */
   readonly #admitted = new Map<NodeId, AdmittedNode>();
-  /** The addresses that members advertised to other members, where they are newer than those in `#admitted`. */
+  /**
+   * The addresses that members advertised to other members, where they are newer than those in
+   * `#admitted`.
+   */
   readonly #relayed = new Map<NodeId, AdvertisedAddress>();
 
   constructor(self: LocalNodeInfo, configured: ReadonlyMap<NodeId, string>) {
@@ -114,15 +131,19 @@ export class Roster {
     return from === localId ? { code: 'wrong-node', description: `another node claims to be ${localId}` } : null;
   }
 
-  /** Returns a rejection if the node is not accepted. `isAuthenticated` is true if the hello is proven to come from a member. */
+  /**
+   * Returns a rejection if the node is not accepted. `isAuthenticated` is true if the hello is
+   * proven to come from a member.
+   */
   checkNewNode(info: NodeInfo, isAuthenticated: boolean, nowMs: number): ConnectionRejection | null {
     const { from, boot } = info;
     if (!this.#isAllowed({ info, isAuthenticated })) {
       return rejectUnknownNode(from);
     }
     const admitted = this.#admitted.get(from);
-    // A hello with a lower boot count than the previous one was probably delayed from before a restart. Refuse it, but only for a few seconds. The
-    // higher count may have come from some other process using the node's name, which must not lock the real node out forever.
+    // A hello with a lower boot count than the previous one was probably delayed from before a
+    // restart. Refuse it, but only for a few seconds. The higher count may have come from some
+    // other process using the node's name, which must not lock the real node out forever.
     if (admitted !== undefined && admitted.info.boot > boot && nowMs - admitted.admittedMs < staleHelloWindowMs) {
       return { code: 'stale-incarnation', description: `stale incarnation of ${formatName(from)}` };
     }
@@ -175,8 +196,9 @@ export class Roster {
   }
 
   /**
-   * Returns the addresses of the members that `to` may be unable to find, because one of the two is not at its address in the log. A node that has
-   * moved cannot always say so itself: it may have missed the change that added the other, or both may have moved.
+   * Returns the addresses of the members that `to` may be unable to find, because one of the two is
+   * not at its address in the log. A node that has moved cannot always say so itself: it may have
+   * missed the change that added the other, or both may have moved.
    */
   addressesToRelay(to: NodeId): readonly AdvertisedAddress[] {
     const hasMoved = (id: NodeId): boolean => this.#admitted.get(id)?.info.address !== this.#peers.get(id);
@@ -189,7 +211,10 @@ export class Roster {
       .map(([, { info }]) => info);
   }
 
-  /** Records a member's address that another member has relayed, unless it is outdated. Returns whether it is a new candidate. */
+  /**
+   * Records a member's address that another member has relayed, unless it is outdated. Returns
+   * whether it is a new candidate.
+   */
   recordRelayed(relayed: AdvertisedAddress): boolean {
     const { from, boot, address } = relayed;
     const known = this.#relayed.get(from) ?? this.#admitted.get(from)?.info;

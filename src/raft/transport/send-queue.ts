@@ -4,7 +4,10 @@ import { encodeFrame, type FragmentPosition } from './frames.ts';
 import { maxQueuedBytes, pingIntervalMs } from './limits.ts';
 import { SendWindow } from './send-window.ts';
 
-/** The approximate maximum number of frames per `write` call. Each frame is passed as a separate argument, and the number of arguments in a call is limited. */
+/**
+ * The approximate maximum number of frames per `write` call. Each frame is passed as a separate
+ * argument, and the number of arguments in a call is limited.
+ */
 const framesPerWrite = 1000;
 /** How long a link must be saturated before a notice is issued, in milliseconds. */
 const saturationNoticeMs = 5000;
@@ -16,8 +19,9 @@ interface Lane {
 }
 
 /**
- * The frames that wait to be sent to one peer. Urgent frames are sent at once. The others are sent in order, as fast as the `SendWindow` allows, and
- * in fragments if they are large. An urgent frame therefore never waits for more than one window of data.
+ * The frames that wait to be sent to one peer. Urgent frames are sent at once. The others are sent
+ * in order, as fast as the `SendWindow` allows, and in fragments if they are large. An urgent frame
+ * therefore never waits for more than one window of data.
  */
 export class SendQueue {
   readonly #clock: Clock;
@@ -27,16 +31,23 @@ export class SendQueue {
   readonly #urgent: Lane = { frames: [], bytes: 0 };
   readonly #ordered: Lane = { frames: [], bytes: 0 };
   #window: SendWindow;
-  /** The stream number of the last fragmented frame, and how many bytes of the frame at the head of the queue have been sent. */
+  /**
+   * The stream number of the last fragmented frame, and how many bytes of the frame at the head of
+   * the queue have been sent.
+   */
   #stream = 0;
   #offset = 0;
-  /** The current period of saturation. `scoreMs` rises while the link is saturated and falls otherwise, and the period ends at 0. */
+  /**
+   * The current period of saturation. `scoreMs` rises while the link is saturated and falls
+   * otherwise, and the period ends at 0.
+   */
   #saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
   #tickBytes = 0;
 
   /**
-   * `nextStream` returns increasing numbers for the frames that are split. `onSaturated` is called with a description and a remedy, once for each period
-   * in which the link is too slow for the data.
+   * `nextStream` returns increasing numbers for the frames that are split. `onSaturated` is called
+   * with a description and a remedy, once for each period in which the link is too slow for the
+   * data.
    */
   constructor(clock: Clock, queueDelayMs: number, nextStream: () => number, onSaturated: (message: string) => void) {
     this.#clock = clock;
@@ -60,14 +71,20 @@ export class SendQueue {
     this.#window = new SendWindow(this.#queueDelayMs);
   }
 
-  /** Resumes a partly sent frame at the offset that the peer has received. Restarting it might never finish on a link that breaks often. */
+  /**
+   * Resumes a partly sent frame at the offset that the peer has received. Restarting it might never
+   * finish on a link that breaks often.
+   */
   resume(received: FragmentPosition | null): void {
     const offset = received?.stream === this.#stream ? Math.min(received.offset, this.#offset) : 0;
     this.#ordered.bytes += this.#offset - offset;
     this.#offset = offset;
   }
 
-  /** Queues a frame. Returns false if there is no room. `bufferedBytes` is what the connection has accepted but not yet sent. */
+  /**
+   * Queues a frame. Returns false if there is no room. `bufferedBytes` is what the connection has
+   * accepted but not yet sent.
+   */
   add(frame: Uint8Array, isUrgent: boolean, bufferedBytes: number): boolean {
     const lane = isUrgent ? this.#urgent : this.#ordered;
     const waitingBytes = lane.bytes + bufferedBytes;
@@ -80,7 +97,10 @@ export class SendQueue {
     return true;
   }
 
-  /** Dequeues the data that the send window allows, as arguments for `write` calls. `isLast` ignores the window, because the link is closing. */
+  /**
+   * Dequeues the data that the send window allows, as arguments for `write` calls. `isLast` ignores
+   * the window, because the link is closing.
+   */
   take(isLast: boolean): Uint8Array[][] {
     const writes: Uint8Array[][] = [];
     const { frames } = this.#ordered;

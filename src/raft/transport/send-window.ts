@@ -1,11 +1,23 @@
-/** The initial and minimum send window in bytes, which is about TCP's initial congestion window (RFC 6928). */
+/**
+ * The initial and minimum send window in bytes, which is about TCP's initial congestion window (RFC
+ * 6928).
+ */
 const minWindowBytes = 16 * 1024;
 const maxWindowBytes = 4 * 1024 * 1024;
-/** The speed to which a fast link may suddenly drop without causing an election (10 Mbit/s), as it does when a token bucket runs empty. */
+/**
+ * The speed to which a fast link may suddenly drop without causing an election (10 Mbit/s), as it
+ * does when a token bucket runs empty.
+ */
 const degradedBytesPerMs = 1250;
-/** The throughput (400 Mbit/s) for which the send window may grow on links with a long round-trip time. */
+/**
+ * The throughput (400 Mbit/s) for which the send window may grow on links with a long round-trip
+ * time.
+ */
 const wanBytesPerMs = 50_000;
-/** The send window shrinks after this many idle round trips. Regrowing it takes little time by comparison. */
+/**
+ * The send window shrinks after this many idle round trips. Regrowing it takes little time by
+ * comparison.
+ */
 const idleRoundTrips = 100;
 
 /** A ping that the peer has not answered yet. */
@@ -19,9 +31,11 @@ interface Ping {
 }
 
 /**
- * Limits the bytes in flight on one connection, so that they cannot fill the buffers of the kernel and the network and delay a heartbeat there. Pings
- * measure the round-trip time. As in LEDBAT (RFC 6817), the window grows while that time is at most `queueDelayMs` above the base time, and shrinks
- * otherwise. Bytes in the socket cannot be overtaken, so the window also stays as small as the round-trip time permits.
+ * Limits the bytes in flight on one connection, so that they cannot fill the buffers of the kernel
+ * and the network and delay a heartbeat there. Pings measure the round-trip time. As in LEDBAT (RFC
+ * 6817), the window grows while that time is at most `queueDelayMs` above the base time, and
+ * shrinks otherwise. Bytes in the socket cannot be overtaken, so the window also stays as small as
+ * the round-trip time permits.
  */
 export class SendWindow {
   readonly #queueDelayMs: number;
@@ -29,7 +43,10 @@ export class SendWindow {
   #limitBytes = minWindowBytes;
   #baseRttMs = Number.POSITIVE_INFINITY;
   #sequence = 0;
-  /** Byte offsets in the connection's stream: of the last byte sent, of the last ping sent, and of the last ping acknowledged. */
+  /**
+   * Byte offsets in the connection's stream: of the last byte sent, of the last ping sent, and of
+   * the last ping acknowledged.
+   */
   #sent = 0;
   #lastPingOffset = 0;
   #acknowledged = 0;
@@ -37,7 +54,10 @@ export class SendWindow {
   /** The peak number of bytes in flight since the send window last shrank for lack of use. */
   #peakBytes = 0;
   #lastDecay = { atMs: 0, position: 0 };
-  /** The bytes sent in 15 ms at the recent throughput. With a smaller send window, sender and receiver would wait for each other under heavy load. */
+  /**
+   * The bytes sent in 15 ms at the recent throughput. With a smaller send window, sender and
+   * receiver would wait for each other under heavy load.
+   */
   #sustainedBytes = 0;
 
   constructor(queueDelayMs: number) {
@@ -49,12 +69,18 @@ export class SendWindow {
     return this.#limitBytes - (this.#sent - this.#acknowledged);
   }
 
-  /** The fragment size in bytes. Several fragments fit in the send window, so the link stays busy while acknowledgements are in transit. */
+  /**
+   * The fragment size in bytes. Several fragments fit in the send window, so the link stays busy
+   * while acknowledgements are in transit.
+   */
   get fragmentBytes(): number {
     return Math.ceil(this.#limitBytes / 4);
   }
 
-  /** Whether enough has been sent since the last ping to send another. Without a backlog there is no hurry, and pings cost throughput. */
+  /**
+   * Whether enough has been sent since the last ping to send another. Without a backlog there is no
+   * hurry, and pings cost throughput.
+   */
   needsPing(isBacklogged: boolean): boolean {
     return this.#sent - this.#lastPingOffset >= this.fragmentBytes * (isBacklogged ? 1 : 2);
   }
@@ -84,7 +110,10 @@ export class SendWindow {
     return sequence;
   }
 
-  /** Handles a pong, which also acknowledges all earlier pings. Returns the number of bytes that it acknowledges. */
+  /**
+   * Handles a pong, which also acknowledges all earlier pings. Returns the number of bytes that it
+   * acknowledges.
+   */
   onPong(sequence: number, nowMs: number, isBacklogged: boolean): number {
     const ping = this.#pings.splice(0, this.#pings.findIndex((sent) => sent.sequence === sequence) + 1).at(-1);
     if (ping === undefined) {
@@ -92,14 +121,17 @@ export class SendWindow {
     }
     const { position, inFlightBytes, wasBacklogged } = ping;
     const rttMs = nowMs - ping.sentMs;
-    // Delay at the minimum window size is not caused by this sender, so use it as the base round-trip time. This also adapts to a longer route.
+    // Delay at the minimum window size is not caused by this sender, so use it as the base
+    // round-trip time. This also adapts to a longer route.
     const isAtMinWindow = inFlightBytes <= minWindowBytes + this.fragmentBytes && this.#limitBytes === minWindowBytes;
     this.#baseRttMs = isAtMinWindow ? rttMs : Math.min(this.#baseRttMs, rttMs);
-    // If all pings are acknowledged while data is queued, the delay came from a busy event loop and the link is idle, so grow the window.
+    // If all pings are acknowledged while data is queued, the delay came from a busy event loop and
+    // the link is idle, so grow the window.
     const isIdle = isBacklogged && this.#pings.length === 0;
     const factor = isIdle ? 2 : Math.min(2, (this.#baseRttMs + this.#queueDelayMs) / rttMs);
     const bytes = position - this.#acknowledged;
-    // Without a backlog the send window was not filled, so estimate its size from the measured delivery rate. A larger window needs fewer pings.
+    // Without a backlog the send window was not filled, so estimate its size from the measured
+    // delivery rate. A larger window needs fewer pings.
     const measuredBytes = wasBacklogged
       ? factor * inFlightBytes
       : (bytes * this.#queueDelayMs) / (nowMs - this.#acknowledgedMs + 1);
@@ -115,7 +147,10 @@ export class SendWindow {
     return bytes;
   }
 
-  /** Shrinks a window that has not been used for a while, because the link may have become slower (RFC 7661). */
+  /**
+   * Shrinks a window that has not been used for a while, because the link may have become slower
+   * (RFC 7661).
+   */
   decay(nowMs: number): void {
     const elapsedMs = nowMs - this.#lastDecay.atMs;
     if (elapsedMs < idleRoundTrips * this.#baseRttMs) {

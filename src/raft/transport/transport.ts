@@ -2,25 +2,32 @@ import type { Callback } from '../../base/errors.ts';
 import type { NoticeCode } from '../notices.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
 
-/** The transport interface for messages between members. It may lose and reorder messages, but never duplicates or alters them. */
+/**
+ * The transport interface for messages between members. It may lose and reorder messages, but never
+ * duplicates or alters them.
+ */
 export interface Transport {
   start(events: TransportEvents, done: Callback<void>): void;
   /**
-   * Sets the members, which may include this node. `configurationIndex` is the log index of their configuration, or null while this node is waiting
-   * to join a cluster. Non-members are refused unless they know a newer configuration. May be called before `start`.
+   * Sets the members, which may include this node. `configurationIndex` is the log index of their
+   * configuration, or null while this node is waiting to join a cluster. Non-members are refused
+   * unless they know a newer configuration. May be called before `start`.
    */
   setPeers(peers: readonly Peer[], configurationIndex: number | null): void;
   /**
-   * Permanently records the id of the cluster's log. From then on, this node refuses nodes with a different log id. Call this once the node has
-   * committed entries.
+   * Permanently records the id of the cluster's log. From then on, this node refuses nodes with a
+   * different log id. Call this once the node has committed entries.
    *
-   * `logId` is the id stored in the log's first entry. Pass null if that entry has been compacted, in which case the id announced by `leader` is
-   * used. Returns whether the log id is now known.
+   * `logId` is the id stored in the log's first entry. Pass null if that entry has been compacted,
+   * in which case the id announced by `leader` is used. Returns whether the log id is now known.
    */
   joinLog(logId: number | null, leader: NodeId | null): boolean;
   /** Sends a message, or drops it if the other node is neither a peer nor connected to this one. */
   send(to: NodeId, message: Message): void;
-  /** The connected peers for which messages are waiting for bandwidth. Only urgent messages reach them promptly. */
+  /**
+   * The connected peers for which messages are waiting for bandwidth. Only urgent messages reach
+   * them promptly.
+   */
   backloggedPeers(): readonly NodeId[];
   stop(): void;
 }
@@ -38,15 +45,16 @@ export interface TransportEvents {
   /** Reports that a message was not sent, because the peer is unknown or its queue is full. */
   onDropped(to: NodeId, message: Message, id: string): void;
   /**
-   * Reports a notice for the operator, for example that a peer was refused. Repeats may be combined into one notice, and `count` says how many times
-   * the event occurred.
+   * Reports a notice for the operator, for example that a peer was refused. Repeats may be combined
+   * into one notice, and `count` says how many times the event occurred.
    */
   onNotice(message: string, code: NoticeCode, count: number): void;
 }
 
 /**
- * Whether a message overtakes the messages that wait for bandwidth. The others keep their order: those that carry entries, snapshots or requests, and
- * the heartbeats that refer to entries sent before them, which a follower would reject if they came early.
+ * Whether a message overtakes the messages that wait for bandwidth. The others keep their order:
+ * those that carry entries, snapshots or requests, and the heartbeats that refer to entries sent
+ * before them, which a follower would reject if they came early.
  */
 export function isUrgent(message: Message): boolean {
   if (message.kind === 'append-entries') {
@@ -55,7 +63,10 @@ export function isUrgent(message: Message): boolean {
   return message.kind !== 'install-snapshot' && message.kind !== 'forward';
 }
 
-/** Returns a unique id for a message. `number` is the message's sequence number since the node started. */
+/**
+ * Returns a unique id for a message. `number` is the message's sequence number since the node
+ * started.
+ */
 export function messageId(from: NodeId, boot: number, number: number): string {
   return `${from}.${boot}.${number}`;
 }

@@ -5,9 +5,10 @@ import { decisiveStep } from './no-return.ts';
 export const maxSteps = 60;
 
 /**
- * Chooses the steps that the explanation shows. It starts at the last leader election before the anomaly. Earlier steps are included only if the anomaly is
- * about them or they start a fault that is still active. If there are too many steps, the most important ones are kept, with ties going to the most
- * recent.
+ * Chooses the steps that the explanation shows. It starts at the last leader election before the
+ * anomaly. Earlier steps are included only if the anomaly is about them or they start a fault that
+ * is still active. If there are too many steps, the most important ones are kept, with ties going
+ * to the most recent.
  */
 export function chooseSteps(
   allSteps: readonly ExplanationStep[],
@@ -31,8 +32,10 @@ export function chooseSteps(
 }
 
 /**
- * Returns the step that caused the anomaly: for a crash, the crash or the data loss that its process ran into, and otherwise the first step that a correct system would not take, since later ones
- * tend to follow from it. A crash, or a wrong response to an operation that the anomaly does not cite, proves nothing about another anomaly.
+ * Returns the step that caused the anomaly: for a crash, the crash or the data loss that its
+ * process ran into, and otherwise the first step that a correct system would not take, since later
+ * ones tend to follow from it. A crash, or a wrong response to an operation that the anomaly does
+ * not cite, proves nothing about another anomaly.
  */
 function findCause(steps: readonly ExplanationStep[], { anomaly, cited }: AnomalyFocus): ExplanationStep | undefined {
   const violations = steps.filter(({ isViolation }) => isViolation);
@@ -52,8 +55,9 @@ function countMessages(steps: readonly ExplanationStep[]): number {
 }
 
 /**
- * Returns the time at which the explanation starts: the beginning of the last successful election before the anomaly. If the anomaly is a protocol rule
- * violation, the explanation goes back one more successful election.
+ * Returns the time at which the explanation starts: the beginning of the last successful election
+ * before the anomaly. If the anomaly is a protocol rule violation, the explanation goes back one
+ * more successful election.
  */
 function findStartNs(allSteps: readonly ExplanationStep[], { fromNs, rule }: AnomalyFocus): number {
   const elected = allSteps.filter(({ election, timeNs }) => election === 'won' && timeNs <= fromNs);

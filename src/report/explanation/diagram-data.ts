@@ -1,6 +1,9 @@
 import type { Explanation, ExplanationStep } from '../../system/explanation.ts';
 
-/** The steps of a whole run, as far as they fit in the page. Times are in nanoseconds since the start of the run. */
+/**
+ * The steps of a whole run, as far as they fit in the page. Times are in nanoseconds since the
+ * start of the run.
+ */
 export interface RunSteps {
   /** The steps in chronological order: JSON, compressed with gzip and encoded in base64. */
   readonly packed: string;
@@ -8,9 +11,15 @@ export interface RunSteps {
   readonly momentsNs: readonly number[];
   /** For each level of steps, how far from such a moment they are kept. Null if all are. */
   readonly radiusNs: { readonly important: number | null; readonly routine: number | null };
-  /** The time up to which the nodes' traces were read. Null for all of them, and 0 if there are none. */
+  /**
+   * The time up to which the nodes' traces were read. Null for all of them, and 0 if there are
+   * none.
+   */
   readonly tracedUntilNs: number | null;
-  /** Whether the traces report elections. If so, the important steps tell the story, and routine steps are hidden at first. */
+  /**
+   * Whether the traces report elections. If so, the important steps tell the story, and routine
+   * steps are hidden at first.
+   */
   readonly tracesRoles: boolean;
 }
 
@@ -30,7 +39,10 @@ export interface ShownExplanation extends Omit<Explanation, 'cause'> {
   readonly noReturn: { readonly sentence: string; readonly timeNs: number | null } | null;
 }
 
-/** Whether a step is ordinary traffic, such as a heartbeat, a pre-vote or a client's request that no anomaly cites. */
+/**
+ * Whether a step is ordinary traffic, such as a heartbeat, a pre-vote or a client's request that no
+ * anomaly cites.
+ */
 export function isRoutine({ priority, election, from }: ExplanationStep): boolean {
   return priority > 3 || (election === 'pre-vote' && from !== undefined);
 }

@@ -5,7 +5,10 @@ import { anomalyId } from '../timeline/timeline.ts';
 import type { DiagramData, ShownExplanation } from './diagram-data.ts';
 import { describeNoReturn, noReturnNs } from './no-return.ts';
 
-/** Renders the frame and the data of the sequence diagram. The page's script draws it for the selected moment. */
+/**
+ * Renders the frame and the data of the sequence diagram. The page's script draws it for the
+ * selected moment.
+ */
 export function diagramSection({ test, results, explanations, runSteps }: ReportInput): Html {
   const shown = explanations.map(({ steps, cause, omitted }, index): ShownExplanation => {
     const { kind = '', anomalies: [example = 0] = [] } = results.findings[index] ?? {};

@@ -9,11 +9,17 @@ import { formatTime } from '../format.ts';
 import { faultId } from '../timeline/timeline.ts';
 import { maxValueLength, requestStep, responseStep } from './operations.ts';
 
-/** How many of a node's last received messages the explanation shows before a crash. One of them is often the cause. */
+/**
+ * How many of a node's last received messages the explanation shows before a crash. One of them is
+ * often the cause.
+ */
 const messagesBeforeCrash = 3;
 const stoppingFaults = ['kill', 'power', 'delete-pod'];
 
-/** Builds an anomaly's explanation one step at a time. Callers pass in all history events and node trace events in chronological order. */
+/**
+ * Builds an anomaly's explanation one step at a time. Callers pass in all history events and node
+ * trace events in chronological order.
+ */
 export class ExplanationBuilder {
   readonly #steps: ExplanationStep[] = [];
   readonly #focus: AnomalyFocus;
@@ -74,7 +80,10 @@ export class ExplanationBuilder {
     this.#crashedNs.set(node, timeNs);
   }
 
-  /** Notes that a node was running at this time. The history does not record when a crashed node is restarted. */
+  /**
+   * Notes that a node was running at this time. The history does not record when a crashed node is
+   * restarted.
+   */
   addSignOfLife(node: string, timeNs: number): void {
     if (timeNs <= (this.#crashedNs.get(node) ?? Number.POSITIVE_INFINITY)) {
       return;
@@ -122,7 +131,10 @@ export class ExplanationBuilder {
     this.#addStep({ ...step, text: step.text + conflict, priority: 1, isCited: true, isViolation: conflict !== '' });
   }
 
-  /** Ends the explanation at the anomaly, with the violated protocol rule if there is one. Later trace events only tell which messages still arrived. */
+  /**
+   * Ends the explanation at the anomaly, with the violated protocol rule if there is one. Later
+   * trace events only tell which messages still arrived.
+   */
   reachAnomaly(): void {
     const { rule, untilNs } = this.#focus;
     if (rule !== null) {
@@ -138,7 +150,10 @@ export class ExplanationBuilder {
     return this.#steps.splice(0);
   }
 
-  /** Returns the steps in chronological order. `isComplete` is false if the traces were not read to their end, so that a missing message may yet arrive. */
+  /**
+   * Returns the steps in chronological order. `isComplete` is false if the traces were not read to
+   * their end, so that a missing message may yet arrive.
+   */
   finish(isComplete = true): readonly ExplanationStep[] {
     const known = this.#steps.length;
     this.#traces?.finish(this.#nowNs);
@@ -148,7 +163,10 @@ export class ExplanationBuilder {
       .sort((a, b) => a.timeNs - b.timeNs);
   }
 
-  /** Describes the read that the checker proved stale, with its node's role and faults. Returns an empty string for any other operation. */
+  /**
+   * Describes the read that the checker proved stale, with its node's role and faults. Returns an
+   * empty string for any other operation.
+   */
   #describeStaleRead(pair: Pair, { nodes: [node = ''] }: ExplanationStep): string {
     const { kind, details } = this.#focus.anomaly;
     if (kind !== 'stale-read' || !indicesOf(pair).some((index) => index === details?.['unplaced'])) {
@@ -177,8 +195,8 @@ export class ExplanationBuilder {
   }
 
   /**
-   * Adds a step to the explanation. If a node misbehaved in this step, the explanation also shows the last message it received beforehand, since that message is
-   * often the cause.
+   * Adds a step to the explanation. If a node misbehaved in this step, the explanation also shows
+   * the last message it received beforehand, since that message is often the cause.
    */
   #addStep(step: ExplanationStep): void {
     const { kind, isViolation, nodes, timeNs, from, sentNs = timeNs } = step;
@@ -196,7 +214,10 @@ export class ExplanationBuilder {
     this.#steps.push(step);
   }
 
-  /** Ensures that the explanation shows the last `count` messages that a node received after `sinceNs`. */
+  /**
+   * Ensures that the explanation shows the last `count` messages that a node received after
+   * `sinceNs`.
+   */
   #emphasizeMessages(node: string, count: number, sinceNs: number): void {
     let remaining = count;
     for (let index = this.#steps.length - 1; index >= 0 && remaining > 0; index--) {

@@ -4,14 +4,20 @@ import type { Anomaly, Finding } from '../../checker/verdict.ts';
 import { indicesOf, type Operation, type Pair, writtenValue } from '../../history/operation.ts';
 import { type AnomalyFocus, isRead } from '../../system/explanation.ts';
 
-/** The maximum number of an anomaly's operations in the explanation. An anomaly may cite hundreds, but the first few prove it. */
+/**
+ * The maximum number of an anomaly's operations in the explanation. An anomaly may cite hundreds,
+ * but the first few prove it.
+ */
 const maxOperations = 8;
 /** The number of earlier writes that are shown to explain a read. */
 const maxRelatedWrites = 6;
 /** The number of a finding's operations that the diagram of the whole run follows. */
 const maxSampled = 16;
 
-/** Returns the operations and the time range that an anomaly's explanation is about. `allPairs` are all of the run's operations. */
+/**
+ * Returns the operations and the time range that an anomaly's explanation is about. `allPairs` are
+ * all of the run's operations.
+ */
 export function chooseFocus(
   anomaly: Anomaly,
   operations: readonly Operation[],
@@ -37,7 +43,10 @@ export function chooseFocus(
   };
 }
 
-/** Returns the focus for the diagram of the whole run. It follows a sample of each finding's operations as closely as an explanation would. */
+/**
+ * Returns the focus for the diagram of the whole run. It follows a sample of each finding's
+ * operations as closely as an explanation would.
+ */
 export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly Pair[]): AnomalyFocus {
   const sampled = new Set(
     findings.flatMap(({ operations }) =>
@@ -53,8 +62,9 @@ export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly P
 }
 
 /**
- * Returns the most recent writes to an anomaly's key that the anomaly does not cite itself. They show where the values in its reads came from. If the
- * anomaly already cites writes, another write is added only if a cited read returned its value.
+ * Returns the most recent writes to an anomaly's key that the anomaly does not cite itself. They
+ * show where the values in its reads came from. If the anomaly already cites writes, another write
+ * is added only if a cited read returned its value.
  */
 function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: readonly Pair[]): Pair[] {
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;

@@ -3,12 +3,16 @@ import type { ExplanationStep } from '../../system/explanation.ts';
 import { formatTime } from '../format.ts';
 
 /**
- * The failure rate is measured by rerunning the simulation with different randomness from a given moment on. A millisecond counts as decisive if the
- * rate just after it is higher than the rate just before it by at least this much. A smaller increase could be due to chance.
+ * The failure rate is measured by rerunning the simulation with different randomness from a given
+ * moment on. A millisecond counts as decisive if the rate just after it is higher than the rate
+ * just before it by at least this much. A smaller increase could be due to chance.
  */
 const minDecisiveIncrease = 0.3;
 
-/** Whether a single event made the failure inevitable. If not, the failure became more likely gradually. */
+/**
+ * Whether a single event made the failure inevitable. If not, the failure became more likely
+ * gradually.
+ */
 function isDecisive({ after, before }: PointOfNoReturn): boolean {
   return before === null || after.failed / after.count - before.failed / before.count >= minDecisiveIncrease;
 }
@@ -31,8 +35,10 @@ function formatFailedCount({ failed, count }: Continuations): string {
 }
 
 /**
- * Returns the explanation step that made the failure inevitable. This is the most important step in the millisecond before the point of no return. Returns
- * null if that millisecond contains only minor steps (priority above 3), or if the failure became likely gradually rather than at one moment.
+ * Returns the explanation step that made the failure inevitable. This is the most important step in
+ * the millisecond before the point of no return. Returns null if that millisecond contains only
+ * minor steps (priority above 3), or if the failure became likely gradually rather than at one
+ * moment.
  */
 export function decisiveStep(steps: readonly ExplanationStep[], noReturn: PointOfNoReturn): ExplanationStep | null {
   const { after, before } = noReturn;
@@ -44,7 +50,10 @@ export function decisiveStep(steps: readonly ExplanationStep[], noReturn: PointO
   return mostImportant !== null && mostImportant.priority <= 3 ? mostImportant : null;
 }
 
-/** The time at which the diagram draws a dividing line. Null if the failure was inevitable from the start, or became likely only gradually. */
+/**
+ * The time at which the diagram draws a dividing line. Null if the failure was inevitable from the
+ * start, or became likely only gradually.
+ */
 export function noReturnNs(noReturn: PointOfNoReturn): number | null {
   return noReturn.before !== null && isDecisive(noReturn) ? noReturn.after.fromMs * 1e6 : null;
 }

@@ -9,7 +9,10 @@ import { resultHighlights } from '../sections/cited-operations.ts';
 
 export const maxValueLength = 80;
 
-/** The threshold for a slow read, in nanoseconds. A faster read has no step for its request, because its response already describes it. */
+/**
+ * The threshold for a slow read, in nanoseconds. A faster read has no step for its request, because
+ * its response already describes it.
+ */
 const slowReadNs = 200e6;
 
 /** Returns the step in which a client sends its request, or null for a fast read. */
@@ -21,7 +24,9 @@ export function requestStep({ invocation, completion }: Pair): ExplanationStep |
   return { ...operationStep(index, time, node), client: 'request', text: describeRequest(invocation) };
 }
 
-/** Returns the step in which an operation completes. Only a success proves that a node responded. */
+/**
+ * Returns the step in which an operation completes. Only a success proves that a node responded.
+ */
 export function responseStep(pair: Pair, anomaly: Anomaly): ExplanationStep {
   const { invocation, completion } = pair;
   const step = operationStep((completion ?? invocation).index, completion?.time ?? 0, responderOf(pair));
@@ -46,7 +51,10 @@ function describeRequest({ process, node, f, key, value }: Operation): string {
   return `Client ${process} sends to ${node ?? 'a node'}: ${truncateText(request, 2 * maxValueLength)}`;
 }
 
-/** Describes the response to a request, such as `n1 responds to client 3: ok`. For a read, also explains how the response relates to the anomaly. */
+/**
+ * Describes the response to a request, such as `n1 responds to client 3: ok`. For a read, also
+ * explains how the response relates to the anomaly.
+ */
 function describeResponse(pair: Pair, anomaly: Anomaly): string {
   const { invocation, completion } = pair;
   const { process, key, node: asked } = invocation;

@@ -17,12 +17,15 @@ import { StepSampler } from './run-steps.ts';
 const maxExplanations = 3;
 /** An upper bound on the clock skew between real nodes, in nanoseconds. */
 const maxClockSkewNs = 50e6;
-/** The number of trace lines that are read beyond the last explained anomaly, or in a valid run. It takes about a second. */
+/**
+ * The number of trace lines that are read beyond the last explained anomaly, or in a valid run. It
+ * takes about a second.
+ */
 const maxExtraLines = 250_000;
 
 /**
- * Explains a run's first findings and samples the steps of the whole run, all in one pass over the traces. Without traces, or if `usesTraces` is false,
- * the steps come from the history alone.
+ * Explains a run's first findings and samples the steps of the whole run, all in one pass over the
+ * traces. Without traces, or if `usesTraces` is false, the steps come from the history alone.
  */
 export async function readDiagram(
   folder: string,
@@ -94,8 +97,10 @@ class Replay {
   readonly #delayNs: number;
 
   /**
-   * Real nodes' clocks differ slightly, so each history event is processed only after the trace lines of the following `delayNs`. Responses are
-   * checked against the nodes' traced state. Without the delay, a correct response could seem to come before the state change that justifies it.
+   * Real nodes' clocks differ slightly, so each history event is processed only after the trace
+   * lines of the following `delayNs`. Responses are checked against the nodes' traced state.
+   * Without the delay, a correct response could seem to come before the state change that justifies
+   * it.
    */
   constructor(focus: AnomalyFocus, builder: ExplanationBuilder, events: readonly HistoryEvent[], delayNs: number) {
     this.focus = focus;

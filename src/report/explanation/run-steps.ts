@@ -11,7 +11,10 @@ const maxStepsPerLevel = 10_000;
 /** The size of the diagram's data for each second of a run, and its bounds. */
 const budgetBytes = { perSecond: 6000, min: 240_000, max: 900_000 };
 
-/** Samples the steps of a whole run. If they do not all fit, it keeps those nearest to a fault's start or end, a crash or an anomaly. */
+/**
+ * Samples the steps of a whole run. If they do not all fit, it keeps those nearest to a fault's
+ * start or end, a crash or an anomaly.
+ */
 export class StepSampler {
   readonly #focus: AnomalyFocus;
   readonly #momentsNs: readonly number[];
@@ -39,7 +42,10 @@ export class StepSampler {
     }
   }
 
-  /** Adds the clients' requests and responses, except for those of the focus, which its builder has added. */
+  /**
+   * Adds the clients' requests and responses, except for those of the focus, which its builder has
+   * added.
+   */
   addOperations(pairs: readonly Pair[]): void {
     const isNear = (timeNs = 0): boolean => this.#distanceNs(timeNs) < this.#routine.radiusNs;
     for (const pair of pairs) {
@@ -74,7 +80,10 @@ export class StepSampler {
   }
 }
 
-/** Holds every step whose distance is less than `radiusNs`, and shrinks that radius to bound their number. */
+/**
+ * Holds every step whose distance is less than `radiusNs`, and shrinks that radius to bound their
+ * number.
+ */
 class NearestSteps {
   radiusNs = Number.POSITIVE_INFINITY;
   #entries: { readonly step: ExplanationStep; readonly distanceNs: number }[] = [];
@@ -95,7 +104,10 @@ class NearestSteps {
   }
 }
 
-/** Compresses steps for the page. Messages repeat so much that this makes room for about ten times as many. */
+/**
+ * Compresses steps for the page. Messages repeat so much that this makes room for about ten times
+ * as many.
+ */
 export function packSteps(steps: readonly ExplanationStep[]): string {
   const shown = steps.map(({ groupKey, isCited, ...step }) => step);
   return gzipSync(JSON.stringify(shown), { level: 4 }).toString('base64');

@@ -4,7 +4,10 @@ import type { FaultRecord } from '../../checker/verdict.ts';
 import { faultId } from '../timeline/timeline.ts';
 import type { PanelData, Row } from './row.ts';
 
-/** All rows of a panel in time order. They are only formatted if they are embedded, since there may be millions. */
+/**
+ * All rows of a panel in time order. They are only formatted if they are embedded, since there may
+ * be millions.
+ */
 export interface RowSource {
   readonly noun: string;
   readonly times: readonly (number | null)[];
@@ -17,11 +20,17 @@ export interface RowSource {
   readonly maxBytes: number;
 }
 
-/** Limits on the browser's work, which a small size alone does not ensure: repetitive rows shrink to almost nothing. */
+/**
+ * Limits on the browser's work, which a small size alone does not ensure: repetitive rows shrink to
+ * almost nothing.
+ */
 const minBytesPerRow = 30;
 const maxCompression = 10;
 
-/** Returns a panel's data as gzipped JSON in base64. If not all rows fit, those furthest from an anomaly or a fault are left out. */
+/**
+ * Returns a panel's data as gzipped JSON in base64. If not all rows fit, those furthest from an
+ * anomaly or a fault are left out.
+ */
 export function embedRows(source: RowSource): { readonly packed: string; readonly count: number } {
   const { noun, times, maxBytes } = source;
   const faults = source.faults.map(({ startTime, endTime }, index) => {
@@ -43,7 +52,9 @@ export function embedRows(source: RowSource): { readonly packed: string; readonl
   }
 }
 
-/** Returns the position of the first row at or after `time`, or of the last row if there is none. */
+/**
+ * Returns the position of the first row at or after `time`, or of the last row if there is none.
+ */
 export function positionAt(times: RowSource['times'], time: number): number {
   let low = 0;
   let high = times.length - 1;
@@ -89,7 +100,9 @@ function byImportance({ times, cited, notable }: RowSource, notes: readonly { re
   return [...times.keys()].sort((a, b) => (ranks[a] ?? 0) - (ranks[b] ?? 0));
 }
 
-/** Returns the kept rows, with the faults in between, and one row for each stretch that is left out. */
+/**
+ * Returns the kept rows, with the faults in between, and one row for each stretch that is left out.
+ */
 function withNotes({ noun, times, rowAt }: RowSource, kept: ReadonlySet<number>, notes: readonly Row[]): Row[] {
   const rows: Row[] = [];
   let noted = 0;

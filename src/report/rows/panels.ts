@@ -17,13 +17,19 @@ import type { Row } from './row.ts';
 const maxTextLength = 2000;
 const maxNameLength = 80;
 
-/** The bytes that each panel may add to the page. With them, the report of a short run stays below 1.5 MB, and any report below 5 MB. */
+/**
+ * The bytes that each panel may add to the page. With them, the report of a short run stays below
+ * 1.5 MB, and any report below 5 MB.
+ */
 function budgets({ operations }: AnalyzedHistory): { readonly operations: number; readonly logs: number } {
   const scale = (operations.at(-1)?.time ?? Number.POSITIVE_INFINITY) < 120e9 ? 1 : 4;
   return { operations: 270_000 * scale, logs: 150_000 * scale };
 }
 
-/** Renders the searchable list of client operations. `file` names the history, which has what the page leaves out. */
+/**
+ * Renders the searchable list of client operations. `file` names the history, which has what the
+ * page leaves out.
+ */
 export function operationsPanel(history: AnalyzedHistory, file: string): Html {
   const { anomalies, findings, faults } = history.results;
   const pairs = clientOperations(history.operations);
@@ -174,7 +180,10 @@ The other ${formatCount(total - count)} are not searched here. The list marks ea
 ${omitted}<script type="application/json" id="${id}-data">${scriptJson(packed)}</script>`;
 }
 
-/** Clients and keys are typed, because there can be thousands. The script fills in the choices of the other filters. */
+/**
+ * Clients and keys are typed, because there can be thousands. The script fills in the choices of
+ * the other filters.
+ */
 function filter(name: string): Content {
   const isTyped = name === 'client' || name === 'key';
   const control = isTyped

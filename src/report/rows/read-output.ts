@@ -10,7 +10,10 @@ import type { LogLine, NodeOutput } from '../input.ts';
 const maxLines = 1_500_000;
 const maxChars = 300_000_000;
 
-/** Reads what the nodes printed. A file that is unsafe or unreadable costs the report only that file. */
+/**
+ * Reads what the nodes printed. A file that is unsafe or unreadable costs the report only that
+ * file.
+ */
 export function readOutput(folder: string, nodes: readonly string[]): NodeOutput {
   const lines: LogLine[] = [];
   const problems: string[] = [];

@@ -34,8 +34,8 @@ interface AnomalyContext {
 }
 
 /**
- * Renders the findings: what broke, its cause, the faults at the time, and the proof. The first finding is open. `explanations` are in the order of
- * the findings.
+ * Renders the findings: what broke, its cause, the faults at the time, and the proof. The first
+ * finding is open. `explanations` are in the order of the findings.
  */
 export function findingsSection(
   { results, operations }: AnalyzedHistory,
@@ -59,7 +59,10 @@ ${first !== undefined && example(finding, first, cause, context)}${moreExamples(
 ${rest > 0 && html`<p class="note">And ${plural(rest, 'more finding')}: see results.json.</p>`}</section>`;
 }
 
-/** Explains a finding by its best example. If no cause is known, the proof is all there is, so it is shown at once. */
+/**
+ * Explains a finding by its best example. If no cause is known, the proof is all there is, so it is
+ * shown at once.
+ */
 function example(finding: Finding, index: number, cause: ExplanationStep | null, context: AnomalyContext): Content {
   const anomaly = context.results.anomalies[index];
   if (anomaly === undefined) {
@@ -97,8 +100,9 @@ function timeLink(id: string, { timeline }: AnomalyContext): Content {
 const maxLinkedFaults = 12;
 
 /**
- * Names the faults that were active at `atNs`. If there were none, it names the finding's nearby faults, or else the one before, and the next one if it began by `provenNs`, because a
- * later crash can lose an earlier write. The finding's other faults get a link each.
+ * Names the faults that were active at `atNs`. If there were none, it names the finding's nearby
+ * faults, or else the one before, and the next one if it began by `provenNs`, because a later crash
+ * can lose an earlier write. The finding's other faults get a link each.
  */
 function faultsAt(
   atNs: number,
@@ -160,7 +164,10 @@ function proof(anomaly: Anomaly, id: string, pairOf: PairLookup): Html {
 ${diagram !== null && html`<details class="cited"><summary>Cited operations</summary>${cited}</details>`}${details(anomaly, diagram !== null)}`;
 }
 
-/** Renders an anomaly's remaining facts in a collapsed section, omitting those already shown in its diagram. */
+/**
+ * Renders an anomaly's remaining facts in a collapsed section, omitting those already shown in its
+ * diagram.
+ */
 function details({ details: facts = {} }: Anomaly, hasDiagram: boolean): Content {
   const extra = Object.entries(facts).filter(
     ([name, value]) => !isBlank(value) && !(hasDiagram && detailsInDiagram.includes(name)),
@@ -177,7 +184,10 @@ const detailsInDiagram: readonly string[] = ['transactions', 'edges', 'order'];
 /** The maximum number of transactions drawn per cycle. The complete cycle is in results.json. */
 const maxCycleTransactions = 12;
 
-/** Draws a cycle of transactions, showing what each one did and why it precedes the next. Returns null if there is no cycle. */
+/**
+ * Draws a cycle of transactions, showing what each one did and why it precedes the next. Returns
+ * null if there is no cycle.
+ */
 export function cycleDiagram(anomaly: Anomaly, pairOf: PairLookup): Html | null {
   const members = cycleMembers(anomaly, pairOf);
   if (members.length === 0) {

@@ -9,10 +9,15 @@ import { latencyQuantiles, latencyScatter, type Scatter, throughput } from '../t
 import { momentLink, type Timeline } from '../timeline/timeline.ts';
 import { citedIndices } from './cited-operations.ts';
 
-/** With fewer operations than this in an average interval, rates and quantiles would only repeat the single operations. */
+/**
+ * With fewer operations than this in an average interval, rates and quantiles would only repeat the
+ * single operations.
+ */
 const minPerInterval = { throughput: 2, quantiles: 10 };
 
-/** Renders the charts, followed by `lanes`, along with the data for them and for the time cursor. */
+/**
+ * Renders the charts, followed by `lanes`, along with the data for them and for the time cursor.
+ */
 export function chartsSection(
   results: Results,
   pairs: readonly ClientOperation[],
@@ -42,7 +47,10 @@ ${lanes}</section>
 ${dataElement(data)}`;
 }
 
-/** Renders each node's role over time. Most services have no roles, and then there is nothing to show. */
+/**
+ * Renders each node's role over time. Most services have no roles, and then there is nothing to
+ * show.
+ */
 export function rolesFigure(input: ReportInput, timeline: Timeline): Content {
   const traces = [...input.traces.values()];
   const notes = traceNotes(input).map((note) => html`<p class="note">${note}</p>`);
@@ -64,13 +72,19 @@ const hatchPattern = html`<svg class="definitions" aria-hidden="true"><defs><pat
 const traceLegend = html`<p>role and term; the line below is the commit index, on one scale for all nodes</p>
 <ul class="legend static"><li class="leader">leader</li><li class="candidate">candidate</li><li class="pre-candidate">pre-candidate</li><li class="follower">follower</li><li class="mixed">many changes</li><li class="silent">unresponsive</li><li class="mark snapshot">snapshot</li><li class="mark installed">snapshot installed</li><li class="mark members">membership change</li></ul>`;
 
-/** The legend for systems whose nodes write no traces. The only data available is the nodes' responses to status requests. */
+/**
+ * The legend for systems whose nodes write no traces. The only data available is the nodes'
+ * responses to status requests.
+ */
 const statusLegend = html`<p>the role and term that each node reported</p>
 <ul class="legend static"><li class="leader">leader</li><li class="follower">not leader</li><li class="silent">no response</li></ul>`;
 
 const noChartsNote = html`<p class="note">No client operation has both a start and an end time, so there is nothing to chart.</p>`;
 
-/** Renders a canvas and a legend that toggles each series. The legend uses buttons so that it is keyboard accessible. */
+/**
+ * Renders a canvas and a legend that toggles each series. The legend uses buttons so that it is
+ * keyboard accessible.
+ */
 function chart(id: string, title: string, description: string, series: readonly string[]): Html {
   const buttons = series.map(
     (name, index) =>

@@ -5,7 +5,10 @@ import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
 import { verdictClass } from './header-section.ts';
 
-/** Renders one line for each check, those that did not pass first. `limits` says what the verdict does not cover. */
+/**
+ * Renders one line for each check, those that did not pass first. `limits` says what the verdict
+ * does not cover.
+ */
 export function checksSection({ checkers }: Results, limits: Content): Html {
   const ordered = [false, 'unknown', 'untested', true].flatMap((outcome) =>
     Object.entries(checkers).filter(([, checker]) => checkOutcome(checker) === outcome),

@@ -42,7 +42,10 @@ export function describeClient(pair: Pair): string {
   return `${client}${node === undefined ? '' : ` on ${node}`}`;
 }
 
-/** Renders a table of the operations that an anomaly cites, showing each one's client, request and outcome, and how they overlapped. */
+/**
+ * Renders a table of the operations that an anomaly cites, showing each one's client, request and
+ * outcome, and how they overlapped.
+ */
 export function citedOperations(anomaly: Anomaly, id: string, pairOf: PairLookup): Html | null {
   if (anomaly.operations.length === 0) {
     return null;
@@ -80,7 +83,10 @@ function row(pair: Pair, bars: TimeBars, anomaly: Anomaly): Html {
 `;
 }
 
-/** Describes an operation, for example as `write x 1` or `read x → 2`. For a transaction, lists its parts. */
+/**
+ * Describes an operation, for example as `write x 1` or `read x → 2`. For a transaction, lists its
+ * parts.
+ */
 export function describeOperation(pair: Pair): string {
   const { f, key } = pair.invocation;
   if (f === 'txn') {
@@ -89,7 +95,10 @@ export function describeOperation(pair: Pair): string {
   return `${key === undefined ? f : `${f} ${key}`} ${describeValues(pair)}`.trimEnd();
 }
 
-/** Describes an operation's request and result, such as `[1,2]` or `→ 2`. A result that only repeats the request is left out. */
+/**
+ * Describes an operation's request and result, such as `[1,2]` or `→ 2`. A result that only repeats
+ * the request is left out.
+ */
 export function describeValues({ invocation, completion }: Pair, maxLength?: number): string {
   const { f, value: input } = invocation;
   const returned = completion?.type === 'ok' ? completion.value : undefined;
@@ -104,7 +113,8 @@ export function describeValues({ invocation, completion }: Pair, maxLength?: num
 }
 
 /**
- * Returns short statements that highlight the relevant part of a long result, such as whether a list contains the element that the anomaly is about.
+ * Returns short statements that highlight the relevant part of a long result, such as whether a
+ * list contains the element that the anomaly is about.
  */
 export function resultHighlights(value: unknown, { details: facts }: Anomaly): string[] {
   if (!isRecord(facts)) {

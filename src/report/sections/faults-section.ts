@@ -5,7 +5,10 @@ import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
 import { type FaultSpan, faultLink, type Timeline } from '../timeline/timeline.ts';
 
-/** Renders a table of the faults, with what clients noticed of each and the evidence that it took effect. `map` shows the system's connections. */
+/**
+ * Renders a table of the faults, with what clients noticed of each and the evidence that it took
+ * effect. `map` shows the system's connections.
+ */
 export function faultsSection({ results }: AnalyzedHistory, timeline: Timeline, map: Content = null): Content {
   if (timeline.bands.length === 0 && map === null) {
     return null;

@@ -17,7 +17,10 @@ export function verdictSymbol(valid: Validity): string {
   return checkMarks[`${valid}`];
 }
 
-/** Renders the first line of a report: the verdict, what was tested, and its size. `facts` describe the test further. */
+/**
+ * Renders the first line of a report: the verdict, what was tested, and its size. `facts` describe
+ * the test further.
+ */
 export function verdictHeader(
   { results, live }: Pick<RunData, 'results' | 'live'>,
   name: string,

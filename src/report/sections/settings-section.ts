@@ -12,7 +12,10 @@ import type { ReportInput, RunFile } from '../input.ts';
 const maxListedFiles = 200;
 const maxFactDepth = 4;
 
-/** Renders the command that repeats the run. Its options, versions, cluster, traces and files are folded away. */
+/**
+ * Renders the command that repeats the run. Its options, versions, cluster, traces and files are
+ * folded away.
+ */
 export function settingsSection(input: ReportInput): Html {
   const { name, runId, startedAt, command, options, versions, cluster } = input.test;
   const run = {

@@ -14,8 +14,8 @@ const columnGap = 190;
 /** The width of the left margin, where connections between nodes are drawn as arcs. */
 const arcsWidth = 70;
 /**
- * The gap, in pixels, between the parallel lines of one connection. A connection is drawn with one coloured line for each kind of fault that affected
- * it.
+ * The gap, in pixels, between the parallel lines of one connection. A connection is drawn with one
+ * coloured line for each kind of fault that affected it.
  */
 const lineGap = 4;
 
@@ -28,8 +28,8 @@ interface Box {
 }
 
 /**
- * Draws the nodes, their dependencies and the connections between them. Each connection is drawn in the colours of the faults that affected it.
- * Returns null if the run recorded no connections.
+ * Draws the nodes, their dependencies and the connections between them. Each connection is drawn in
+ * the colours of the faults that affected it. Returns null if the run recorded no connections.
  */
 export function systemMap({ test, operations }: RunData, timeline: Timeline): Content {
   const connections = recordedConnections(operations);
@@ -82,8 +82,8 @@ function describeConnections(connections: readonly NodeConnection[]): string {
 }
 
 /**
- * Maps each link to the faults that affected it, ignoring faults that did not take effect. A key is either `FROM TO` for one link, or a single node
- * name for all of that node's links.
+ * Maps each link to the faults that affected it, ignoring faults that did not take effect. A key is
+ * either `FROM TO` for one link, or a single node name for all of that node's links.
  */
 function faultsByLink(
   bands: readonly FaultSpan[],
@@ -99,7 +99,10 @@ function faultsByLink(
   return linkFaults;
 }
 
-/** Returns the links affected by a fault, each as `FROM TO`. A bare node name means all of that node's links. */
+/**
+ * Returns the links affected by a fault, each as `FROM TO`. A bare node name means all of that
+ * node's links.
+ */
 function faultLinks(nemesis: string, { shape, groups, nodes }: Readonly<Record<string, unknown>>): readonly string[] {
   if (nemesis === 'network' && isTexts(nodes)) {
     return nodes;
@@ -133,7 +136,10 @@ function drawConnection(
   });
 }
 
-/** Returns a straight line between boxes in different columns, or an arc between boxes in the same column. */
+/**
+ * Returns a straight line between boxes in different columns, or an arc between boxes in the same
+ * column.
+ */
 function pathBetween(fromBox: Box, toBox: Box, shift: number): string {
   const [fromY, toY] = [fromBox, toBox].map(({ y }) => y + boxHeight / 2 + shift);
   if (fromBox.x !== toBox.x) {

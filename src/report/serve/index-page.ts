@@ -18,7 +18,10 @@ export type Directories = Readonly<Record<'runs' | 'nightly', string>>;
 /** The maximum number of runs listed, because the results of each are read for every request. */
 const maxListedRuns = 300;
 
-/** Renders links to runs and nightly runs, newest first. The finished runs of a nightly run are linked from its own page. */
+/**
+ * Renders links to runs and nightly runs, newest first. The finished runs of a nightly run are
+ * linked from its own page.
+ */
 export function renderIndex({ runs, nightly }: Directories): string {
   const paths = findRuns(runs, runsDepth).toReversed();
   const rows = [

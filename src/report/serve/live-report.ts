@@ -21,7 +21,10 @@ export function isRunning(folder: string): boolean {
   return Date.now() - (modifiedAtMs(folder, runFiles.test) ?? 0) < maxStartupMs;
 }
 
-/** Renders the report of a run that has not stored one, from its files so far. No checker runs: a partial history would mislead some of them. */
+/**
+ * Renders the report of a run that has not stored one, from its files so far. No checker runs: a
+ * partial history would mislead some of them.
+ */
 export function renderLiveReport(folder: string): Promise<string> {
   const test = readTestRecord(folder);
   const { operations } = readRunHistory(folder);

@@ -12,7 +12,10 @@ import { runFiles } from '../../controller/store/run-folder.ts';
 import { type Directories, renderIndex } from './index-page.ts';
 import { renderLiveReport } from './live-report.ts';
 
-/** The content security policy for the files of runs, which are untrusted. Their scripts may draw charts, but not read other pages or send requests. */
+/**
+ * The content security policy for the files of runs, which are untrusted. Their scripts may draw
+ * charts, but not read other pages or send requests.
+ */
 const sandboxPolicy = [
   'sandbox allow-scripts allow-modals',
   "default-src 'none'",
@@ -22,7 +25,10 @@ const sandboxPolicy = [
 
 const htmlType = 'text/html; charset=utf-8';
 
-/** Serves a project's runs and nightly runs to browsers on this machine. Rejects with the same errors as `serveOnLoopback`. */
+/**
+ * Serves a project's runs and nightly runs to browsers on this machine. Rejects with the same
+ * errors as `serveOnLoopback`.
+ */
 export function serveRuns(port: number, directories: Directories): Promise<LoopbackServer> {
   return serveOnLoopback(port, async (target) => {
     try {
@@ -35,7 +41,8 @@ export function serveRuns(port: number, directories: Directories): Promise<Loopb
 }
 
 async function respond(pathname: string, directories: Directories): Promise<LoopbackResponse> {
-  // The index carries its own policy for styles. This one only prevents other pages from embedding it.
+  // The index carries its own policy for styles. This one only prevents other pages from embedding
+  // it.
   if (pathname === '/') {
     return { status: 200, type: htmlType, body: renderIndex(directories), policy: "frame-ancestors 'none'" };
   }

@@ -27,15 +27,16 @@ interface LaneOperation {
   readonly pair: Pair;
   readonly role: OperationRole;
   /**
-   * The operation's one-based position in the longest valid linearization that the checker found, and the object's state after it. Null if the
-   * operation is not part of that linearization.
+   * The operation's one-based position in the longest valid linearization that the checker found,
+   * and the object's state after it. Null if the operation is not part of that linearization.
    */
   readonly step: { readonly number: number; readonly state: string } | null;
 }
 
 /**
  * Draws a linearizability violation, with one lane of operations per client. The numbers on the
- * operations show the longest valid linearization that the checker found before it got stuck. Returns null for other anomalies.
+ * operations show the longest valid linearization that the checker found before it got stuck.
+ * Returns null for other anomalies.
  *
  * The diagram is an HTML table, so that its columns resize to fit their text.
  */
@@ -53,8 +54,9 @@ ${assignLanes(operations, axis).map((lane) => axis.laneRow(lane))}${axis.row()}<
 }
 
 /**
- * The longest valid linearization that the checker found, as read back from an anomaly's details. It mirrors the checker's `ReportedOrder`, but its
- * values are not trusted, because the run's files may have been edited.
+ * The longest valid linearization that the checker found, as read back from an anomaly's details.
+ * It mirrors the checker's `ReportedOrder`, but its values are not trusted, because the run's files
+ * may have been edited.
  */
 interface PartialLinearization {
   readonly skippedSteps: number;
@@ -116,7 +118,10 @@ class Axis {
     this.#events = [...new Set(events)].sort((a, b) => recordedPosition(a) - recordedPosition(b));
   }
 
-  /** Returns the columns that an operation spans. An operation with no known end extends to the last column. */
+  /**
+   * Returns the columns that an operation spans. An operation with no known end extends to the last
+   * column.
+   */
   span(pair: Pair): readonly [from: number, to: number] {
     const from = this.#events.indexOf(pair.invocation);
     const [end] = definiteCompletion(pair) ?? [];
@@ -148,7 +153,10 @@ function definiteCompletion({ completion }: Pair): readonly [Operation] | null {
   return completion === null || completion.type === 'info' ? null : [completion];
 }
 
-/** Groups operations into lanes by client, sorted by start. A client's overlapping operations go into separate lanes. */
+/**
+ * Groups operations into lanes by client, sorted by start. A client's overlapping operations go
+ * into separate lanes.
+ */
 function assignLanes(operations: readonly LaneOperation[], axis: Axis): LaneOperation[][] {
   const lanes: LaneOperation[][] = [];
   for (const operation of operations.toSorted((a, b) => axis.span(a.pair)[0] - axis.span(b.pair)[0])) {

@@ -1,12 +1,15 @@
 import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.ts';
 
-/** A period during which a node's role and term did not change. Times are in nanoseconds since the start of the run. */
+/**
+ * A period during which a node's role and term did not change. Times are in nanoseconds since the
+ * start of the run.
+ */
 export interface RoleSegment extends TimeRange {
   readonly role: RoleChange['role'] | 'mixed';
   readonly term: number | null;
   /**
-   * The number of role or term changes that this period represents. It is 1, except in a `mixed` period, which merges several periods that are too
-   * short to draw separately.
+   * The number of role or term changes that this period represents. It is 1, except in a `mixed`
+   * period, which merges several periods that are too short to draw separately.
    */
   readonly changes: number;
 }
@@ -16,7 +19,10 @@ export interface TimeRange {
   readonly toNs: number;
 }
 
-/** An event on a node's lane, or several events of the same kind that are too close together to tell apart. */
+/**
+ * An event on a node's lane, or several events of the same kind that are too close together to tell
+ * apart.
+ */
 export interface LaneMark {
   readonly kind: Milestone['kind'];
   readonly atNs: number;
@@ -25,16 +31,23 @@ export interface LaneMark {
   readonly count: number;
 }
 
-/** The shortest period that is drawn separately, as a fraction of the time axis. Shorter periods are merged into one `mixed` period. */
+/**
+ * The shortest period that is drawn separately, as a fraction of the time axis. Shorter periods are
+ * merged into one `mixed` period.
+ */
 const minSegmentFraction = 1 / 800;
 /**
- * The length at which a `mixed` period (a series of merged short periods) stops growing and a new one begins, as a fraction of the time axis. One
- * long bar would hide when the role changes happened.
+ * The length at which a `mixed` period (a series of merged short periods) stops growing and a new
+ * one begins, as a fraction of the time axis. One long bar would hide when the role changes
+ * happened.
  */
 const maxMixedFraction = 1 / 60;
 const commitSlices = 400;
 
-/** Splits a node's trace into periods with a constant role. The last period ends when the run or the trace ends. */
+/**
+ * Splits a node's trace into periods with a constant role. The last period ends when the run or the
+ * trace ends.
+ */
 export function roleSegments(trace: NodeTrace, offsetNs: number, endNs: number): RoleSegment[] {
   const traceEndNs = trace.truncatedAt === null ? endNs : Math.min(endNs, trace.truncatedAt + offsetNs);
   const segments: RoleSegment[] = [];
@@ -80,8 +93,9 @@ function durationNs(segment: RoleSegment): number {
 }
 
 /**
- * Returns the periods in which a node showed no sign of life. A gap in its trace always counts if it ends with a restart. Other gaps count only if
- * the trace records messages, because a running node would then be logging constantly.
+ * Returns the periods in which a node showed no sign of life. A gap in its trace always counts if
+ * it ends with a restart. Other gaps count only if the trace records messages, because a running
+ * node would then be logging constantly.
  */
 export function silentPeriods(trace: NodeTrace, offsetNs: number, endNs: number): TimeRange[] {
   const hasMessages = trace.sent + trace.received > 0;
@@ -97,7 +111,10 @@ export function silentPeriods(trace: NodeTrace, offsetNs: number, endNs: number)
     .filter(({ fromNs, toNs }) => toNs - fromNs >= endNs * minSegmentFraction);
 }
 
-/** Returns the commit index over time. The run is divided into 400 intervals, and only the last value in each interval is kept. */
+/**
+ * Returns the commit index over time. The run is divided into 400 intervals, and only the last
+ * value in each interval is kept.
+ */
 export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): (readonly [number, number])[] {
   const steps: (readonly [number, number])[] = [];
   let slice = -1;
@@ -114,7 +131,8 @@ export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): 
 }
 
 /**
- * Returns the snapshot and membership change marks for a node's lane. The run is divided into 400 intervals, each with at most one mark of each kind.
+ * Returns the snapshot and membership change marks for a node's lane. The run is divided into 400
+ * intervals, each with at most one mark of each kind.
  */
 export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): LaneMark[] {
   const marks = new Map<string, LaneMark>();

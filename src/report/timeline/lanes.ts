@@ -20,9 +20,9 @@ const commitHeight = 20;
 const laneHeight = roleHeight + commitHeight + 4;
 
 /*
- * All drawings in this file are SVGs that fill the available width. Their content is in an inner SVG with the class `zoom`, which the
- * page's script scales and moves to show a part of the run. Positions are percentages of the whole run, so that everything lines up with
- * the charts.
+ * All drawings in this file are SVGs that fill the available width. Their content is in an inner
+ * SVG with the class `zoom`, which the page's script scales and moves to show a part of the run.
+ * Positions are percentages of the whole run, so that everything lines up with the charts.
  */
 
 /** Draws one lane per node, with the node's role and term on top and its commit index below. */
@@ -90,8 +90,8 @@ function roleBar(node: string, segment: RoleSegment, endNs: number): Html {
 }
 
 /**
- * Labels a role bar with the node's term. If the node was silent for part of that time, that part of the bar is hatched. The label must fit before
- * it, because text is illegible on the hatching.
+ * Labels a role bar with the node's term. If the node was silent for part of that time, that part
+ * of the bar is hatched. The label must fit before it, because text is illegible on the hatching.
  */
 function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], endNs: number): Content {
   const { role, term, fromNs, toNs } = segment;
@@ -129,8 +129,8 @@ function describeRole(segment: RoleSegment): string {
 }
 
 /**
- * Draws a node's commit index as a line, using the same scale for all nodes. This makes a partitioned node easy to spot: its line stays flat, then
- * jumps when the node catches up.
+ * Draws a node's commit index as a line, using the same scale for all nodes. This makes a
+ * partitioned node easy to spot: its line stays flat, then jumps when the node catches up.
  */
 function commitLine(steps: readonly (readonly [number, number])[], endNs: number, maxCommit: number): Content {
   if (steps.length === 0 || maxCommit === 0) {
@@ -149,12 +149,18 @@ function commitLine(steps: readonly (readonly [number, number])[], endNs: number
   return html`<svg y="${y}" width="100%" height="${commitHeight}" viewBox="0 -3 1000 106" preserveAspectRatio="none"><polyline class="commit" points="${points}1000,${previousY}"/></svg>`;
 }
 
-/** A period in which two nodes considered themselves leader. That is no anomaly by itself: a leader that is cut off does not know of its successor. */
+/**
+ * A period in which two nodes considered themselves leader. That is no anomaly by itself: a leader
+ * that is cut off does not know of its successor.
+ */
 export interface TwoLeaders extends TimeRange {
   readonly sentence: string;
 }
 
-/** Shorter overlaps are ordinary handovers, or an effect of the nodes' clocks and of the intervals between status requests. */
+/**
+ * Shorter overlaps are ordinary handovers, or an effect of the nodes' clocks and of the intervals
+ * between status requests.
+ */
 const minOverlapNs = 300e6;
 
 export function findTwoLeaders({ traces, test }: ReportInput, { endNs }: Timeline): TwoLeaders[] {
@@ -218,7 +224,10 @@ export function percent(ns: number, endNs: number): number {
   return Math.round((ns / endNs) * 100_000) / 1000;
 }
 
-/** A label inside a bar. The page's script shows the long text, the short text or nothing, depending on the available space. */
+/**
+ * A label inside a bar. The page's script shows the long text, the short text or nothing, depending
+ * on the available space.
+ */
 export function label(
   [long, short]: readonly [string, string],
   bar: TimeRange,

@@ -8,10 +8,16 @@ import { axisRow, cursorLine, label, percent, span } from './lanes.ts';
 import { anomalyLink, type FaultSpan, faultLink, type Timeline } from './timeline.ts';
 
 const rowHeight = 17;
-/** If more faults than this overlap, their rows get thinner, so that the timeline never fills the window. */
+/**
+ * If more faults than this overlap, their rows get thinner, so that the timeline never fills the
+ * window.
+ */
 const maxFullRows = 3;
 
-/** Renders the timeline that stays in view. It always shows the whole run, with the time cursor and the selected range. */
+/**
+ * Renders the timeline that stays in view. It always shows the whole run, with the time cursor and
+ * the selected range.
+ */
 export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
   const { endNs, bands, ticks } = timeline;
   const rows = bands.reduce((count, { row }) => Math.max(count, row + 1), 0);

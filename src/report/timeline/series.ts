@@ -7,14 +7,20 @@ import type { LatencyPoint, LatencyPoints, LatencySeries, Throughput } from '../
 import { describeOperation } from '../sections/cited-operations.ts';
 import type { Timeline } from './timeline.ts';
 
-/** Operations to plot as points. `plotted` is the number of points, and `total` is the number of operations before sampling. */
+/**
+ * Operations to plot as points. `plotted` is the number of points, and `total` is the number of
+ * operations before sampling.
+ */
 export interface Scatter {
   readonly points: LatencyPoints;
   readonly plotted: number;
   readonly total: number;
 }
 
-/** The maximum number of points in a chart. Additional points would be indistinguishable and would bloat the page. */
+/**
+ * The maximum number of points in a chart. Additional points would be indistinguishable and would
+ * bloat the page.
+ */
 const maxPoints = 3500;
 const scatterSlices = 300;
 
@@ -28,7 +34,9 @@ export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: Opera
   return Float64Array.from(latencies).sort();
 }
 
-/** Completed operations per second. Operations are counted when they complete, not when they start. */
+/**
+ * Completed operations per second. Operations are counted when they complete, not when they start.
+ */
 export function throughput(pairs: readonly ClientOperation[], timeline: Timeline): Throughput {
   const slices = Math.round(timeline.endNs / timeline.bucketNs);
   const perSecond = 1e9 / timeline.bucketNs;
@@ -68,8 +76,9 @@ export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Ti
 /**
  * Returns one point per operation for the latency chart, or a sample if there are too many.
  *
- * To sample, operations are grouped by time interval and outcome. Each group is sorted by latency, and every nth operation is kept, starting with the
- * slowest. Operations whose history index is in `cited` are always kept.
+ * To sample, operations are grouped by time interval and outcome. Each group is sorted by latency,
+ * and every nth operation is kept, starting with the slowest. Operations whose history index is in
+ * `cited` are always kept.
  */
 export function latencyScatter(
   pairs: readonly ClientOperation[],
@@ -122,8 +131,8 @@ function sliceIndex(time: number, slices: number, endNs: number): number {
 }
 
 /**
- * Converts nanoseconds to milliseconds. The result is clamped to at least one microsecond, because a simulation can produce zero, which a logarithmic
- * axis cannot show.
+ * Converts nanoseconds to milliseconds. The result is clamped to at least one microsecond, because
+ * a simulation can produce zero, which a logarithmic axis cannot show.
  */
 function milliseconds(ns: number): number {
   return Math.max(0.001, Math.round(ns / 1e3) / 1e3);

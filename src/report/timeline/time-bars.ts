@@ -3,8 +3,9 @@ import { indicesOf, type Pair } from '../../history/operation.ts';
 import { type Html, html } from '../html.ts';
 
 /**
- * Draws operations as bars on a shared axis that is not to scale. Invocations and completions are spaced evenly in the order in which they occurred.
- * This shows which operations overlapped, even if others are far apart in time.
+ * Draws operations as bars on a shared axis that is not to scale. Invocations and completions are
+ * spaced evenly in the order in which they occurred. This shows which operations overlapped, even
+ * if others are far apart in time.
  */
 export class TimeBars {
   /** The axis position of each invocation and completion, keyed by history index. */
@@ -15,7 +16,10 @@ export class TimeBars {
     this.#positions = new Map(events.map((index, position) => [index, position]));
   }
 
-  /** An operation with an unknown outcome may take effect later, so its bar extends to the end of the axis. */
+  /**
+   * An operation with an unknown outcome may take effect later, so its bar extends to the end of
+   * the axis.
+   */
   draw({ invocation, completion }: Pair): Html {
     const from = this.#positions.get(invocation.index) ?? 0;
     const isOpen = completion === null || completion.type === 'info';

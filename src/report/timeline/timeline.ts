@@ -2,7 +2,10 @@ import { markKind } from '../../checker/findings.ts';
 import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
 import type { AnalyzedHistory } from '../input.ts';
 
-/** The time axis shared by the charts and lanes, along with its marks. Times are in nanoseconds since the start of the run. */
+/**
+ * The time axis shared by the charts and lanes, along with its marks. Times are in nanoseconds
+ * since the start of the run.
+ */
 export interface Timeline {
   readonly endNs: number;
   /** The length of the intervals in which operations are counted. */
@@ -29,7 +32,10 @@ export interface FaultSpan {
 
 /** One anomaly, or several that are too close together to tell apart. */
 export interface AnomalyTick {
-  /** The item that a click selects: a listed anomaly such as `A1`, or else an operation such as `op417`. */
+  /**
+   * The item that a click selects: a listed anomaly such as `A1`, or else an operation such as
+   * `op417`.
+   */
   readonly item: string;
   readonly kind: string;
   readonly atNs: number;
@@ -43,14 +49,22 @@ export interface AnomalyMark {
   readonly anomaly: Anomaly;
   readonly firstNs: number;
   readonly lastNs: number;
-  /** The time of the operation that went wrong, such as the stale read or the write that was lost. */
+  /**
+   * The time of the operation that went wrong, such as the stale read or the write that was lost.
+   */
   readonly atNs: number;
 }
 
-/** Each of these kinds of fault has the same colour in every report: `--fault-0` in the stylesheet, and so on. All others share the last one. */
+/**
+ * Each of these kinds of fault has the same colour in every report: `--fault-0` in the stylesheet,
+ * and so on. All others share the last one.
+ */
 const colouredKinds = 'partition kill pause network clock power disk membership transfer restart upgrade'.split(' ');
 
-/** If there are more anomalies than this, the run is divided into as many intervals, each with at most one tick. */
+/**
+ * If there are more anomalies than this, the run is divided into as many intervals, each with at
+ * most one tick.
+ */
 const maxTicks = 1000;
 
 /** The maximum number of anomalies shown in full. */
@@ -82,7 +96,10 @@ export function buildTimeline(run: AnalyzedHistory): Timeline {
   };
 }
 
-/** Returns the latest timestamp in a run's data, in nanoseconds. Falls back to one second if there are no timestamps. */
+/**
+ * Returns the latest timestamp in a run's data, in nanoseconds. Falls back to one second if there
+ * are no timestamps.
+ */
 function lastTime({ operations, results }: AnalyzedHistory): number {
   let last = 0;
   for (const operation of operations) {
@@ -119,7 +136,10 @@ function placeFaults(faults: readonly FaultRecord[], endNs: number): FaultSpan[]
   return bands;
 }
 
-/** Returns the indices of the anomalies that the page shows in full. Every finding gets an equal share. */
+/**
+ * Returns the indices of the anomalies that the page shows in full. Every finding gets an equal
+ * share.
+ */
 export function listedAnomalies({ findings }: Results): readonly (readonly number[])[] {
   const share = Math.ceil(maxListedAnomalies / findings.length);
   return findings.slice(0, maxListedAnomalies).map(({ anomalies }) => anomalies.slice(0, share));
@@ -164,7 +184,10 @@ function placeTicks(
   return [...ticks.values()];
 }
 
-/** Returns the URL fragment that moves the time cursor to `atNs`, and optionally selects an item and a range. */
+/**
+ * Returns the URL fragment that moves the time cursor to `atNs`, and optionally selects an item and
+ * a range.
+ */
 export function momentLink(atNs: number, item?: string, range?: readonly [number, number]): string {
   const zoom = range === undefined ? '' : `&from=${range[0] / nsPerSecond}&to=${range[1] / nsPerSecond}`;
   return `#at=${atNs / nsPerSecond}${zoom}${item === undefined ? '' : `&item=${item}`}`;
@@ -179,8 +202,8 @@ export function faultLink({ id, fromNs, toNs }: FaultSpan, endNs: number): strin
 }
 
 /**
- * Returns the time range to zoom to for an anomaly: the span of its operations plus a margin. If they span more than half of the run, the range
- * covers only the time around the mark.
+ * Returns the time range to zoom to for an anomaly: the span of its operations plus a margin. If
+ * they span more than half of the run, the range covers only the time around the mark.
  */
 function anomalyZoomRange(mark: AnomalyMark, endNs: number): readonly [number, number] {
   const span = mark.lastNs - mark.firstNs;

@@ -15,8 +15,9 @@ export interface ShrunkHistory {
 type CheckHistory = (history: readonly Operation[]) => Results;
 
 /**
- * Shrinks a recorded history by removing client operations, while preserving one of its anomalies. A removal is accepted only if that anomaly is
- * still reported, with the same explanation and the same operations, and no new anomaly appears. Returns null if the history has no anomalies. Stops
+ * Shrinks a recorded history by removing client operations, while preserving one of its anomalies.
+ * A removal is accepted only if that anomaly is still reported, with the same explanation and the
+ * same operations, and no new anomaly appears. Returns null if the history has no anomalies. Stops
  * early once `shouldStop` returns true.
  *
  * Yields to the event loop between trials, so a signal can interrupt the process.
@@ -27,8 +28,8 @@ export async function minimizeHistory(
   shouldStop: () => boolean,
 ): Promise<ShrunkHistory | null> {
   const results = check(history);
-  // Choose the anomaly to preserve, preferring one that clients can see. A Raft rule violation is a poor choice, because it would remain even with
-  // every client operation removed.
+  // Choose the anomaly to preserve, preferring one that clients can see. A Raft rule violation is a
+  // poor choice, because it would remain even with every client operation removed.
   const failure = results.anomalies.find(({ kind }) => !isProtocolRule(kind)) ?? results.anomalies[0];
   if (failure === undefined) {
     return null;
@@ -64,7 +65,8 @@ export async function minimizeHistory(
     witnesses.has(invocation) || witnesses.has(completion);
   const keyOf = ([invocation = -1]: readonly number[]): Operation['key'] => history[invocation]?.key;
   const keys = new Set(pairs.filter(isWitness).map(keyOf));
-  // Try the smallest candidate first: just the operations that prove the anomaly. These are often enough.
+  // Try the smallest candidate first: just the operations that prove the anomaly. These are often
+  // enough.
   if (!tryCandidate(pairs.filter(isWitness))) {
     tryCandidate(pairs.filter((pair) => keys.has(keyOf(pair))));
   }
@@ -92,7 +94,10 @@ interface AnomalySignature {
   readonly operations: readonly number[];
 }
 
-/** Describes an anomaly in a form that can be compared across histories. Operations are identified by their indexes in the full history. */
+/**
+ * Describes an anomaly in a form that can be compared across histories. Operations are identified
+ * by their indexes in the full history.
+ */
 function signatureOf({ kind, sentence, operations }: Anomaly, originals: readonly Operation[]): AnomalySignature {
   return {
     kind,

@@ -8,18 +8,22 @@ import { renameFaultNodes, type ScriptedRun, withScript } from './reductions.ts'
 import { runTrialIn } from './trial.ts';
 
 /**
- * A run's point of no return: the time after which the failure is all but inevitable. It is found by trying continuations, which replay the run up to
- * a given time and then use new random delays, elections, operations and faults. Nearly all continuations from this point fail.
+ * A run's point of no return: the time after which the failure is all but inevitable. It is found
+ * by trying continuations, which replay the run up to a given time and then use new random delays,
+ * elections, operations and faults. Nearly all continuations from this point fail.
  */
 export interface PointOfNoReturn {
   readonly after: Continuations;
-  /** Results for continuations that branch off one millisecond before the point of no return. Null if that point is the start of the run. */
+  /**
+   * Results for continuations that branch off one millisecond before the point of no return. Null
+   * if that point is the start of the run.
+   */
   readonly before: Continuations | null;
 }
 
 /**
- * The results of several continuations of a run. Each continuation matches the original run up to `fromMs` (milliseconds since the run started) and
- * then diverges.
+ * The results of several continuations of a run. Each continuation matches the original run up to
+ * `fromMs` (milliseconds since the run started) and then diverges.
  */
 export interface Continuations {
   readonly fromMs: number;
@@ -38,29 +42,36 @@ interface NoReturnRequest {
 }
 
 /**
- * How many continuations (reruns that diverge at a given time) the search tries for each candidate time. It starts with four. Unless these already
- * show that the failure is still avoidable, it goes up to eight.
+ * How many continuations (reruns that diverge at a given time) the search tries for each candidate
+ * time. It starts with four. Unless these already show that the failure is still avoidable, it goes
+ * up to eight.
  */
 const initialSamples = 4;
 const minSamples = 8;
 /**
- * If more than this many reruns that diverge at a given time avoid the failure, the failure counts as still avoidable at that time. The point of no
- * return must then be later.
+ * If more than this many reruns that diverge at a given time avoid the failure, the failure counts
+ * as still avoidable at that time. The point of no return must then be later.
  */
 const maxPasses = 2;
 /**
- * The sample size for the final result. This many reruns diverge from the original run at the point of no return, and the same number diverge just
- * before it.
+ * The sample size for the final result. This many reruns diverge from the original run at the point
+ * of no return, and the same number diverge just before it.
  */
 const finalSamples = 20;
 
-/** A point in the run, and whether each continuation from that point failed. The outcome is null if the continuation could not be run. */
+/**
+ * A point in the run, and whether each continuation from that point failed. The outcome is null if
+ * the continuation could not be run.
+ */
 interface BranchPoint {
   readonly atMs: number;
   readonly outcomes: (boolean | null)[];
 }
 
-/** Finds the point of no return by binary search. Returns null if `shouldStop` stopped the search or too few continuations could be run. */
+/**
+ * Finds the point of no return by binary search. Returns null if `shouldStop` stopped the search or
+ * too few continuations could be run.
+ */
 export async function findPointOfNoReturn(request: NoReturnRequest): Promise<PointOfNoReturn | null> {
   const { run, endMs, shouldStop } = request;
   const sample = async ({ atMs, outcomes }: BranchPoint, count: number): Promise<void> => {
@@ -115,7 +126,8 @@ async function isFailing(
   const reseed = { atMs, branch };
   const options = createContinuation(run, reseed);
   const trial = runTrialIn(pool, { options, failure, reseed });
-  // The result is null if the continuation cannot be run, for example because a fault cannot be applied to the randomly chosen nodes.
+  // The result is null if the continuation cannot be run, for example because a fault cannot be
+  // applied to the randomly chosen nodes.
   return trial.then(
     ({ isFailing }) => isFailing,
     () => null,
@@ -127,23 +139,31 @@ function countOutcomes({ atMs, outcomes }: BranchPoint): Continuations {
   return { fromMs: atMs, count: completed.length, failed: completed.filter((hasFailed) => hasFailed).length };
 }
 
-/** How much longer than the original run a diverging rerun lasts, in election timeouts. The extra time lets a delayed failure surface. */
+/**
+ * How much longer than the original run a diverging rerun lasts, in election timeouts. The extra
+ * time lets a delayed failure surface.
+ */
 const extraElectionTimeouts = 5;
 /**
- * The rate of the new random client load in a rerun, after it diverges from the original run, in operations per second. This is enough to detect any
- * client-visible failure.
+ * The rate of the new random client load in a rerun, after it diverges from the original run, in
+ * operations per second. This is enough to detect any client-visible failure.
  */
 const ratePerSecond = 50;
-/** The number of clients per node in a continuation. Several are needed, because a client may block on a node that has no quorum. */
+/**
+ * The number of clients per node in a continuation. Several are needed, because a client may block
+ * on a node that has no quorum.
+ */
 const clientsPerNode = 5;
 
 /**
- * Creates a run that matches `run` up to `atMs` and then diverges. From then on, a new random load is sent to all nodes, and faults that have not
- * started yet get new random times and targets. Also pass `atMs` and `branch` to the simulation as its `reseed`, so that message delays and
- * elections change too.
+ * Creates a run that matches `run` up to `atMs` and then diverges. From then on, a new random load
+ * is sent to all nodes, and faults that have not started yet get new random times and targets. Also
+ * pass `atMs` and `branch` to the simulation as its `reseed`, so that message delays and elections
+ * change too.
  */
 export function createContinuation(run: ScriptedRun, { atMs, branch }: Reseed): ScriptedRun {
-  // At or after the time limit, the script has no operations or faults left to change, so return it as it is.
+  // At or after the time limit, the script has no operations or faults left to change, so return it
+  // as it is.
   if (atMs >= run.timeLimitMs) {
     return run;
   }

@@ -22,8 +22,8 @@ interface FailedScript {
   /** The failed run as a script that lists all of its faults and operations. */
   readonly run: ScriptedRun;
   /**
-   * The same run, without the script entries where a client polled the workload for an operation and got none. Polling can change the workload's
-   * state, so this run may behave differently.
+   * The same run, without the script entries where a client polled the workload for an operation
+   * and got none. Polling can change the workload's state, so this run may behave differently.
    */
   readonly withoutEmptyCalls: ScriptedRun;
   /** The failure's name, as returned by `failureName`. */
@@ -32,7 +32,10 @@ interface FailedScript {
   readonly sentence: string;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly detectedMs: number;
-  /** The times of the operations that sent the first value that the failure's description names, in nanoseconds. */
+  /**
+   * The times of the operations that sent the first value that the failure's description names, in
+   * nanoseconds.
+   */
   readonly suspectTimesNs: readonly number[];
 }
 
@@ -41,11 +44,11 @@ export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<Fa
 }
 
 /**
- * Converts a failed run into a script by repeating it and recording all of its faults and operations. Returns null if the repeated run differs from
- * the original.
+ * Converts a failed run into a script by repeating it and recording all of its faults and
+ * operations. Returns null if the repeated run differs from the original.
  *
- * The script omits the initial operations that only check that the clients work, so the load starts immediately. All other events keep their original
- * times.
+ * The script omits the initial operations that only check that the clients work, so the load starts
+ * immediately. All other events keep their original times.
  */
 export default async function recordScript(
   { options, results, lines }: FailedRun,
@@ -90,7 +93,10 @@ export default async function recordScript(
   };
 }
 
-/** Searches the description, because a final check cites no operations, but its rows usually quote a request's key. */
+/**
+ * Searches the description, because a final check cites no operations, but its rows usually quote a
+ * request's key.
+ */
 function findSuspects(sentence: string, history: readonly Operation[]): readonly number[] {
   const invocations = clientPairs(history).map(({ invocation }) => invocation);
   const named = sentence.match(/[\w-]+/g)?.find((word) => invocations.some(({ value }) => value === word));

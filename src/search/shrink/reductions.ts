@@ -32,8 +32,8 @@ export function withSystemOptions(run: ScriptedRun, change: SystemOptions): Scri
 }
 
 /**
- * Truncates a run just after `detectedMs`, the time at which its failure became visible. A run whose script ends with recovery or final reads is
- * returned unchanged.
+ * Truncates a run just after `detectedMs`, the time at which its failure became visible. A run
+ * whose script ends with recovery or final reads is returned unchanged.
  */
 export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
   const { faults, operations, ending } = run.script;
@@ -51,7 +51,10 @@ export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
   return isUnchanged && timeLimitMs === run.timeLimitMs ? run : { ...withScript(run, truncatedRun), timeLimitMs };
 }
 
-/** Keeps only the last `durationMs` of a run. Earlier faults are kept if they are still active in that window. */
+/**
+ * Keeps only the last `durationMs` of a run. Earlier faults are kept if they are still active in
+ * that window.
+ */
 export function tailOf(run: ScriptedRun, durationMs: number): ScriptedRun {
   const fromMs = run.timeLimitMs - durationMs;
   if (fromMs <= 0) {
@@ -68,8 +71,10 @@ export function tailOf(run: ScriptedRun, durationMs: number): ScriptedRun {
 const maxFocusedOperations = 6;
 
 /**
- * Variants of a run with few operations, which end with the final reads. One has only the operations at `timesNs`. The other has the last ones before
- * the fault that could have hit those, so that background work is pending when it starts. Nothing moves in time, so polling loops keep their phase.
+ * Variants of a run with few operations, which end with the final reads. One has only the
+ * operations at `timesNs`. The other has the last ones before the fault that could have hit those,
+ * so that background work is pending when it starts. Nothing moves in time, so polling loops keep
+ * their phase.
  */
 export function focusedRuns(run: ScriptedRun, timesNs: readonly number[]): readonly ScriptedRun[] {
   const faults = run.script.faults.filter(({ stopNs }) => stopNs >= Math.min(...timesNs));
@@ -89,7 +94,10 @@ export function sampleOperations(run: ScriptedRun, fraction: number): ScriptedRu
   return withScript(run, { operations: operations.filter((_, index) => indexes.has(index)) });
 }
 
-/** Cuts a time interval out of a run. Events inside the interval move to its start, and later events shift earlier. */
+/**
+ * Cuts a time interval out of a run. Events inside the interval move to its start, and later events
+ * shift earlier.
+ */
 export function removeInterval(run: ScriptedRun, fromMs: number, toMs: number): ScriptedRun {
   const shift = (atNs: number): number => atNs - Math.round(1e6 * Math.max(0, Math.min(atNs / 1e6, toMs) - fromMs));
   const { faults, operations } = run.script;
@@ -101,8 +109,8 @@ export function removeInterval(run: ScriptedRun, fromMs: number, toMs: number): 
 }
 
 /**
- * Removes all nodes except `remaining` from a run. Clients of removed nodes are reassigned to the remaining nodes. Faults that affected only removed
- * nodes are dropped.
+ * Removes all nodes except `remaining` from a run. Clients of removed nodes are reassigned to the
+ * remaining nodes. Faults that affected only removed nodes are dropped.
  */
 export function withNodes(run: ScriptedRun, remaining: readonly string[]): ScriptedRun {
   const nodes = nodeNames(remaining.length);
@@ -117,7 +125,10 @@ export function withNodes(run: ScriptedRun, remaining: readonly string[]): Scrip
   return { ...withScript(run, { faults, operations }), nodes };
 }
 
-/** Whether a fault still does anything after nodes have been removed from the run. It must still hit a node, cut a link or change the membership. */
+/**
+ * Whether a fault still does anything after nodes have been removed from the run. It must still hit
+ * a node, cut a link or change the membership.
+ */
 function hasEffect({ nodes: targets, shape, groups, stages }: Target, nodes: readonly string[]): boolean {
   if (Array.isArray(groups)) {
     return cutLinks(shape as PartitionShape, groups).length > 0;
@@ -132,7 +143,9 @@ export function renameFaultNodes(fault: PlannedFault, names: ReadonlyMap<string,
   return { ...fault, target: renameNodes(fault.target, names) as PlannedFault['target'] };
 }
 
-/** Renames the nodes in a JSON value. Names that map to null are removed from arrays and objects. */
+/**
+ * Renames the nodes in a JSON value. Names that map to null are removed from arrays and objects.
+ */
 function renameNodes(value: unknown, names: ReadonlyMap<string, string | null>): unknown {
   const nameOf = (name: string): string | null => names.get(name) ?? (names.has(name) ? null : name);
   if (typeof value === 'string') {
@@ -158,7 +171,9 @@ export function withSmallerTargets(run: ScriptedRun): readonly ScriptedRun[] {
 
 type Target = PlannedFault['target'];
 
-/** Variants of a target, each with one node removed. Empty if the target does not list its nodes. */
+/**
+ * Variants of a target, each with one node removed. Empty if the target does not list its nodes.
+ */
 function smallerTargets(target: Target): readonly Target[] {
   const { nodes, groups, shape } = target;
   if (Array.isArray(nodes) && nodes.length > 1) {
@@ -168,7 +183,8 @@ function smallerTargets(target: Target): readonly Target[] {
     return [];
   }
   return groups.flatMap((group: unknown, groupIndex) => {
-    // The middle group of a `bridge` partition can reach all nodes. Skip it, since removing a node from it changes nothing.
+    // The middle group of a `bridge` partition can reach all nodes. Skip it, since removing a node
+    // from it changes nothing.
     if (!Array.isArray(group) || group.length < 2 || (shape === 'bridge' && groupIndex === 1)) {
       return [];
     }
@@ -176,7 +192,10 @@ function smallerTargets(target: Target): readonly Target[] {
   });
 }
 
-/** Removes a node from a target, along with the node's entries in any parallel arrays, such as the per-node clock changes. */
+/**
+ * Removes a node from a target, along with the node's entries in any parallel arrays, such as the
+ * per-node clock changes.
+ */
 function removeTargetNode(target: Target, nodeCount: number, index: number): Target {
   const fields = Object.entries(target).map(([name, field]) => {
     return [name, Array.isArray(field) && field.length === nodeCount ? without(field, index, 1) : field] as const;

@@ -24,15 +24,18 @@ import { type RunSize, runTrialIn, type Trial } from './trial.ts';
 export interface ShrinkRequest {
   readonly run: ScriptedRun;
   /**
-   * The same run, without the script entries where a client polled the workload for an operation and got none. Polling can change the workload's
-   * state, so this run may behave differently.
+   * The same run, without the script entries where a client polled the workload for an operation
+   * and got none. Polling can change the workload's state, so this run may behave differently.
    */
   readonly withoutEmptyCalls: ScriptedRun;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly detectedMs: number;
   /** The failure that smaller runs must reproduce, as returned by `failureName`. */
   readonly failure: string;
-  /** The times of the operations that sent the first value that the failure's description names, in nanoseconds. */
+  /**
+   * The times of the operations that sent the first value that the failure's description names, in
+   * nanoseconds.
+   */
   readonly suspectTimesNs?: readonly number[];
   readonly pool: SimulationPool;
   readonly shouldStop: () => boolean;
@@ -53,9 +56,10 @@ export interface ShrinkOutcome {
 }
 
 /**
- * Searches for a small run with the same failure, using delta debugging (Zeller and Hildebrandt, 2002). Removes faults, operations, nodes, clients
- * and time for as long as the failure still reproduces. Unless `shouldStop` stops the search, the result does not depend on the number or speed of
- * the threads.
+ * Searches for a small run with the same failure, using delta debugging (Zeller and Hildebrandt,
+ * 2002). Removes faults, operations, nodes, clients and time for as long as the failure still
+ * reproduces. Unless `shouldStop` stops the search, the result does not depend on the number or
+ * speed of the threads.
  */
 export function shrinkScript(request: ShrinkRequest): Promise<ShrinkOutcome> {
   return new Shrinker(request).run();
@@ -73,25 +77,32 @@ function isFailing(trial: Trial | null): trial is FailingTrial {
 }
 
 /**
- * CPU budgets for one attempt to make the run smaller, in `simulationCost` units. A smaller run can miss the failure by chance, so it is tried with
- * several seeds, and a larger budget pays for more seeds. The search moves to the next budget when the current one yields nothing smaller.
+ * CPU budgets for one attempt to make the run smaller, in `simulationCost` units. A smaller run can
+ * miss the failure by chance, so it is tried with several seeds, and a larger budget pays for more
+ * seeds. The search moves to the next budget when the current one yields nothing smaller.
  */
 const stepBudgets = [100, 500, 2500];
 /**
- * CPU budgets for the rounds of the first phase, which looks for a short run that still fails, in `simulationCost` units. Each round tries candidates
- * from smallest to largest. The first budget is low, so that little time is spent on small candidates before the large ones get their turn.
+ * CPU budgets for the rounds of the first phase, which looks for a short run that still fails, in
+ * `simulationCost` units. Each round tries candidates from smallest to largest. The first budget is
+ * low, so that little time is spent on small candidates before the large ones get their turn.
  */
 const initialBudgets = [40, 120, 360, 1080];
 /**
- * The first phase of shrinking looks for a short run that still fails. It stops once it finds one whose `simulationCost` is at most this value.
- * Step-by-step removal then starts from that run.
+ * The first phase of shrinking looks for a short run that still fails. It stops once it finds one
+ * whose `simulationCost` is at most this value. Step-by-step removal then starts from that run.
  */
 const targetSimulationCost = 10;
-/** The cost of simulating ordinary Node.js programs, relative to nodes written for the simulator. */
+/**
+ * The cost of simulating ordinary Node.js programs, relative to nodes written for the simulator.
+ */
 const programCostFactor = 10;
 const minSeeds = 3;
 const maxSeeds = 200;
-/** How often the suspected operations get `minSeeds` new seeds. A fault that resets a fifth of the responses misses them in most runs. */
+/**
+ * How often the suspected operations get `minSeeds` new seeds. A fault that resets a fifth of the
+ * responses misses them in most runs.
+ */
 const suspectRounds = 3;
 const maxClients = 4;
 const minGapMs = 50;
@@ -112,8 +123,8 @@ class Shrinker {
   #skipConfirmation = false;
   #attempts = 0;
   /**
-   * The CPU budget for the next attempt to make the run smaller, in `simulationCost` units. It determines how many seeds each candidate is tried
-   * with.
+   * The CPU budget for the next attempt to make the run smaller, in `simulationCost` units. It
+   * determines how many seeds each candidate is tried with.
    */
   #budget = 0;
   /** Runs that did not reproduce the failure, keyed by hash and seed. They are not retried. */
@@ -154,8 +165,9 @@ class Shrinker {
   /**
    * Calls `reduce` to make the failing run smaller, then confirms that the result really fails.
    *
-   * When the failure is that the cluster never recovers or converges, candidates are tried with a short timeout to save time. A slow cluster can then
-   * look like a failure, so the result is rerun with the full timeout. If the cluster then recovers, this function goes back to the smallest
+   * When the failure is that the cluster never recovers or converges, candidates are tried with a
+   * short timeout to save time. A slow cluster can then look like a failure, so the result is rerun
+   * with the full timeout. If the cluster then recovers, this function goes back to the smallest
    * candidate that fails with the full timeout, and calls `reduce` again with only that timeout.
    */
   async #reduceAndConfirm(reduce: () => Promise<void>): Promise<void> {
@@ -184,8 +196,8 @@ class Shrinker {
   }
 
   /**
-   * Tries runs with little more than the operations that the failure names. A large program allows only a few dozen runs in the whole budget, which
-   * is too few for a blind search.
+   * Tries runs with little more than the operations that the failure names. A large program allows
+   * only a few dozen runs in the whole budget, which is too few for a blind search.
    */
   async #trySuspects(): Promise<boolean> {
     const { withoutEmptyCalls: run, suspectTimesNs = [], pool } = this.#request;
@@ -203,9 +215,10 @@ class Shrinker {
 
   /**
    * Finds a cheap failing run from which to start shrinking.
-   * 1. Tries the whole run, with its ending shortened if possible, for example by skipping recovery or the final reads.
-   * 2. Tries only the last few seconds with a fraction of the operations, because such runs are cheap enough to repeat many times. Moves on to longer
-   *    runs and larger fractions.
+   * 1. Tries the whole run, with its ending shortened if possible, for example by skipping recovery
+   *    or the final reads.
+   * 2. Tries only the last few seconds with a fraction of the operations, because such runs are
+   *    cheap enough to repeat many times. Moves on to longer runs and larger fractions.
    * 3. If step 1 did not reproduce the failure, repeats step 2 with more seeds in each round.
    */
   async #findStartingRun(): Promise<void> {
@@ -222,8 +235,9 @@ class Shrinker {
       healed.push(...runs.map((each) => ({ ...each, finalRestart: 'none' as const })));
     }
     healed.push(...runs);
-    // Try the shortest ending first, then those that include recovery or the final reads. Some anomalies appear only with a longer ending. For
-    // example, a write counts as lost only if no later read returns it.
+    // Try the shortest ending first, then those that include recovery or the final reads. Some
+    // anomalies appear only with a longer ending. For example, a write counts as lost only if no
+    // later read returns it.
     const isReproduced =
       (await this.#tryCandidates(truncated, 0)) ||
       (await this.#tryCandidates(cutOffRuns, 0)) ||
@@ -235,8 +249,9 @@ class Shrinker {
       for (const fraction of [1 / 64, 1 / 16, 1 / 4, 1]) {
         for (const durationMs of [2000, 6000, Number.POSITIVE_INFINITY]) {
           const candidates = baseRuns.map((candidate) => sampleOperations(tailOf(candidate, durationMs), fraction));
-          // Skip candidates that cost more than a quarter of the best run so far. Also skip those that have lost all their faults, because almost
-          // every failure requires a fault. Removing faults is tried later.
+          // Skip candidates that cost more than a quarter of the best run so far. Also skip those
+          // that have lost all their faults, because almost every failure requires a fault.
+          // Removing faults is tried later.
           const cheapCandidates = candidates.filter(
             (candidate) => simulationCost(candidate) <= maxCost() && (hasFaults(candidate) || !hasFaults(run)),
           );
@@ -258,7 +273,8 @@ class Shrinker {
     await this.#reduceList(
       (run) => run.script.faults,
       (run, faults) => withScript(run, { faults }),
-      // Spend four times the budget on faults, because removing a fault simplifies the run more than removing an operation does.
+      // Spend four times the budget on faults, because removing a fault simplifies the run more
+      // than removing an operation does.
       4 * this.#budget,
     );
   }
@@ -274,7 +290,10 @@ class Shrinker {
     );
   }
 
-  /** Removes a large fraction of the operations, evenly across the run. Most failures need some load but do not depend on specific operations. */
+  /**
+   * Removes a large fraction of the operations, evenly across the run. Most failures need some load
+   * but do not depend on specific operations.
+   */
   async #sampleOperations(): Promise<void> {
     for (;;) {
       const candidates = this.#candidates((run) =>
@@ -318,7 +337,10 @@ class Shrinker {
     );
   }
 
-  /** Removes or shortens idle periods. Some idle time must remain, for example to allow for an election. */
+  /**
+   * Removes or shortens idle periods. Some idle time must remain, for example to allow for an
+   * election.
+   */
   async #reduceIdleTime(): Promise<void> {
     const candidates = (): readonly ScriptedRun[] =>
       this.#candidates((run) => {
@@ -344,7 +366,10 @@ class Shrinker {
     );
   }
 
-  /** Truncates a run at the point where its failure becomes visible, provided the shorter run still fails. */
+  /**
+   * Truncates a run at the point where its failure becomes visible, provided the shorter run still
+   * fails.
+   */
   async #truncateAtFailure(run: ScriptedRun, { detectedMs, size }: FailingTrial): Promise<FailingRun> {
     const truncated = truncateRun(run, detectedMs);
     const trial = truncated === run ? null : await this.#runTrial(truncated);
@@ -377,8 +402,8 @@ class Shrinker {
   }
 
   /**
-   * Tries each of `runs` with as many seeds as the CPU `budget` allows. The first that reproduces the failure becomes the smallest run found so far.
-   * Resolves to false if none does.
+   * Tries each of `runs` with as many seeds as the CPU `budget` allows. The first that reproduces
+   * the failure becomes the smallest run found so far. Resolves to false if none does.
    */
   async #tryCandidates(runs: readonly ScriptedRun[], budget = this.#budget, round = 0): Promise<boolean> {
     const unit = this.#request.pool.code.system.definition.program === undefined ? 1 : programCostFactor;
@@ -398,7 +423,10 @@ class Shrinker {
     return true;
   }
 
-  /** Tries the runs in order and returns the first that reproduces the failure. The result does not depend on the number of processes. */
+  /**
+   * Tries the runs in order and returns the first that reproduces the failure. The result does not
+   * depend on the number of processes.
+   */
   async #firstFailing(
     candidates: readonly { readonly run: ScriptedRun; readonly seed: number }[],
   ): Promise<{ readonly run: ScriptedRun; readonly trial: FailingTrial } | null> {
@@ -426,7 +454,10 @@ class Shrinker {
     return failing.find((found) => found !== undefined) ?? null;
   }
 
-  /** Executes one run. Returns null if the run cannot be executed, for example because a fault needs more nodes. */
+  /**
+   * Executes one run. Returns null if the run cannot be executed, for example because a fault needs
+   * more nodes.
+   */
   async #runTrial(run: ScriptedRun): Promise<Trial | null> {
     const { failure, pool } = this.#request;
     this.#attempts++;

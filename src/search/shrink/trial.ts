@@ -15,8 +15,10 @@ export interface TrialTask {
   /** The failure to look for, as returned by `failureName`. */
   readonly failure: string;
   /**
-   * Whether to accept a failure without confirming it. To save CPU time, a run first gets a short convergence timeout, and a short recovery timeout
-   * if it looks for `no-recovery`. If this is false and such a timeout may have caused the failure, the run is repeated with the full timeouts.
+   * Whether to accept a failure without confirming it. To save CPU time, a run first gets a short
+   * convergence timeout, and a short recovery timeout if it looks for `no-recovery`. If this is
+   * false and such a timeout may have caused the failure, the run is repeated with the full
+   * timeouts.
    */
   readonly skipConfirmation?: boolean;
   readonly reseed?: Reseed;
@@ -24,8 +26,8 @@ export interface TrialTask {
 
 export interface Trial {
   /**
-   * The time at which the target failure became visible, in milliseconds since the start of the run. Null unless that failure is the run's first
-   * reported anomaly.
+   * The time at which the target failure became visible, in milliseconds since the start of the
+   * run. Null unless that failure is the run's first reported anomaly.
    */
   readonly detectedMs: number | null;
   /** Whether the failure occurred, even if alongside other failures. */
@@ -36,7 +38,10 @@ export interface Trial {
 /** The size of a run, as counts of the things that a person debugging it has to keep track of. */
 export interface RunSize {
   readonly faults: number;
-  /** The number of client operations, including the final reads. Repetitions during recovery or convergence count as one operation. */
+  /**
+   * The number of client operations, including the final reads. Repetitions during recovery or
+   * convergence count as one operation.
+   */
   readonly operations: number;
   readonly clients: number;
   readonly keys: number;
@@ -44,7 +49,10 @@ export interface RunSize {
   readonly seconds: number;
 }
 
-/** A shortened recovery or convergence timeout that saves CPU time, in milliseconds. Nearly all clusters that recover do so within this time. */
+/**
+ * A shortened recovery or convergence timeout that saves CPU time, in milliseconds. Nearly all
+ * clusters that recover do so within this time.
+ */
 const shortTimeoutMs = 5000;
 
 export function runTrialIn(pool: SimulationPool, task: TrialTask): Promise<Trial> {
@@ -66,7 +74,8 @@ export default async function runTrial(task: TrialTask, definitions: Definitions
     wait !== undefined && wait.value !== 'converged' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
   const hasShortFinalChecks = failure === 'final-check' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
   const isFailing = results.anomalies.some((anomaly) => failureName(anomaly) === failure);
-  // Rerun with the full timeouts if the shortened ones may have decided the result, for example because replicas were still catching up.
+  // Rerun with the full timeouts if the shortened ones may have decided the result, for example
+  // because replicas were still catching up.
   if (
     (timedOutEarly && wait.value === 'progressing') ||
     ((hasShortRecovery || hasShortFinalChecks || timedOutEarly) && !skipConfirmation && isFailing)
@@ -85,7 +94,10 @@ export function failureOf({ anomalies }: Pick<Results, 'anomalies'>): Anomaly | 
   return anomalies[0] ?? null;
 }
 
-/** A name that identifies a failure's cause. It consists of the anomaly kind and, for a crash, the last line of output with numbers masked. */
+/**
+ * A name that identifies a failure's cause. It consists of the anomaly kind and, for a crash, the
+ * last line of output with numbers masked.
+ */
 export function failureName({ kind, details }: Anomaly): string {
   if (kind !== 'node-crash') {
     return kind;
@@ -106,8 +118,9 @@ export function summarizeFindings({ findings, anomalies }: Pick<Results, 'findin
 }
 
 /**
- * Returns the time at which `failure` became visible, in milliseconds since the start of the run. This is when the last of the operations that prove
- * it completed. Returns null unless `failure` is the run's first reported anomaly.
+ * Returns the time at which `failure` became visible, in milliseconds since the start of the run.
+ * This is when the last of the operations that prove it completed. Returns null unless `failure` is
+ * the run's first reported anomaly.
  */
 export function detectionTimeMs(failure: string, results: Results, history: readonly Operation[]): number | null {
   const anomaly = failureOf(results);

@@ -8,7 +8,10 @@ import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 
-/* Chooses the runs of a swarm that aim at drivers and pools. One run with the right fault shows most of their bugs, so the faults take turns. */
+/*
+ * Chooses the runs of a swarm that aim at drivers and pools. One run with the right fault shows
+ * most of their bugs, so the faults take turns.
+ */
 
 /** The faults of such a run, and the defaults that suit them. */
 export interface ConnectionRun extends Pick<RunRequest, 'recoveryTimeoutMs'> {
@@ -19,7 +22,10 @@ export interface ConnectionRun extends Pick<RunRequest, 'recoveryTimeoutMs'> {
   readonly isMixed?: boolean;
 }
 
-/** In a `refusing` outage, connections fail at once. In a `silent` one, they hang. A `random` run is an ordinary run of the swarm. */
+/**
+ * In a `refusing` outage, connections fail at once. In a `silent` one, they hang. A `random` run is
+ * an ordinary run of the swarm.
+ */
 type Turn = ResetFault | 'all-resets' | 'mixed-resets' | 'refusing' | 'silent' | 'http-errors' | 'random';
 
 export const dependencyTurns: readonly Turn[] = [
@@ -39,7 +45,10 @@ export const dependencyTurns: readonly Turn[] = [
 
 const stubTurns = dependencyTurns.toSpliced(3, 0, 'http-errors').toSpliced(10, 0, 'http-errors');
 
-/** Programs that only talk to each other mostly replicate, and need the random partitions and kills more. */
+/**
+ * Programs that only talk to each other mostly replicate, and need the random partitions and kills
+ * more.
+ */
 const peerTurns: readonly Turn[] = [
   ...(['random', 'random', 'all-resets', 'random', 'random', 'random'] as const),
   ...(['mixed-resets', 'random', 'random', 'random', 'random', 'silent'] as const),
@@ -50,7 +59,10 @@ const resetPercents = [20, 50, 10];
 /** Packages give up, or change their state, after 6 to 60 seconds. */
 const outagesS = [20, 45, 120, 30, 70];
 
-/** Returns the run whose turn it is at this seed, or null for an ordinary run. Consecutive seeds get all kinds of faults. */
+/**
+ * Returns the run whose turn it is at this seed, or null for an ordinary run. Consecutive seeds get
+ * all kinds of faults.
+ */
 export function drawConnectionRun(
   random: Random,
   seed: number,
@@ -118,7 +130,8 @@ function drawHttpErrors(random: Random, config: SystemConfig, timeLimitMs = 15_0
   if (!tolerates(config, httpErrors.name)) {
     return null;
   }
-  // SDKs retry for a second or two. Only errors that outlast those retries reach the service's own code.
+  // SDKs retry for a second or two. Only errors that outlast those retries reach the service's own
+  // code.
   const options = { percent: random.pick([70, 100]), every: timeLimitMs / 3000, for: timeLimitMs / 6000 };
   return { nemeses: [nemesisSpec(httpErrors.name, options)], rate: 30, timeLimitMs };
 }
@@ -131,7 +144,8 @@ function outage(turn: 'refusing' | 'silent', round: number, config: SystemConfig
   const forS = cycle(outagesS, round);
   const atS = forS / 4;
   const options = { ...(nodes === undefined ? { shape: 'isolate-one' } : { nodes }), at: atS, for: forS };
-  // A dependency that would lose its data in a restart refuses as it does behind a proxy: each handshake is reset.
+  // A dependency that would lose its data in a restart refuses as it does behind a proxy: each
+  // handshake is reset.
   const onLinks =
     turn === 'refusing'
       ? nemesisSpec('network', { fault: 'reset-handshakes', percent: 100, ...options })
@@ -146,7 +160,8 @@ function outage(turn: 'refusing' | 'silent', round: number, config: SystemConfig
     rate: Math.ceil(80 / atS),
     // The load ends before a client that is still backing off could miss `failoverMs`.
     timeLimitMs: (atS + forS) * 1000 + Math.min(4000, config.system.failoverMs ?? 4000),
-    // A client that triples its delay after each attempt may sleep for twice as long as the outage has lasted.
+    // A client that triples its delay after each attempt may sleep for twice as long as the outage
+    // has lasted.
     recoveryTimeoutMs: (config.system.tuning?.defaults?.recoveryTimeoutMs ?? 30_000) + 2 * forS * 1000,
   };
 }

@@ -33,11 +33,13 @@ import { drawConnectionRun } from './connection-faults.ts';
 import type { OptionSeeds } from './coverage-guide.ts';
 
 /**
- * Chooses the options for one run in a swarm. Options that the user did not specify are randomized, so each run gets a different mix of faults,
- * sizes, rates and timeouts (swarm testing; Groce et al., 2012). Each option is drawn from its own random stream, so specifying one does not affect
+ * Chooses the options for one run in a swarm. Options that the user did not specify are randomized,
+ * so each run gets a different mix of faults, sizes, rates and timeouts (swarm testing; Groce et
+ * al., 2012). Each option is drawn from its own random stream, so specifying one does not affect
  * the others.
  *
- * By default, the options are derived from the run's `seed`. Pass an earlier run's `optionSeeds` to reuse its options with a new seed.
+ * By default, the options are derived from the run's `seed`. Pass an earlier run's `optionSeeds` to
+ * reuse its options with a new seed.
  */
 export function drawSpec(
   request: RunRequest,
@@ -147,7 +149,10 @@ function chooseScenario(request: RunRequest, config: SystemConfig, seed: number)
   return { nemeses: randomFaults, timeLimitMs: mixedDurationMs };
 }
 
-/** Whether a swarm may use `partition:shape=diverge`. A system that tunes its swarms has short timeouts, and random faults make its logs diverge. */
+/**
+ * Whether a swarm may use `partition:shape=diverge`. A system that tunes its swarms has short
+ * timeouts, and random faults make its logs diverge.
+ */
 function canDiverge(config: SystemConfig): boolean {
   const { system, nodeCount } = config;
   const hasLeader = system.status !== undefined && nodeCount > 2 && dependenciesOf(system).size === 0;
@@ -169,8 +174,9 @@ function drawWorkload(random: Random, system: SystemDefinition): string {
 }
 
 /**
- * Whether a workload's checker only compares the order of delivered messages. That check is cheap, so such a workload may get many clients per node,
- * which makes an isolated leader accumulate many uncommitted entries. Other workloads' checkers could take too long with that many concurrent
+ * Whether a workload's checker only compares the order of delivered messages. That check is cheap,
+ * so such a workload may get many clients per node, which makes an isolated leader accumulate many
+ * uncommitted entries. Other workloads' checkers could take too long with that many concurrent
  * operations.
  */
 function ordersMessages(workload: string): boolean {
@@ -178,8 +184,8 @@ function ordersMessages(workload: string): boolean {
 }
 
 /**
- * If the user enabled a planted bug with `--bug` but chose no nemeses, half of the runs get the faults known to expose that bug. Random faults would
- * rarely trigger some of these bugs.
+ * If the user enabled a planted bug with `--bug` but chose no nemeses, half of the runs get the
+ * faults known to expose that bug. Random faults would rarely trigger some of these bugs.
  */
 function withBugFaults(request: RunRequest, random: Random): RunRequest {
   const { bug, overrides } = systemOverrides(request);
@@ -190,14 +196,17 @@ function withBugFaults(request: RunRequest, random: Random): RunRequest {
 }
 
 /**
- * The virtual duration of a run with multiple nemeses, in milliseconds. It is kept short, because many short runs reach more rare states than a few
- * long ones do.
+ * The virtual duration of a run with multiple nemeses, in milliseconds. It is kept short, because
+ * many short runs reach more rare states than a few long ones do.
  */
 function mixedDurationMs(rate: number): number {
   return rate >= 200 ? 5000 : 10_000;
 }
 
-/** Chooses the node count, usually three or five. If the user specified nemeses, the count is large enough to support them. */
+/**
+ * Chooses the node count, usually three or five. If the user specified nemeses, the count is large
+ * enough to support them.
+ */
 function drawNodeCount(random: Random, userRequest: RunRequest): number {
   const sizes = [3, 3, 3, 3, 5, 5, 5, 5, 4, 7, 2, 1];
   const feasible = sizes.filter((nodeCount) =>
@@ -218,7 +227,10 @@ function isFeasible(userRequest: RunRequest): boolean {
   }
 }
 
-/** Network link latency ranges, in microseconds: within a rack, within a data centre, across a city, and over an unreliable path. */
+/**
+ * Network link latency ranges, in microseconds: within a rack, within a data centre, across a city,
+ * and over an unreliable path.
+ */
 const linkLatenciesUs = [
   [10, 50],
   [50, 500],
@@ -237,8 +249,8 @@ const syncLatenciesUs = [
 /** The possible request rates for a run, in operations per second. */
 const ratesPerS = [10, 50, 100, 200, 400];
 /**
- * The request rates for Node.js programs, in operations per second. They are low because each operation costs such a program about a millisecond of
- * CPU time.
+ * The request rates for Node.js programs, in operations per second. They are low because each
+ * operation costs such a program about a millisecond of CPU time.
  */
 const programRatesPerS = [5, 10, 30, 100];
 
@@ -250,9 +262,10 @@ const readLatenciesUs = [
 ] as const;
 
 /**
- * Chooses the simulated network's latency range, in microseconds. The maximum latency is at most a tenth of the shortest election timeout, because
- * Raft requires message delivery to be much faster than that timeout (Raft paper, section 5.6). If the system does not state it, 300 ms is
- * assumed. Most real timeouts are longer.
+ * Chooses the simulated network's latency range, in microseconds. The maximum latency is at most a
+ * tenth of the shortest election timeout, because Raft requires message delivery to be much faster
+ * than that timeout (Raft paper, section 5.6). If the system does not state it, 300 ms is assumed.
+ * Most real timeouts are longer.
  */
 function drawLinkLatencyUs(random: Random, minElectionMs = 300) {
   return random.pick(linkLatenciesUs.filter(([, maxUs]) => 10 * maxUs <= minElectionMs * 1000));
@@ -261,12 +274,15 @@ function drawLinkLatencyUs(random: Random, minElectionMs = 300) {
 /**
  * Chooses a run's nemeses and their options.
  *
- * If `isSingleFault` is set, the run gets a single nemesis. Its faults are often long enough to test that the system makes progress during a fault.
+ * If `isSingleFault` is set, the run gets a single nemesis. Its faults are often long enough to
+ * test that the system makes progress during a fault.
  *
  * Otherwise, the run gets one of these, as far as the system supports them:
  * - In a third of the runs, a nemesis that attacks every newly elected leader.
- * - In a quarter of the runs, a nemesis that strikes when a node takes a particular step, such as a snapshot.
- * - In a twelfth of the runs each, repeated power cuts in the middle of writes, and planned changes under which no call may fail.
+ * - In a quarter of the runs, a nemesis that strikes when a node takes a particular step, such as a
+ *   snapshot.
+ * - In a twelfth of the runs each, repeated power cuts in the middle of writes, and planned changes
+ *   under which no call may fail.
  * - In the remaining runs, a random subset of all nemeses.
  */
 function drawNemeses(
@@ -278,9 +294,11 @@ function drawNemeses(
   const { system, nodeCount } = config;
   const machineCount = nodeCount + dependenciesOf(system).size;
   const hasElections = system.tuning?.timing !== undefined;
-  // A lone node, or two that need a majority, stop serving under any fault. They get few and short faults, or too little would succeed to check it.
+  // A lone node, or two that need a majority, stop serving under any fault. They get few and short
+  // faults, or too little would succeed to check it.
   const toleratesNoFailure = nodeCount <= (hasElections ? 2 : 1);
-  // A system that does not state its timeouts may take a second or more to elect a leader. Under frequent faults it would never serve clients.
+  // A system that does not state its timeouts may take a second or more to elect a leader. Under
+  // frequent faults it would never serve clients.
   const periodsMs = hasElections && !toleratesNoFailure ? [600, 1200, 2000, 5000] : [2000, 5000];
   const allowed = swarmFaults(config);
   const feasible = nemesisKinds.flatMap((kind) => {
@@ -303,17 +321,20 @@ function drawNemeses(
     if (hasSchedule(spec)) {
       return spec;
     }
-    // Cap the interval between faults at half the run's duration, so that at least one fault occurs.
+    // Cap the interval between faults at half the run's duration, so that at least one fault
+    // occurs.
     const drawnMs = random.pick(isSingleFault ? [6000, 10_000, 14_000] : periodsMs);
     const everyMs = Math.min(drawnMs, Math.ceil(timeLimitMs / 2));
     const forMs = (everyMs * random.pick(toleratesNoFailure ? [5, 10, 30] : [30, 60, 80])) / 100;
     return withNemesisOptions(spec, { every: everyMs / 1000, for: forMs / 1000 });
   });
-  // Whether faults may deliberately target the leader. This needs at least three nodes and a `status` function to find the leader. The system must
-  // also have no `survives` list, which would restrict the faults.
+  // Whether faults may deliberately target the leader. This needs at least three nodes and a
+  // `status` function to find the leader. The system must also have no `survives` list, which would
+  // restrict the faults.
   const canTargetLeader = system.status !== undefined && system.survives === undefined && nodeCount > 2;
   const diceRoll = random.integer(1, 12);
-  // Faults triggered by events such as elections need an observer that reports those events, and admin commands that provoke them.
+  // Faults triggered by events such as elections need an observer that reports those events, and
+  // admin commands that provoke them.
   const { changeMembers, transferLeadership } = system.administration ?? {};
   const supportsStepTriggers = [system.observer?.createMonitor, changeMembers, transferLeadership].every(
     (part) => part !== undefined,
@@ -334,13 +355,17 @@ function drawNemeses(
   const leaderNemeses = nemesisKinds.filter(({ leaderOptions }) => leaderOptions !== undefined);
   const { name, leaderOptions } = random.integer(1, 2) === 1 ? partition : random.pick(leaderNemeses);
   const spec = nemesisSpec(name, { ...leaderOptions, every: 'election' });
-  // Combine the leader-targeting nemesis with at most one other. With more, leaders would often be deposed before doing anything. The most likely
-  // second nemesis delays or reorders messages, because only then can an old leader's requests arrive after the next leader has taken over.
+  // Combine the leader-targeting nemesis with at most one other. With more, leaders would often be
+  // deposed before doing anything. The most likely second nemesis delays or reorders messages,
+  // because only then can an old leader's requests arrive after the next leader has taken over.
   const delayNemesis = nemesisSpec(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
   return [[spec], [spec, random.pick(specs)], [spec, delayNemesis]][random.integer(0, 2)] ?? [spec];
 }
 
-/** Chooses leadership transfers or membership changes. In half of the runs, a minority is down most of the time, which leaves a bare majority. */
+/**
+ * Chooses leadership transfers or membership changes. In half of the runs, a minority is down most
+ * of the time, which leaves a bare majority.
+ */
 function drawPlannedChanges(random: Random, timeLimitMs: number): readonly NemesisSpec[] {
   const schedule = { every: 1.2, for: 0.6 };
   const changes = [
@@ -356,14 +381,16 @@ function drawPlannedChanges(random: Random, timeLimitMs: number): readonly Nemes
 }
 
 /**
- * Chooses a nemesis whose faults are triggered when a node takes a particular step, such as a snapshot. Some steps, such as a membership change or a
- * restart, do not happen under client load alone, so a second nemesis is added to cause them. If the step is becoming a candidate, half of the runs
- * add leadership transfers, which start an election while the old leader is still running.
+ * Chooses a nemesis whose faults are triggered when a node takes a particular step, such as a
+ * snapshot. Some steps, such as a membership change or a restart, do not happen under client load
+ * alone, so a second nemesis is added to cause them. If the step is becoming a candidate, half of
+ * the runs add leadership transfers, which start an election while the old leader is still running.
  */
 function drawStepNemeses(random: Random, specs: readonly NemesisSpec[]): readonly NemesisSpec[] {
   const kind = random.pick([kill, power, pause, partition]);
   const step = random.pick(stepKinds);
-  // The fault targets either the node taking the step or the leader, which is often waiting for that node.
+  // The fault targets either the node taking the step or the leader, which is often waiting for
+  // that node.
   const target = random.integer(1, 3) === 1 ? 'leader' : 'one';
   const targetOptions = kind === partition ? { shape: `isolate-${target}` } : { target };
   const spec = nemesisSpec(kind.name, { ...targetOptions, every: step, for: random.pick([0.05, 0.2, 1]) });

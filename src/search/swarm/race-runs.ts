@@ -5,14 +5,21 @@ import { nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf } from '../../system/definition.ts';
 import { dependencyTurns } from './connection-faults.ts';
 
-/** The number of race runs with which a swarm begins. Races are the most common bugs of services, and the cheapest to find. */
+/**
+ * The number of race runs with which a swarm begins. Races are the most common bugs of services,
+ * and the cheapest to find.
+ */
 const firstRaceRuns = 2;
-/** The number of runs at the start of a swarm that have a fixed purpose: the race runs, and one turn of each connection fault. */
+/**
+ * The number of runs at the start of a swarm that have a fixed purpose: the race runs, and one turn
+ * of each connection fault.
+ */
 export const firstAimedRuns = firstRaceRuns + dependencyTurns.length;
 
 /**
- * Turns the first runs of a swarm, and a tenth of those after `firstAimedRuns`, into race runs: short ones with bursts and late writes, but no other faults. Options that
- * the user has set are kept.
+ * Turns the first runs of a swarm, and a tenth of those after `firstAimedRuns`, into race runs:
+ * short ones with bursts and late writes, but no other faults. Options that the user has set are
+ * kept.
  */
 export function withRaceSearch(request: RunRequest, index: number, seed: number): RunRequest {
   if (!searchesRaces(request)) {
@@ -30,7 +37,10 @@ export function withRaceSearch(request: RunRequest, index: number, seed: number)
   return { burst: 4, rate: 30, concurrency: { count: 12 }, ...request, timeLimitMs, nemeses };
 }
 
-/** Whether the user has left the faults open, and the system has a database: a dependency that is not a Node.js program. */
+/**
+ * Whether the user has left the faults open, and the system has a database: a dependency that is
+ * not a Node.js program.
+ */
 function searchesRaces({ nemeses, system }: RunRequest): boolean {
   return nemeses === undefined && [...dependenciesOf(system.definition).values()].some(({ program }) => !program);
 }

@@ -21,13 +21,21 @@ export interface SwarmRequest {
   readonly onRun: (run: SwarmRun) => void;
   /** Called when a repeated run produces the same result as the first time. */
   readonly onVerified?: () => void;
-  /** The module that worker processes load to execute runs. Defaults to `worker.js` in this folder. */
+  /**
+   * The module that worker processes load to execute runs. Defaults to `worker.js` in this folder.
+   */
   readonly worker?: URL;
-  /** The wall-clock timeout for a run on an idle machine, in milliseconds. The default depends on the simulated duration. */
+  /**
+   * The wall-clock timeout for a run on an idle machine, in milliseconds. The default depends on
+   * the simulated duration.
+   */
   readonly runTimeoutMs?: number;
 }
 
-/** The share of a swarm's runs that may be unknown without making the swarm unknown. Random faults leave too little to check in a few runs. */
+/**
+ * The share of a swarm's runs that may be unknown without making the swarm unknown. Random faults
+ * leave too little to check in a few runs.
+ */
 export const maxUnknownRatio = 0.1;
 
 /** One run in 50 is repeated to check that it is reproducible. */
@@ -41,7 +49,8 @@ interface PendingRun {
 }
 
 /**
- * Simulates runs with consecutive seeds, using all cores. A run that hangs or exhausts its memory counts as failed and does not affect the others.
+ * Simulates runs with consecutive seeds, using all cores. A run that hangs or exhausts its memory
+ * counts as failed and does not affect the others.
  */
 export async function swarm(request: SwarmRequest): Promise<void> {
   const { runRequest, firstSeed, count, keepGoing, interrupt, pool } = request;
@@ -79,8 +88,9 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     return run;
   };
   /**
-   * Executes the next wave of up to 50 runs. All their options are chosen up front, from the results of earlier waves. This keeps the options
-   * independent of the number of threads and of the order in which runs finish.
+   * Executes the next wave of up to 50 runs. All their options are chosen up front, from the
+   * results of earlier waves. This keeps the options independent of the number of threads and of
+   * the order in which runs finish.
    */
   const runBatch = async (from: number): Promise<void> => {
     const pending = Array.from({ length: Math.min(runsPerBatch, count - from) }, (_, offset): PendingRun => {
@@ -123,8 +133,9 @@ export async function swarm(request: SwarmRequest): Promise<void> {
 }
 
 /**
- * The sort key that orders the runs in a wave, lowest first. Cheap runs go first, because they find nearly as many bugs as expensive ones in less CPU
- * time. Single-node runs go last, because a single node has few ways to fail.
+ * The sort key that orders the runs in a wave, lowest first. Cheap runs go first, because they find
+ * nearly as many bugs as expensive ones in less CPU time. Single-node runs go last, because a
+ * single node has few ways to fail.
  */
 function rankOf(options: RunSpec): number {
   return options.nodes.length === 1 ? Number.POSITIVE_INFINITY : simulationCost(options);
@@ -134,7 +145,10 @@ export function isFailure({ valid }: SwarmRun): boolean {
   return valid === false || valid === null;
 }
 
-/** Executes a run twice. If the histories differ, the simulation is nondeterministic and the run counts as failed. */
+/**
+ * Executes a run twice. If the histories differ, the simulation is nondeterministic and the run
+ * counts as failed.
+ */
 async function runTwice(
   execute: (withHistory: boolean) => Promise<SwarmRun>,
   { onVerified, interrupt }: SwarmRequest,
@@ -147,7 +161,8 @@ async function runTwice(
   if (interrupt.forced) {
     return run;
   }
-  // The second run has no verdict if its process died or timed out. Report that failure rather than a difference between the histories.
+  // The second run has no verdict if its process died or timed out. Report that failure rather than
+  // a difference between the histories.
   if (rerun.valid === null) {
     return rerun;
   }
@@ -160,8 +175,9 @@ async function runTwice(
 }
 
 /**
- * Describes the first difference between the histories from two executions of the same run. The executions that revealed the nondeterminism kept only
- * their hashes, so the arguments come from two further executions, which may happen to agree.
+ * Describes the first difference between the histories from two executions of the same run. The
+ * executions that revealed the nondeterminism kept only their hashes, so the arguments come from
+ * two further executions, which may happen to agree.
  */
 function firstDifference({ operations: a = [] }: SwarmRun, { operations: b = [] }: SwarmRun): string {
   const linesAt = (index: number) => [a, b].map((operations) => JSON.stringify(operations[index]) ?? 'none');

@@ -19,9 +19,15 @@ export interface SwarmRun {
   readonly options: RunSpec;
   /** The verdict on the run's history. Null if the harness itself failed. */
   readonly valid: Validity | null;
-  /** The code of the AbortedError that ended the run, if any. Such a run must not be repeated outside of the pool. */
+  /**
+   * The code of the AbortedError that ended the run, if any. Such a run must not be repeated
+   * outside of the pool.
+   */
   readonly abortCode?: string;
-  /** Set if the run ended with a UsageError, for example because the program uses an API that the simulator does not support. */
+  /**
+   * Set if the run ended with a UsageError, for example because the program uses an API that the
+   * simulator does not support.
+   */
   readonly isUsageError?: true;
   readonly summary: string;
   /** Warnings about this run's verdict, excluding those that depend on the swarm's other runs. */
@@ -34,7 +40,10 @@ export interface SwarmRun {
   readonly findings?: readonly FindingSummary[];
   /** The hash of the run's history. Empty if the harness failed. */
   readonly historySha256: string;
-  /** The number of faults that left a healthy majority for long enough that the checker required the system to make progress. */
+  /**
+   * The number of faults that left a healthy majority for long enough that the checker required the
+   * system to make progress.
+   */
   readonly livenessWindows: number;
   readonly virtualNs: number;
   readonly eventCount: number;

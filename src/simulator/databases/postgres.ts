@@ -22,32 +22,43 @@ export interface PostgresOptions {
   /** The name of the superuser, who needs no password. Defaults to `postgres`. */
   readonly user?: string;
   /**
-   * Migrations that are applied before `files` and `sql`. If they fail, the run ends with the UsageError `bad-system`.
+   * Migrations that are applied before `files` and `sql`. If they fail, the run ends with the
+   * UsageError `bad-system`.
    *
-   * A folder, relative to the system's module, has SQL files as Prisma, Drizzle, Flyway, dbmate, goose or golang-migrate write them. They run in the order
-   * of their versions, without down migrations. The tool's own table stays absent, so a service that checks it needs a command instead.
+   * A folder, relative to the system's module, has SQL files as Prisma, Drizzle, Flyway, dbmate,
+   * goose or golang-migrate write them. They run in the order of their versions, without down
+   * migrations. The tool's own table stays absent, so a service that checks it needs a command
+   * instead.
    */
   readonly migrations?: string | MigrationCommand;
   /** SQL that runs once, before the server accepts connections. */
   readonly sql?: string;
-  /** SQL files to run once, in order, before `sql`. Relative paths are resolved against the current directory. */
+  /**
+   * SQL files to run once, in order, before `sql`. Relative paths are resolved against the current
+   * directory.
+   */
   readonly files?: readonly (string | URL)[];
   /** PostgreSQL configuration parameters, such as `{ synchronous_commit: 'off' }`. */
   readonly settings?: Readonly<Record<string, string>>;
   /**
-   * The server that simulations use. By default it is the first that this machine has, and the verdict names it:
-   * - `installed`: PostgreSQL 14 or newer, which need not be running. Transactions overlap as in production. Each run starts a private server.
+   * The server that simulations use. By default it is the first that this machine has, and the
+   * verdict names it:
+   * - `installed`: PostgreSQL 14 or newer, which need not be running. Transactions overlap as in
+   *   production. Each run starts a private server.
    * - `container`: the same in a container of `image`, on this machine's Docker engine.
    *
-   * On a real server, `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks
-   * and idle transactions, if they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as `query_canceled`.
-   * Process IDs, statistics views and the literal `'now'` are real. A crash loses no commit.
-   * SQL that would reach real files, programs or hosts ends the run with `not-simulated` (SECURITY.md).
+   * On a real server, `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow
+   * from the seed. So do the timeouts for statements, locks, deadlocks and idle transactions, if
+   * they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or
+   * a deadlock as `query_canceled`. Process IDs, statistics views and the literal `'now'` are real.
+   * A crash loses no commit. SQL that would reach real files, programs or hosts ends the run with
+   * `not-simulated` (SECURITY.md).
    */
   readonly server?: PostgresServerKind;
   /**
-   * An image with PostgreSQL 14 or newer, such as `pgvector/pgvector:pg17`. It implies `server: 'container'`, whose default is `postgres:17`. Docker
-   * runs use it too, and need it to be based on Debian.
+   * An image with PostgreSQL 14 or newer, such as `pgvector/pgvector:pg17`. It implies
+   * `server: 'container'`, whose default is `postgres:17`. Docker runs use it too, and need it to
+   * be based on Debian.
    */
   readonly image?: string;
 }
@@ -63,8 +74,9 @@ const defaultImage = 'postgres:17';
 const startFile = '/etc/postgresql-start.sql';
 
 /**
- * The container's startup script. On the first start, it initializes the database in a staging directory, and moves that into place only when done. A
- * container killed during initialization therefore starts over instead of using half-initialized data.
+ * The container's startup script. On the first start, it initializes the database in a staging
+ * directory, and moves that into place only when done. A container killed during initialization
+ * therefore starts over instead of using half-initialized data.
  */
 const startScript = `set -e; user=$1 database=$2; shift 2
 as='setpriv --reuid=postgres --regid=postgres --clear-groups'; bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
@@ -81,11 +93,13 @@ fi
 exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
 
 /**
- * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package. Simulations use a real server if they can, and
- * otherwise PGlite, which finds no races between transactions (docs/guides/databases.md). Throws a UsageError if the options are invalid.
+ * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package.
+ * Simulations use a real server if they can, and otherwise PGlite, which finds no races between
+ * transactions (docs/guides/databases.md). Throws a UsageError if the options are invalid.
  *
- * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`, `synchronous_commit` or `full_page_writes`, it
- * could lose data, so it is declared to survive only pauses. Late writes harm neither.
+ * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`,
+ * `synchronous_commit` or `full_page_writes`, it could lose data, so it is declared to survive only
+ * pauses. Late writes harm neither.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
   const { migrations } = options;

@@ -3,8 +3,9 @@ import type { SimulatedMachine } from '../../system/definition.ts';
 import { leaveProcess } from '../nodejs/current.ts';
 
 /**
- * Pauses virtual time while running work that takes real time. The work starts after the current event, outside the simulated process. So it has real
- * timers, and whatever else this thread does meanwhile is not attributed to that process.
+ * Pauses virtual time while running work that takes real time. The work starts after the current
+ * event, outside the simulated process. So it has real timers, and whatever else this thread does
+ * meanwhile is not attributed to that process.
  */
 export function runInRealTime<Value>(
   { clock, eventLoop }: Pick<SimulatedMachine, 'clock' | 'eventLoop'>,

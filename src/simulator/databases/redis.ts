@@ -3,13 +3,17 @@ import { traceFileSystem } from '../tracing/traced-files.ts';
 import { RedisProcess } from './redis/process.ts';
 import { traceSockets } from './traced-sockets.ts';
 
-/** Redis server settings, named as in `redis.conf`, such as `{ appendonly: 'yes', appendfsync: 'always' }`. */
+/**
+ * Redis server settings, named as in `redis.conf`, such as
+ * `{ appendonly: 'yes', appendfsync: 'always' }`.
+ */
 export type RedisSettings = Readonly<Record<string, string>>;
 
 /**
- * A Redis server for use in a system's `dependencies`. This is the real Redis 7.0: Docker runs use the Debian package, and simulations use a
- * WebAssembly build. Unspecified settings keep Redis's defaults, under which a killed server loses data. Faults kill the server only if `settings`
- * make it fully durable with `appendonly: 'yes'` and `appendfsync: 'always'`.
+ * A Redis server for use in a system's `dependencies`. This is the real Redis 7.0: Docker runs use
+ * the Debian package, and simulations use a WebAssembly build. Unspecified settings keep Redis's
+ * defaults, under which a killed server loses data. Faults kill the server only if `settings` make
+ * it fully durable with `appendonly: 'yes'` and `appendfsync: 'always'`.
  */
 export function redis(settings: RedisSettings = {}): Dependency & { readonly port: number } {
   const { port = '6379', ...otherSettings } = settings;
@@ -21,8 +25,9 @@ export function redis(settings: RedisSettings = {}): Dependency & { readonly por
     image: { packages: ['redis-server'] },
     command: () => command,
     simulate: async (machine) => {
-      // Create the directory for the append-only files in advance, so that it survives a power loss. Redis would create it without syncing the parent
-      // directory, relying on the file system to persist it when the first file inside is synced.
+      // Create the directory for the append-only files in advance, so that it survives a power
+      // loss. Redis would create it without syncing the parent directory, relying on the file
+      // system to persist it when the first file inside is synced.
       machine.files.provide(`/data/${settings['appenddirname'] ?? 'appendonlydir'}`, {
         kind: 'directory',
         list: () => [],

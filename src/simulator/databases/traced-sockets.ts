@@ -3,8 +3,9 @@ import type { SimulatedMachine } from '../../system/definition.ts';
 import { createTraceDecoder } from '../tracing/traffic.ts';
 
 /**
- * Wraps a simulated machine's sockets so that their traffic is added to the node's trace and appears in reports. Used for servers that access the
- * simulated sockets directly, such as Redis and PostgreSQL.
+ * Wraps a simulated machine's sockets so that their traffic is added to the node's trace and
+ * appears in reports. Used for servers that access the simulated sockets directly, such as Redis
+ * and PostgreSQL.
  */
 export function traceSockets({ sockets, trace }: Pick<SimulatedMachine, 'sockets' | 'trace'>): Sockets {
   if (trace === null) {

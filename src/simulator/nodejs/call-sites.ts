@@ -8,10 +8,13 @@ import { sourceLocation } from './source-maps.ts';
 const maxFrames = 40;
 
 /**
- * Finds the lines of the user's code that a simulated process acts for. Only processes of traced runs have one, because capturing stacks is slow.
+ * Finds the lines of the user's code that a simulated process acts for. Only processes of traced
+ * runs have one, because capturing stacks is slow.
  *
- * The stack at a socket's write does not tell who asked for it: a pool sends a waiting query when another request releases its connection. The
- * asynchronous context is wrong for the same reason. So each call is announced when the program makes it, and is recognized in the traffic by its text.
+ * The stack at a socket's write does not tell who asked for it: a pool sends a waiting query when
+ * another request releases its connection. The asynchronous context is wrong for the same reason.
+ * So each call is announced when the program makes it, and is recognized in the traffic by its
+ * text.
  */
 export class CallSites {
   /** Describes the connection whose event the process is handling, if any. */
@@ -37,7 +40,10 @@ export class CallSites {
     return undefined;
   }
 
-  /** Notes that the program is making a call. `identity` is the same if a driver passes the same call again. */
+  /**
+   * Notes that the program is making a call. `identity` is the same if a driver passes the same
+   * call again.
+   */
   announce(text: string, identity: object = {}): void {
     const frames = currentFrames();
     // The pool of `pg` is passing on a query that has been announced already.
@@ -50,7 +56,10 @@ export class CallSites {
     getOrCreate(this.#unsent, text, () => new Map()).set(identity, this.#sources.get(identity));
   }
 
-  /** The source of a message that is being written to a socket. `text` identifies its call, if it is a request in a known protocol. */
+  /**
+   * The source of a message that is being written to a socket. `text` identifies its call, if it is
+   * a request in a known protocol.
+   */
   sourceOfMessage(text = ''): string | undefined {
     const calls = this.#unsent.get(text);
     if (calls === undefined) {
@@ -71,7 +80,10 @@ export class CallSites {
     return source;
   }
 
-  /** Describes a connection that the program is opening, such as `pg's connection to db:5432, opened at src/db.ts:12`. */
+  /**
+   * Describes a connection that the program is opening, such as
+   * `pg's connection to db:5432, opened at src/db.ts:12`.
+   */
   describeConnection(address: string): string {
     const frames = currentFrames();
     const [owner] = this.#packagesCalled(frames);
@@ -80,7 +92,10 @@ export class CallSites {
     return `${owner === undefined ? 'its' : `${owner}'s`} connection to ${address}${suffix}`;
   }
 
-  /** Finds where an error ended the process. The stack of a socket's error has none of the user's code, so its connection is named instead. */
+  /**
+   * Finds where an error ended the process. The stack of a socket's error has none of the user's
+   * code, so its connection is named instead.
+   */
   crashOrigin({ stack }: Error): CrashOrigin {
     const source = this.source(parseStack(String(stack)));
     if (source !== undefined) {
@@ -108,7 +123,10 @@ function currentFrames(): readonly string[] {
   return callStack(currentFrames, maxFrames);
 }
 
-/** The method through which all calls of a database driver pass, and the text by which each is recognized in the traffic. */
+/**
+ * The method through which all calls of a database driver pass, and the text by which each is
+ * recognized in the traffic.
+ */
 interface DriverMethod {
   readonly file: RegExp;
   readonly name: string;
@@ -139,8 +157,9 @@ const driverMethods: readonly DriverMethod[] = [
 type Driver = { readonly default?: Driver; readonly prototype?: Record<string, unknown> };
 
 /**
- * Makes a module announce its calls, if it is a known database driver. The method is also wrapped if `callSites` is null, because a program can see the
- * wrapper in a stack trace, and must behave the same whether or not it is traced.
+ * Makes a module announce its calls, if it is a known database driver. The method is also wrapped
+ * if `callSites` is null, because a program can see the wrapper in a stack trace, and must behave
+ * the same whether or not it is traced.
  */
 export function announceDriverCalls(file: string, exports: unknown, callSites: CallSites | null): void {
   const driver = driverMethods.find((method) => method.file.test(file));

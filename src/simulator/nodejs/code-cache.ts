@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { replaceFile } from '../../base/real/folder-files.ts';
 
 /**
- * Returns the result of `compile` from a cache that all of the user's processes share, because compiling can take seconds, and every worker of
- * every swarm needs the same output. `key` is JSON with everything that the output depends on, except for what `isFresh` checks.
+ * Returns the result of `compile` from a cache that all of the user's processes share, because
+ * compiling can take seconds, and every worker of every swarm needs the same output. `key` is JSON
+ * with everything that the output depends on, except for what `isFresh` checks.
  */
 export function cachedCode(key: unknown, compile: () => string, isFresh = (_cached: string) => true): string {
   const folder = codeCacheFolder();
@@ -26,14 +27,15 @@ export function cachedCode(key: unknown, compile: () => string, isFresh = (_cach
   try {
     replaceFile(path, [code]);
   } catch {
-    // Ignore a failure to cache the result, for example on a full disk. The file is simply compiled again next time.
+    // Ignore a failure to cache the result, for example on a full disk. The file is simply compiled
+    // again next time.
   }
   return code;
 }
 
 /**
- * Returns the cache directory, or null if it is unusable. The cached files are executed, so the directory must not be writable by other
- * users.
+ * Returns the cache directory, or null if it is unusable. The cached files are executed, so the
+ * directory must not be writable by other users.
  */
 export function codeCacheFolder(): string | null {
   const user = process.getuid?.();

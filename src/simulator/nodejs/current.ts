@@ -28,14 +28,16 @@ interface CurrentProcess {
 }
 
 /**
- * The simulated process whose code is running, or null while the harness is running. It stays set for a whole turn of Node's event loop, so the
- * `process.nextTick` and promise callbacks that an event triggers are attributed to the same process.
+ * The simulated process whose code is running, or null while the harness is running. It stays set
+ * for a whole turn of Node's event loop, so the `process.nextTick` and promise callbacks that an
+ * event triggers are attributed to the same process.
  */
 let current: CurrentProcess | null = null;
 
 /**
- * Runs an event handler as the given simulated process. The process remains current afterwards, so that its `process.nextTick` and promise callbacks
- * are attributed to it too. The caller must call the returned function once those have run.
+ * Runs an event handler as the given simulated process. The process remains current afterwards, so
+ * that its `process.nextTick` and promise callbacks are attributed to it too. The caller must call
+ * the returned function once those have run.
  */
 export function enterProcess(process: CurrentProcess, event: () => void): () => void {
   current = process;
@@ -81,9 +83,10 @@ export function leaveProcess(): void {
 }
 
 /**
- * The key of the method that cancels a simulated timer. The patched `clearTimeout`, `clearInterval` and `clearImmediate` call this method instead of
- * Node's originals. If Node's `clearImmediate` received a simulated timer, it would decrement its count of real pending immediates and eventually
- * stop running them.
+ * The key of the method that cancels a simulated timer. The patched `clearTimeout`, `clearInterval`
+ * and `clearImmediate` call this method instead of Node's originals. If Node's `clearImmediate`
+ * received a simulated timer, it would decrement its count of real pending immediates and
+ * eventually stop running them.
  */
 export const stopTimer = Symbol('stop');
 
@@ -93,8 +96,10 @@ let isPatched = false;
 const { setImmediate } = globalThis;
 
 /**
- * Patches the few Node functions that all simulated programs on this thread share, such as `Date.now` and `Math.random`. When a simulated program
- * calls one, it uses that program's virtual clock, seeded randomness and so on. For the harness and all other code, the behaviour is unchanged.
+ * Patches the few Node functions that all simulated programs on this thread share, such as
+ * `Date.now` and `Math.random`. When a simulated program calls one, it uses that program's virtual
+ * clock, seeded randomness and so on. For the harness and all other code, the behaviour is
+ * unchanged.
  */
 export function installPatches(): void {
   if (isPatched) {
@@ -111,7 +116,10 @@ export function installPatches(): void {
   }
 }
 
-/** Routes uncaught errors and warnings to the simulated process that caused them. Node emits them as events on the real process. */
+/**
+ * Routes uncaught errors and warnings to the simulated process that caused them. Node emits them as
+ * events on the real process.
+ */
 function patchProcessEmit(): void {
   const { emit } = process;
   const patchedEmit = (name: string | symbol, ...args: readonly unknown[]): boolean => {
@@ -129,8 +137,9 @@ function patchProcessEmit(): void {
     if (owner === null || (name !== 'uncaughtException' && name !== 'unhandledRejection')) {
       return Reflect.apply(emit, process, [name, ...args]);
     }
-    // After an uncaught exception, Node postpones the remaining `process.nextTick` callbacks until a `setImmediate` callback. Pause virtual time
-    // until they have run, so that they still count as part of this event.
+    // After an uncaught exception, Node postpones the remaining `process.nextTick` callbacks until
+    // a `setImmediate` callback. Pause virtual time until they have run, so that they still count
+    // as part of this event.
     const releaseClock = owner.machine.eventLoop.hold();
     setImmediate(() => void setImmediate(releaseClock));
     owner.handleUncaught(args[0], name, args[1]);
@@ -140,8 +149,10 @@ function patchProcessEmit(): void {
 }
 
 /**
- * Patches Node's real globals, such as `setTimeout`, to forward a simulated program's calls to that program's simulated versions. Programs normally
- * see only their own globals (see module-loader.ts), but some code reaches the real ones, for example via `new Function('return this')()`.
+ * Patches Node's real globals, such as `setTimeout`, to forward a simulated program's calls to that
+ * program's simulated versions. Programs normally see only their own globals (see
+ * module-loader.ts), but some code reaches the real ones, for example via
+ * `new Function('return this')()`.
  */
 function patchGlobals(): void {
   const { setTimeout, setInterval, fetch } = globalThis;
@@ -158,8 +169,8 @@ function patchGlobals(): void {
   for (const name of ['process', 'performance', 'crypto', 'MessageChannel', 'BroadcastChannel']) {
     forwardGlobal(name);
   }
-  // These methods of the real `process` would touch the real machine. Redirect calls from a simulated program to that program's own versions.
-  // `path.resolve` calls the real `process.cwd`.
+  // These methods of the real `process` would touch the real machine. Redirect calls from a
+  // simulated program to that program's own versions. `path.resolve` calls the real `process.cwd`.
   for (const name of [
     'getBuiltinModule',
     'binding',
@@ -191,8 +202,8 @@ function patchGlobals(): void {
   }
   intercept(performance, 'now', () => (current === null ? undefined : current.machine.clock.nowNs() / 1e6));
   intercept(AbortSignal, 'timeout', (delayMs) => current?.timeoutSignal(delayMs));
-  // A simulated program must never open a real connection. This could happen if a system's clients use a database driver that was loaded outside the
-  // simulation.
+  // A simulated program must never open a real connection. This could happen if a system's clients
+  // use a database driver that was loaded outside the simulation.
   intercept(Socket.prototype, 'connect', (args: unknown) => {
     const [options] = Array.isArray(args) ? args : [args];
     const port = Number((options as { readonly port?: unknown } | null)?.port ?? options);
@@ -206,7 +217,10 @@ function patchGlobals(): void {
   });
 }
 
-/** Redefines a global so that a simulated program's code gets that program's version of it, while harness code still gets the real one. */
+/**
+ * Redefines a global so that a simulated program's code gets that program's version of it, while
+ * harness code still gets the real one.
+ */
 function forwardGlobal(name: string): void {
   let real: unknown = Reflect.get(globalThis, name);
   const get = (): unknown =>
@@ -217,7 +231,10 @@ function forwardGlobal(name: string): void {
   Object.defineProperty(globalThis, name, { configurable: true, get, set });
 }
 
-/** Patches the clock, the randomness and the locale of a realm: the main one, or a context of `node:vm`. */
+/**
+ * Patches the clock, the randomness and the locale of a realm: the main one, or a context of
+ * `node:vm`.
+ */
 export function patchRealm(realm: typeof globalThis): void {
   // A context may have been given objects of the main realm, which are patched already.
   const needsPatch = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
@@ -240,7 +257,10 @@ export function patchRealm(realm: typeof globalThis): void {
   });
 }
 
-/** Wraps a `Date` class so that it gets the current time from `Date.now`. Its instances are ordinary dates. */
+/**
+ * Wraps a `Date` class so that it gets the current time from `Date.now`. Its instances are ordinary
+ * dates.
+ */
 function patchDateClass(real: DateConstructor): DateConstructor {
   const { now } = real;
   const patched: DateConstructor = new Proxy(real, {
@@ -252,7 +272,10 @@ function patchDateClass(real: DateConstructor): DateConstructor {
   return patched;
 }
 
-/** Pauses virtual time while a program reads a `Blob`, because Node completes such reads in later event loop turns. */
+/**
+ * Pauses virtual time while a program reads a `Blob`, because Node completes such reads in later
+ * event loop turns.
+ */
 function patchBlob(): void {
   const { prototype } = Blob;
   const { stream, arrayBuffer } = prototype;
@@ -263,8 +286,9 @@ function patchBlob(): void {
   replace('arrayBuffer', function () {
     return readAll(this);
   });
-  // Reimplement `text` and `bytes` rather than wrapping Node's versions. In some Node versions they call the patched `arrayBuffer`. That inner read
-  // would be queued behind the outer one that is waiting for it, causing a deadlock.
+  // Reimplement `text` and `bytes` rather than wrapping Node's versions. In some Node versions they
+  // call the patched `arrayBuffer`. That inner read would be queued behind the outer one that is
+  // waiting for it, causing a deadlock.
   replace('text', async function () {
     return new TextDecoder().decode(await readAll(this));
   });
@@ -291,10 +315,12 @@ function patchBlob(): void {
 }
 
 /**
- * Express changes the prototype of each request and response. Up to Node 22, V8 then makes a new hidden class for every property that is added to
- * them, so its inline caches miss in all of Node's HTTP code. Deleting a property other than the last one turns an object into a hash table, and
- * hash tables share their hidden class. The object keeps its properties and their order. Runs of an Express service take a sixth less time this way.
- * On Node 24 they would take a sixth more, so it is not done there.
+ * Express changes the prototype of each request and response. Up to Node 22, V8 then makes a new
+ * hidden class for every property that is added to them, so its inline caches miss in all of Node's
+ * HTTP code. Deleting a property other than the last one turns an object into a hash table, and
+ * hash tables share their hidden class. The object keeps its properties and their order. Runs of an
+ * Express service take a sixth less time this way. On Node 24 they would take a sixth more, so it
+ * is not done there.
  */
 function speedUpHttpMessages(): void {
   const real = Object.setPrototypeOf;
@@ -314,8 +340,9 @@ function speedUpHttpMessages(): void {
 }
 
 /**
- * Makes the bare identifier `name` work after a simulated program sets `globalThis[name]`. A program's `globalThis` is its own object, but bare
- * identifiers are looked up on the real one. This adds an accessor there that forwards to the running program's value.
+ * Makes the bare identifier `name` work after a simulated program sets `globalThis[name]`. A
+ * program's `globalThis` is its own object, but bare identifiers are looked up on the real one.
+ * This adds an accessor there that forwards to the running program's value.
  */
 export function shareGlobal(name: string): void {
   if (name in globalThis) {
@@ -335,8 +362,8 @@ export function shareGlobal(name: string): void {
 }
 
 /**
- * Patches a function to return the result of `override`. If `override` returns undefined, for example because no simulated program is running, the call falls
- * through to the real function.
+ * Patches a function to return the result of `override`. If `override` returns undefined, for
+ * example because no simulated program is running, the call falls through to the real function.
  */
 function intercept(owner: object, name: string, override: (arg: number) => unknown): void {
   const real = Reflect.get(owner, name) as () => unknown;

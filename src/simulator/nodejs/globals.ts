@@ -6,7 +6,10 @@ import { stubFunction } from './not-simulated.ts';
 import { defineValue } from './override-module.ts';
 import type { SimProcess } from './sim-process.ts';
 
-/** The globals that are replaced for simulated programs. Each module's code is wrapped in a function that takes them as parameters. */
+/**
+ * The globals that are replaced for simulated programs. Each module's code is wrapped in a function
+ * that takes them as parameters.
+ */
 export const globalNames = [
   'process',
   'global',
@@ -37,8 +40,9 @@ export const globalNames = [
 type GlobalName = (typeof globalNames)[number];
 
 /**
- * The global classes that come from undici, the package that implements `fetch`, and the file that exports each. The classes that need no network
- * are loaded without the rest, because some programs only probe them, as `pg` does at each start.
+ * The global classes that come from undici, the package that implements `fetch`, and the file that
+ * exports each. The classes that need no network are loaded without the rest, because some programs
+ * only probe them, as `pg` does at each start.
  */
 const webClassFiles = {
   Headers: 'lib/web/fetch/headers.js',
@@ -73,7 +77,8 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
     },
   });
   const loadUndici = (file: string): Record<string, unknown> => {
-    // If this global is set while undici loads, undici identifies itself as `node` in request headers.
+    // If this global is set while undici loads, undici identifies itself as `node` in request
+    // headers.
     Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
     try {
       return undici(file);
@@ -131,10 +136,14 @@ function fetchCall(input?: unknown, options?: unknown): string {
 
 type Constructor = new (...values: readonly unknown[]) => object;
 
-/** Returns a proxy for a class that calls `load` only when the class is used. This saves loading it for the many programs that never use it. */
+/**
+ * Returns a proxy for a class that calls `load` only when the class is used. This saves loading it
+ * for the many programs that never use it.
+ */
 function lazyClass(load: () => Constructor): Constructor {
-  // The proxy must return the loaded class's `prototype`. A proxy cannot override a read-only property of its target, and a class's `prototype` is
-  // read-only, so the target is a plain function.
+  // The proxy must return the loaded class's `prototype`. A proxy cannot override a read-only
+  // property of its target, and a class's `prototype` is read-only, so the target is a plain
+  // function.
   function placeholder(): void {}
   const proxy: Constructor = new Proxy(placeholder as unknown as Constructor, {
     construct: (_, args, newTarget) => Reflect.construct(load(), args, newTarget === proxy ? load() : newTarget),
@@ -162,8 +171,8 @@ function createPerformance(simProcess: SimProcess): object {
 }
 
 /**
- * Creates a `WebAssembly` object that compiles synchronously, so the result always arrives at the same virtual time. Node's version compiles on
- * background threads.
+ * Creates a `WebAssembly` object that compiles synchronously, so the result always arrives at the
+ * same virtual time. Node's version compiles on background threads.
  */
 function createSyncWebAssembly(): object {
   const real = (globalThis as unknown as { readonly WebAssembly: Readonly<Record<'Module' | 'Instance', Constructor>> })

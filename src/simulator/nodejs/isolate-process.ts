@@ -6,15 +6,18 @@ import { defineValue, type ModuleExports, overrideModule } from './override-modu
 import type { SimProcess } from './sim-process.ts';
 import { fileError } from './system-error.ts';
 
-/** Methods of the real `process` that programs may call, because they have no effect on the real machine. */
+/**
+ * Methods of the real `process` that programs may call, because they have no effect on the real
+ * machine.
+ */
 const safeProcessMethods = new Set([
   ...['nextTick', 'assert', 'emitWarning', 'getActiveResourcesInfo', '_getActiveHandles', '_getActiveRequests'],
   ...['hasUncaughtExceptionCaptureCallback', 'setSourceMapsEnabled', 'ref', 'unref', '_tickCallback'],
 ]);
 
 /**
- * Replaces the methods on a program's `process` object that would touch the real machine, such as `chdir`. `builtin` returns the program's version of
- * a built-in Node module.
+ * Replaces the methods on a program's `process` object that would touch the real machine, such as
+ * `chdir`. `builtin` returns the program's version of a built-in Node module.
  */
 export function isolateProcess(
   simProcess: SimProcess,
@@ -54,7 +57,8 @@ export function isolateProcess(
       }),
     }),
   };
-  // These properties exist only in a process forked by another Node.js process. The harness may be such a process, but a simulated program is not.
+  // These properties exist only in a process forked by another Node.js process. The harness may be
+  // such a process, but a simulated program is not.
   for (const name of ['send', 'disconnect', 'connected', 'channel', '_channel']) {
     overrides[name] = undefined;
   }
@@ -74,7 +78,10 @@ const safeModuleFunctions = new Set([
   ...['_findPath', '_readPackage', '_stat', '_initPaths', '_debug'],
 ]);
 
-/** Creates `node:module` for a simulated program. Functions such as `createRequire` load the program's own copies of modules. */
+/**
+ * Creates `node:module` for a simulated program. Functions such as `createRequire` load the
+ * program's own copies of modules.
+ */
 export function createModuleBuiltin(real: object, requireFrom: (file: string | URL) => NodeJS.Require): ModuleExports {
   const load = (id: string, importer?: { readonly filename?: string }): unknown =>
     requireFrom(importer?.filename ?? process.cwd())(id);
@@ -86,7 +93,8 @@ export function createModuleBuiltin(real: object, requireFrom: (file: string | U
         return load(id, this);
       },
     },
-    // Report the compile cache as disabled, because it would use the real disk. Many programs try to enable it at startup and run fine without it.
+    // Report the compile cache as disabled, because it would use the real disk. Many programs try
+    // to enable it at startup and run fine without it.
     enableCompileCache: () => ({ status: 3 }),
   };
   stubRemaining(overrides, real, 'module', safeModuleFunctions);

@@ -1,12 +1,21 @@
 import process from 'node:process';
 
-/** The time zone and the locale of a simulated process follow from its own environment variables, and never from the host's. */
+/**
+ * The time zone and the locale of a simulated process follow from its own environment variables,
+ * and never from the host's.
+ */
 type Env = Readonly<Record<string, string | undefined>>;
 
-/** The zone that is in effect for simulated processes, and the host's value of TZ. Null while the host's is in effect. */
+/**
+ * The zone that is in effect for simulated processes, and the host's value of TZ. Null while the
+ * host's is in effect.
+ */
 let timeZones: { readonly simulated: string; readonly host: string | undefined } | null = null;
 
-/** Switches the real process to a simulated one's time zone. This clears V8's date caches, so it is not undone after each event. */
+/**
+ * Switches the real process to a simulated one's time zone. This clears V8's date caches, so it is
+ * not undone after each event.
+ */
 export function useTimeZone({ TZ: simulated = 'UTC' }: Env): void {
   if (timeZones?.simulated === simulated) {
     return;
@@ -36,8 +45,9 @@ function localeFromEnv({ LC_ALL, LC_MESSAGES, LANG }: Env): string {
 type Callable = (...args: unknown[]) => unknown;
 
 /**
- * Patches the functions of a realm that use the default locale, which ICU reads from the host once. `currentProcess` returns the simulated process whose
- * code is running. For all other code, the behaviour is unchanged.
+ * Patches the functions of a realm that use the default locale, which ICU reads from the host once.
+ * `currentProcess` returns the simulated process whose code is running. For all other code, the
+ * behaviour is unchanged.
  */
 export function patchLocale(
   realm: typeof globalThis,
@@ -49,7 +59,8 @@ export function patchLocale(
       if (env === undefined) {
         return args;
       }
-      // Append the process's default locale as a fallback for unsupported ones. Pass a single string where possible, because V8 has a fast path for it.
+      // Append the process's default locale as a fallback for unsupported ones. Pass a single
+      // string where possible, because V8 has a fast path for it.
       const requested = args[localeIndex];
       const fallback = localeFromEnv(env);
       const locales = requested === undefined || requested === fallback ? fallback : [requested, fallback].flat();
@@ -77,7 +88,8 @@ export function patchLocale(
     );
   }
   patch(realm.String.prototype, ['localeCompare'], 1);
-  // The results of these `Date` methods end with the time zone's name in the host's locale, which must not leak into the simulation.
+  // The results of these `Date` methods end with the time zone's name in the host's locale, which
+  // must not leak into the simulation.
   for (const name of ['toString', 'toTimeString'] as const) {
     const real = realm.Date.prototype[name];
     realm.Date.prototype[name] = function (this: Date): string {
@@ -92,7 +104,8 @@ export function patchLocale(
         );
     };
   }
-  // Without an argument, `format` and `formatToParts` would read the real clock, so pass them the virtual time.
+  // Without an argument, `format` and `formatToParts` would read the real clock, so pass them the
+  // virtual time.
   const { get: boundFormat } = Object.getOwnPropertyDescriptor(DateTimeFormat.prototype, 'format') ?? {};
   const { formatToParts } = DateTimeFormat.prototype;
   const now = (): number | undefined => currentProcess()?.machine.clock.wallMs();

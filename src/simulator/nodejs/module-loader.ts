@@ -33,13 +33,21 @@ interface PendingModule {
 
 export interface ModuleLoaderOptions {
   readonly globals: SimGlobals;
-  /** Returns the program's version of a built-in Node module. `name` excludes the `node:` prefix. */
+  /**
+   * Returns the program's version of a built-in Node module. `name` excludes the `node:` prefix.
+   */
   readonly builtin: (name: string) => unknown;
-  /** Called with the location of each executed block in the program's own code, such as `server.ts:12`. Null if coverage is not needed. */
+  /**
+   * Called with the location of each executed block in the program's own code, such as
+   * `server.ts:12`. Null if coverage is not needed.
+   */
   readonly reached: ((location: string) => void) | null;
   /** Called once a module's synchronous code has run. */
   readonly onLoad: (file: string, exports: unknown) => void;
-  /** Returns the exports of a file that the simulator replaces, such as a native add-on, or else undefined. */
+  /**
+   * Returns the exports of a file that the simulator replaces, such as a native add-on, or else
+   * undefined.
+   */
   readonly substitute: (file: string) => unknown;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
   readonly providedModules: ReadonlyMap<string, unknown> | undefined;
@@ -58,7 +66,10 @@ interface ModuleInfo {
   readonly isUserCode: boolean;
 }
 
-/** All processes on this thread share this cache, because a program may load hundreds of modules at each of its starts. */
+/**
+ * All processes on this thread share this cache, because a program may load hundreds of modules at
+ * each of its starts.
+ */
 const moduleInfoCache = new Map<string, ModuleInfo>();
 
 function getModuleInfo(file: string): ModuleInfo {
@@ -76,7 +87,10 @@ function getModuleInfo(file: string): ModuleInfo {
   });
 }
 
-/** undici's table of header names. It never changes and takes a millisecond to build, so all processes share one copy. */
+/**
+ * undici's table of header names. It never changes and takes a millisecond to build, so all
+ * processes share one copy.
+ */
 const headerTableFile = createRequire(import.meta.url).resolve('undici/lib/core/tree.js');
 
 /** The condition that selects among a package's `exports`. */
@@ -93,11 +107,13 @@ function resolveFile(id: string, importer: string, condition: Condition): string
   try {
     return (condition === 'import' && /^[@#\w]/.test(path) && resolveImport()) || realRequire.resolve(path);
   } catch (error) {
-    // This version of Node does not have the module. Let Node throw its usual error, which packages recognize.
+    // This version of Node does not have the module. Let Node throw its usual error, which packages
+    // recognize.
     if (id.startsWith('node:')) {
       realRequire(id);
     }
-    // Node's `require` cannot resolve TypeScript files or ESM-only packages, so fall back to the `import` resolution rules.
+    // Node's `require` cannot resolve TypeScript files or ESM-only packages, so fall back to the
+    // `import` resolution rules.
     const resolved = resolveImport();
     if (resolved !== undefined) {
       return resolved;
@@ -113,7 +129,10 @@ export class ModuleLoader {
   readonly #modules: Record<string, ProgramModule> = Object.create(null);
   readonly #loading = new Map<string, PendingModule>();
   readonly #namespaces = new WeakMap<object, object>();
-  /** Hooks that a program adds here are not called, and must not reach the real `require`. They compile TypeScript, which the loader does anyway. */
+  /**
+   * Hooks that a program adds here are not called, and must not reach the real `require`. They
+   * compile TypeScript, which the loader does anyway.
+   */
   readonly #extensions = { ...createRequire(import.meta.url).extensions };
   readonly #moduleBuiltin: { _resolveFilename(id: string, parent: Partial<ProgramModule>): string };
   #mainFile = '';
@@ -166,7 +185,10 @@ export class ModuleLoader {
     return Object.hasOwn(exports ?? {}, 'module.exports') ? Reflect.get(exports as object, 'module.exports') : exports;
   }
 
-  /** Loads an import of an ES module that was itself loaded with `require`, and returns its namespace. */
+  /**
+   * Loads an import of an ES module that was itself loaded with `require`, and returns its
+   * namespace.
+   */
   #importSync(id: string, importer: string): unknown {
     const provided = this.#findProvided(id);
     if (provided !== undefined) {
@@ -178,7 +200,10 @@ export class ModuleLoader {
     return hasNamespace ? exports : this.#namespaceOf(exports, importer);
   }
 
-  /** Loads a module as `import` does, and resolves to its namespace. Rejects with a SyntaxError if an ES module lacks one of `names`. */
+  /**
+   * Loads a module as `import` does, and resolves to its namespace. Rejects with a SyntaxError if
+   * an ES module lacks one of `names`.
+   */
   async import(id: string, importer: string, names: readonly string[] = []): Promise<unknown> {
     if (this.#findProvided(id) !== undefined) {
       return this.#importSync(id, importer);
@@ -193,7 +218,8 @@ export class ModuleLoader {
       if (importerState !== undefined) {
         importerState.waitsFor = file;
       }
-      // Loading starts only now, because the module's first import may already lead back to the importer.
+      // Loading starts only now, because the module's first import may already lead back to the
+      // importer.
       await (this.#loading.get(file) ?? this.#startLoading(file)).done;
       if (importerState !== undefined) {
         importerState.waitsFor = null;
@@ -217,8 +243,9 @@ export class ModuleLoader {
   }
 
   /**
-   * Whether an import is circular, meaning that `file` is already waiting, directly or indirectly, for `importer` to load. Waiting for `file` would
-   * then deadlock, so the importer gets whatever `file` has exported so far.
+   * Whether an import is circular, meaning that `file` is already waiting, directly or indirectly,
+   * for `importer` to load. Waiting for `file` would then deadlock, so the importer gets whatever
+   * `file` has exported so far.
    */
   #isCircular(file: string, importer: string): boolean {
     let waiting: string | null = file;
@@ -228,7 +255,10 @@ export class ModuleLoader {
     return waiting === importer;
   }
 
-  /** Returns a module provided by Node or the harness, or undefined if `id` refers to one of the program's files. */
+  /**
+   * Returns a module provided by Node or the harness, or undefined if `id` refers to one of the
+   * program's files.
+   */
   #findProvided(id: string): unknown {
     return (
       this.#options.providedModules?.get(id) ??
@@ -236,7 +266,10 @@ export class ModuleLoader {
     );
   }
 
-  /** Packages such as module-alias and tsconfig-paths resolve aliases by wrapping `Module._resolveFilename`. */
+  /**
+   * Packages such as module-alias and tsconfig-paths resolve aliases by wrapping
+   * `Module._resolveFilename`.
+   */
   #resolveRequire(id: string, importer: string): string {
     return this.#moduleBuiltin._resolveFilename(id, this.#modules[importer] ?? { filename: importer, paths: [] });
   }
@@ -301,7 +334,8 @@ export class ModuleLoader {
   #runCode(module: ProgramModule, require: NodeJS.Require, mustBeSync: boolean): unknown {
     const { filename, path, exports } = module;
     const { globals, reached } = this.#options;
-    // The code is instrumented even if nobody needs coverage, so that a single run executes the same code as a run of a swarm.
+    // The code is instrumented even if nobody needs coverage, so that a single run executes the
+    // same code as a run of a swarm.
     const factory = getCompiledCode(filename, { mustBeSync, isInstrumented: getModuleInfo(filename).isUserCode });
     const code = factory(...globalNames.map((name) => globals[name]));
     const reported = new Set<number>();
@@ -363,8 +397,9 @@ export class ModuleLoader {
 type Import = (id: string, names?: unknown) => Promise<unknown>;
 
 /**
- * Makes each of a module's concurrent imports wait until the earlier ones have loaded as far as they can without I/O. Node.js evaluates one graph of
- * modules at a time, and interleaved graphs would enter a cycle at the wrong module.
+ * Makes each of a module's concurrent imports wait until the earlier ones have loaded as far as
+ * they can without I/O. Node.js evaluates one graph of modules at a time, and interleaved graphs
+ * would enter a cycle at the wrong module.
  */
 function inTurns(load: Import): Import {
   let pendingCount = 0;

@@ -1,4 +1,7 @@
-/** The modules that a process loads before its program, as specifiers relative to its working directory. */
+/**
+ * The modules that a process loads before its program, as specifiers relative to its working
+ * directory.
+ */
 export interface Preloads {
   readonly requires: readonly string[];
   readonly imports: readonly string[];

@@ -2,7 +2,10 @@ import { brandErrorClass } from '../../base/errors.ts';
 import { currentRefusals } from './current.ts';
 import { defineValue, type ModuleExports, overrideModule } from './override-module.ts';
 
-/** The features that programs use for real work, and not just to detect their environment, and what to do about each. */
+/**
+ * The features that programs use for real work, and not just to detect their environment, and what
+ * to do about each.
+ */
 const remedies: readonly (readonly [RegExp, string])[] = [
   [
     /sqlite|libsql/,
@@ -27,7 +30,10 @@ export class NotSimulatedError extends Error {
   readonly code = 'ERR_NOT_SIMULATED';
   readonly remedy: string | undefined;
 
-  /** `apiName` is the function's name, such as `dgram.createSocket`. The message includes the program's call site. */
+  /**
+   * `apiName` is the function's name, such as `dgram.createSocket`. The message includes the
+   * program's call site.
+   */
   constructor(apiName: string, remedy = remedies.find(([pattern]) => pattern.test(apiName))?.[1]) {
     super(`${apiName} is not simulated${currentRefusals()?.callSite() ?? ''}`);
     this.remedy = remedy;
@@ -39,8 +45,9 @@ export class NotSimulatedError extends Error {
 }
 
 /**
- * Wraps a built-in Node module so that its functions and classes throw when called, except for those named in `allowed` or replaced in `overrides`. Loading the module and
- * reading its constants still work, because many packages do that just to detect their environment.
+ * Wraps a built-in Node module so that its functions and classes throw when called, except for
+ * those named in `allowed` or replaced in `overrides`. Loading the module and reading its constants
+ * still work, because many packages do that just to detect their environment.
  */
 export function stubModule(
   name: string,
@@ -52,19 +59,27 @@ export function stubModule(
   return overrideModule(module, overrides);
 }
 
-/** The stub shares nothing with the real function, whose prototype and `util.promisify.custom` would lead to the real machine. */
+/**
+ * The stub shares nothing with the real function, whose prototype and `util.promisify.custom` would
+ * lead to the real machine.
+ */
 export function stubFunction(apiName: string): object {
   return function notSimulated(): unknown {
     return refuse(apiName);
   };
 }
 
-/** Like `throwNotSimulated`, but returns a placeholder once the run has failed because of this call. */
+/**
+ * Like `throwNotSimulated`, but returns a placeholder once the run has failed because of this call.
+ */
 export function refuse(apiName: string): unknown {
   return currentRefusals()?.bypasses(new NotSimulatedError(apiName)) ? createPlaceholder() : throwNotSimulated(apiName);
 }
 
-/** Creates a value that accepts any use and does nothing. It takes a program past an obstacle, in a run that will have no verdict. */
+/**
+ * Creates a value that accepts any use and does nothing. It takes a program past an obstacle, in a
+ * run that will have no verdict.
+ */
 export function createPlaceholder(): unknown {
   function target(): void {}
   const placeholder: object = new Proxy(target, {
@@ -84,14 +99,19 @@ export function createPlaceholder(): unknown {
   return placeholder;
 }
 
-/** Throws `NotSimulatedError`, and reports it to the harness in case the program catches the error. */
+/**
+ * Throws `NotSimulatedError`, and reports it to the harness in case the program catches the error.
+ */
 export function throwNotSimulated(apiName: string): never {
   const error = new NotSimulatedError(apiName);
   currentRefusals()?.report(error);
   throw error;
 }
 
-/** Adds a throwing stub to `overrides` for each function in `real` that `overrides` does not define, except those listed in `allowed`. */
+/**
+ * Adds a throwing stub to `overrides` for each function in `real` that `overrides` does not define,
+ * except those listed in `allowed`.
+ */
 export function stubRemaining(
   overrides: ModuleExports,
   real: object,

@@ -2,8 +2,9 @@
 export type ModuleExports = Record<string, unknown>;
 
 /**
- * Copies a built-in Node module, overriding some exports with those in `overrides`. The copy is a plain object, because packages copy and enumerate
- * modules. The remaining exports are read lazily, since accessing some of them prints a warning.
+ * Copies a built-in Node module, overriding some exports with those in `overrides`. The copy is a
+ * plain object, because packages copy and enumerate modules. The remaining exports are read lazily,
+ * since accessing some of them prints a warning.
  */
 export function overrideModule(module: object, overrides: ModuleExports): ModuleExports {
   const copy: ModuleExports = {};

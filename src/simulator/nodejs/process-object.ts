@@ -10,7 +10,10 @@ import type { SimProcess } from './sim-process.ts';
 export interface ProgramStart {
   /** How many times the node has been started, including this time. */
   readonly start: number;
-  /** The program's environment variables. Null for the module that defines a system, which sees the harness's variables instead. */
+  /**
+   * The program's environment variables. Null for the module that defines a system, which sees the
+   * harness's variables instead.
+   */
   readonly environment: Readonly<Record<string, string>> | null;
   readonly arguments: readonly string[];
 }
@@ -21,7 +24,10 @@ const emitterMethods = Object.getOwnPropertyNames(EventEmitter.prototype).filter
   (name) => name !== 'constructor' && typeof (EventEmitter.prototype as never)[name] === 'function',
 );
 
-/** Creates a program's `process` object. Anything not overridden here is inherited from the real process. */
+/**
+ * Creates a program's `process` object. Anything not overridden here is inherited from the real
+ * process.
+ */
 export function createProcessObject(simProcess: SimProcess, startup: ProgramStart): NodeJS.Process {
   const { clock } = simProcess.machine;
   const emitter = new EventEmitter();

@@ -6,12 +6,14 @@ import { ancestorFolders } from '../../system/program.ts';
 const emptyDirectory: DiskImage = { kind: 'directory', list: () => [] };
 
 /**
- * Populates a simulated disk for a program's first start. The disk gets the program's package folder or monorepo, the `node_modules` folders that it can import
- * from and a few empty directories. No other files from the real machine are visible, so the program behaves the same wherever the simulation runs.
- * Changes never reach the real disk.
+ * Populates a simulated disk for a program's first start. The disk gets the program's package
+ * folder or monorepo, the `node_modules` folders that it can import from and a few empty
+ * directories. No other files from the real machine are visible, so the program behaves the same
+ * wherever the simulation runs. Changes never reach the real disk.
  */
 export function provideProgramFiles(files: FileSystem, folder: string, home: string): void {
-  // Modules see their real paths. Outer folders come first, because a folder that is already on the disk is not filled.
+  // Modules see their real paths. Outer folders come first, because a folder that is already on the
+  // disk is not filled.
   const ancestors = [folder, realpathSync(folder)].flatMap((path) => ancestorFolders(path).slice(0, -1).reverse());
   const packages = ancestors.map((ancestor) => join(ancestor, 'node_modules')).filter((path) => existsSync(path));
   for (const path of [...ancestors.filter(isMonorepo), folder, ...packages]) {
@@ -38,7 +40,8 @@ function createDiskImage(folder: string): DiskImage {
     // Sort the names, because directory order varies between machines.
     for (const name of readdirSync(folder).sort()) {
       const path = join(folder, name);
-      // `statSync` follows symlinks, so each link is replaced by its target. Links to an ancestor directory are skipped to avoid infinite recursion.
+      // `statSync` follows symlinks, so each link is replaced by its target. Links to an ancestor
+      // directory are skipped to avoid infinite recursion.
       const stats = statSync(path, { throwIfNoEntry: false });
       if (stats?.isFile() === true) {
         images.push([name, { kind: 'file', size: () => stats.size, read: () => readFileSync(path) }]);

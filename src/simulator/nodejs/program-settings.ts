@@ -1,11 +1,16 @@
 import type { SimulatedMachine } from '../../system/definition.ts';
 import { parseNodeOptions } from './node-options.ts';
 
-/** The variables that Node.js or the C library reads when a process starts. A simulated program shares its process, so they could have no effect. */
+/**
+ * The variables that Node.js or the C library reads when a process starts. A simulated program
+ * shares its process, so they could have no effect.
+ */
 const startupVariables =
   /^(NODE_(OPTIONS|PATH|DEBUG|EXTRA_CA_CERTS|ICU_DATA|PRESERVE_SYMLINKS|USE_ENV_PROXY|USE_SYSTEM_CA|V8_COVERAGE)|UV_THREADPOOL_SIZE|LD_PRELOAD|OPENSSL_CONF|SSL_CERT_(FILE|DIR))$/;
 
-/** Reports each of a program's environment variables that a simulation cannot honour as an obstacle. */
+/**
+ * Reports each of a program's environment variables that a simulation cannot honour as an obstacle.
+ */
 export function validateEnvironment(
   { node, obstacles }: SimulatedMachine,
   environment: Readonly<Record<string, string>>,
@@ -23,8 +28,9 @@ export function validateEnvironment(
 }
 
 /**
- * Puts a definition's `files` on a node's disk, unless an earlier start has done so. `folder` is the program's package, which Docker has at /app.
- * A file in either place is an obstacle, because modules are loaded from the real package and would not see it.
+ * Puts a definition's `files` on a node's disk, unless an earlier start has done so. `folder` is
+ * the program's package, which Docker has at /app. A file in either place is an obstacle, because
+ * modules are loaded from the real package and would not see it.
  */
 export function provideFiles(machine: SimulatedMachine, files: Readonly<Record<string, string>>, folder: string): void {
   for (const [path, text] of Object.entries(files)) {

@@ -8,7 +8,10 @@ import { registerSourceMaps } from './source-maps.ts';
 import { positionsMarker, transpile } from './transpile.ts';
 import { isTypeScript, TypeScriptCompiler } from './typescript-compiler.ts';
 
-/** The names of the per-module variables, such as `exports`. They are the parameters of the module's wrapper function. */
+/**
+ * The names of the per-module variables, such as `exports`. They are the parameters of the module's
+ * wrapper function.
+ */
 const moduleParameters = [
   ...['exports', 'require', 'module', '__filename', '__dirname'],
   ...['jitiImport', 'jitiESMResolve', 'raftChaosReached', 'raftChaosImportSync', 'raftChaosMeta'],
@@ -17,13 +20,15 @@ const moduleParameters = [
 /** One of a program's source files. */
 export interface ProgramSource {
   /**
-   * Whether `import` returns the file's exports object as is, as it does for ES modules and TypeScript files. For a CommonJS file, the exports object
-   * is wrapped and becomes the `default` export.
+   * Whether `import` returns the file's exports object as is, as it does for ES modules and
+   * TypeScript files. For a CommonJS file, the exports object is wrapped and becomes the `default`
+   * export.
    */
   readonly hasNamespace: boolean;
   /**
-   * Decides what `import x from 'm'` means in this file when `m` is a CommonJS module compiled from an ES module. If true, `x` is `exports.default`,
-   * as in code compiled by TypeScript. If false, `x` is the whole `exports` object, as in Node's native ES modules.
+   * Decides what `import x from 'm'` means in this file when `m` is a CommonJS module compiled from
+   * an ES module. If true, `x` is `exports.default`, as in code compiled by TypeScript. If false,
+   * `x` is the whole `exports` object, as in Node's native ES modules.
    */
   readonly usesEsModuleInterop: boolean;
   /** Whether the module may load asynchronously, for example to await its imports. */
@@ -32,8 +37,8 @@ export interface ProgramSource {
 }
 
 /**
- * A file's compiled code, called as `code(...globals)(exports, require, module, ...)`. The first call binds the program's simulated globals, and the
- * second runs the module.
+ * A file's compiled code, called as `code(...globals)(exports, require, module, ...)`. The first
+ * call binds the program's simulated globals, and the second runs the module.
  */
 type ProgramCode = (...globals: readonly unknown[]) => (...values: readonly unknown[]) => unknown;
 
@@ -48,7 +53,10 @@ interface CompileOptions {
 // Sources and compiled code are shared by all processes on this thread.
 const typeScript = new TypeScriptCompiler();
 const sourceCache = new Map<string, ProgramSource>();
-/** The code of each file, keyed by its kind and then by its path. A single key would have to be built and hashed at each use. */
+/**
+ * The code of each file, keyed by its kind and then by its path. A single key would have to be
+ * built and hashed at each use.
+ */
 const codeCache = new Map<number, Map<string, ProgramCode>>();
 
 export function getSource(file: string): ProgramSource {
@@ -67,14 +75,16 @@ export function getCompiledCode(file: string, options: CompileOptions): ProgramC
 const jsonFactories = new Map<string, () => unknown>();
 
 /**
- * Returns a new copy of the value in a JSON file. The text is compiled as an expression, because V8 copies a literal six times as fast as it parses
- * JSON, and packages such as Express load large tables at each start.
+ * Returns a new copy of the value in a JSON file. The text is compiled as an expression, because V8
+ * copies a literal six times as fast as it parses JSON, and packages such as Express load large
+ * tables at each start.
  */
 export function loadJson(file: string): unknown {
   return getOrCreate(jsonFactories, file, () => {
     const text = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
     const parse = (): unknown => JSON.parse(text);
-    // Parsing also rejects all text that is not JSON. In a literal, the key `__proto__` would set the prototype.
+    // Parsing also rejects all text that is not JSON. In a literal, the key `__proto__` would set
+    // the prototype.
     if (JSON.stringify(parse()).includes('"__proto__"')) {
       return parse;
     }
@@ -82,7 +92,10 @@ export function loadJson(file: string): unknown {
   })();
 }
 
-/** Detects an ES module by its syntax. Node does the same when a package does not declare its module type. */
+/**
+ * Detects an ES module by its syntax. Node does the same when a package does not declare its module
+ * type.
+ */
 const usesModuleSyntax = /^\s*(import|export)(\s+\w|\s*[{*'"])/m;
 
 /** Matches each `import()` call, but also methods, strings and comments that look like one. */
@@ -93,8 +106,9 @@ function replaceImportsAt(code: string, offsets: readonly number[], replacement:
 }
 
 /**
- * Filters `offsets` down to real `import()` calls. It rewrites `import` with a Unicode escape and lets V8 compile the script: the escape is a syntax
- * error in a keyword, but not in a property name, a string or a comment.
+ * Filters `offsets` down to real `import()` calls. It rewrites `import` with a Unicode escape and
+ * lets V8 compile the script: the escape is a syntax error in a keyword, but not in a property
+ * name, a string or a comment.
  */
 function findImportCalls(code: string, offsets: readonly number[]): readonly number[] {
   if (offsets.length === 0) {
@@ -112,17 +126,26 @@ function findImportCalls(code: string, offsets: readonly number[]): readonly num
   }
 }
 
-/** Matches code that ends inside a string argument of `eval` or `Function`, as in `new Function('name', 'return import(name)')`. */
+/**
+ * Matches code that ends inside a string argument of `eval` or `Function`, as in
+ * `new Function('name', 'return import(name)')`.
+ */
 const beforeCodeInString = /\b(Function|eval)\s*\(\s*['"`][^()]*$/;
 
-/** Rewrites `import()` calls to use the simulation's module loader. In other modules than scripts the transpiler has done that, except for code in strings. */
+/**
+ * Rewrites `import()` calls to use the simulation's module loader. In other modules than scripts
+ * the transpiler has done that, except for code in strings.
+ */
 function rewriteDynamicImports(code: string, isScript: boolean): string {
   const offsets = [...code.matchAll(possibleImport)].map(({ index }) => index);
   const inStrings = offsets.filter((offset) => beforeCodeInString.test(code.slice(Math.max(0, offset - 200), offset)));
   return replaceImportsAt(code, [...inStrings, ...(isScript ? findImportCalls(code, offsets) : [])], 'jitiImport');
 }
 
-/** The size limit for coverage instrumentation. Larger files are bundles, which would take minutes to instrument. */
+/**
+ * The size limit for coverage instrumentation. Larger files are bundles, which would take minutes
+ * to instrument.
+ */
 const maxInstrumentedChars = 500_000;
 
 function readSource(file: string): ProgramSource {

@@ -21,8 +21,8 @@ export interface ProgramOptions extends ProgramStart {
   /** The path to the program, or to a module whose functions the harness calls. */
   readonly file: string;
   /**
-   * Whether the process exits when it has nothing left to wait for. False for a module that must stay loaded so that the harness can call its
-   * functions.
+   * Whether the process exits when it has nothing left to wait for. False for a module that must
+   * stay loaded so that the harness can call its functions.
    */
   readonly exitsWhenIdle?: boolean;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
@@ -30,7 +30,10 @@ export interface ProgramOptions extends ProgramStart {
   readonly allowed?: Pick<SystemDefinition, 'addOns' | 'optionalCommands'>;
 }
 
-/** An unmodified Node.js program running on a simulated machine, with virtual time and a simulated network. */
+/**
+ * An unmodified Node.js program running on a simulated machine, with virtual time and a simulated
+ * network.
+ */
 export class Program {
   readonly process: SimProcess;
   readonly #modules: ModuleLoader;
@@ -73,8 +76,9 @@ export class Program {
       ),
       providedModules,
     });
-    // `import()` calls are rewritten to `jitiImport()`, which modules receive as a local variable. Define it as a global too, because code created
-    // with `new Function` cannot see local variables.
+    // `import()` calls are rewritten to `jitiImport()`, which modules receive as a local variable.
+    // Define it as a global too, because code created with `new Function` cannot see local
+    // variables.
     shareGlobal('jitiImport');
     Object.defineProperty(globals, 'jitiImport', { value: (id: string) => modules.import(id, file) });
     this.process = simProcess;
@@ -90,7 +94,8 @@ export class Program {
         this.process.phase = 'timers';
         const { prototype } = this.builtin('module') as { readonly prototype: { readonly require: unknown } };
         const { require } = prototype;
-        // No rejection handler is needed, because an error in the entry module is handled like any other uncaught error.
+        // No rejection handler is needed, because an error in the entry module is handled like any
+        // other uncaught error.
         void this.#modules
           .runMain(this.#file, this.process.cwd, parseNodeOptions(this.process.env['NODE_OPTIONS']))
           .then((exports) => {
@@ -105,7 +110,10 @@ export class Program {
     });
   }
 
-  /** Resolves once the program is listening on `port`. Rejects if the program exits first or takes longer than `timeoutMs`. */
+  /**
+   * Resolves once the program is listening on `port`. Rejects if the program exits first or takes
+   * longer than `timeoutMs`.
+   */
   waitForPort(port: number, timeoutMs: number): Promise<void> {
     const { process } = this;
     const otherPorts: number[] = [];

@@ -21,8 +21,10 @@ interface RefusedProcess {
 }
 
 /**
- * Tracks what the simulator has refused one process, and decides which of it is an obstacle. Many packages try a feature and fall back to another, so
- * a refusal during startup is an obstacle only if the program dies of it. The node then starts again with a placeholder for it, to find the next one.
+ * Tracks what the simulator has refused one process, and decides which of it is an obstacle. Many
+ * packages try a feature and fall back to another, so a refusal during startup is an obstacle only
+ * if the program dies of it. The node then starts again with a placeholder for it, to find the next
+ * one.
  */
 export class Refusals {
   readonly #process: RefusedProcess;
@@ -38,7 +40,10 @@ export class Refusals {
     this.#project = project;
   }
 
-  /** Names the running line of the user's code, and the package that acts for it: ` (called by execa at src/pdf.ts:12:3)`. */
+  /**
+   * Names the running line of the user's code, and the package that acts for it:
+   * ` (called by execa at src/pdf.ts:12:3)`.
+   */
   callSite(): string {
     const frames = callStack(this.callSite, maxFrames).filter(isUserCode);
     const sources = frames.map((frame) => sourceLocation(frame, this.#project));
@@ -51,7 +56,10 @@ export class Refusals {
     return ` (called${caller === undefined ? '' : ` by ${caller}`} at ${location})`;
   }
 
-  /** Whether the run has already failed because of `error`, so that the program should get a placeholder instead. */
+  /**
+   * Whether the run has already failed because of `error`, so that the program should get a
+   * placeholder instead.
+   */
   bypasses(error: NotSimulatedError): boolean {
     const { obstacles, node } = this.#process.machine;
     if (obstacles?.has(error) !== true) {
@@ -61,7 +69,10 @@ export class Refusals {
     return true;
   }
 
-  /** Notes a refusal that the program may survive. `text` is part of the error that the program receives. */
+  /**
+   * Notes a refusal that the program may survive. `text` is part of the error that the program
+   * receives.
+   */
   note(error: NotSimulatedError, text = error.message): void {
     this.#errors.set(text, error);
     if (error.remedy !== undefined) {
@@ -69,7 +80,10 @@ export class Refusals {
     }
   }
 
-  /** Handles a call that is not simulated. It ends a program that serves clients, because the resulting failures would look like its bugs. */
+  /**
+   * Handles a call that is not simulated. It ends a program that serves clients, because the
+   * resulting failures would look like its bugs.
+   */
   report(error: NotSimulatedError): void {
     const { machine, isServing, isDead } = this.#process;
     if (isDead) {
@@ -93,14 +107,18 @@ export class Refusals {
     this.#lastOutput = { text: this.#recentOutput().slice(-maxOutputChars) + text, timeNs };
   }
 
-  /** Returns the refusal that made the program exit with `reason`, or else `reason`. Programs wrap errors, or print them and call `process.exit`. */
+  /**
+   * Returns the refusal that made the program exit with `reason`, or else `reason`. Programs wrap
+   * errors, or print them and call `process.exit`.
+   */
   explainExit(reason: Error): Error {
     if (this.#errors.size === 0 || reason instanceof NotSimulatedError) {
       return reason;
     }
     const { exitCode } = reason as { readonly exitCode?: number };
     const { machine, isServing } = this.#process;
-    // The first start has survived what this one printed, so the reason is another, such as a database that is down.
+    // The first start has survived what this one printed, so the reason is another, such as a
+    // database that is down.
     if (exitCode && this.#isRestart && !isServing && machine.obstacles?.isEmpty) {
       return reason;
     }

@@ -22,7 +22,8 @@ type Phase = (typeof phases)[number];
  * How long one event loop turn takes, in milliseconds of virtual time. The value must be:
  *
  * - Above zero, or virtual time would stall while a program polls with `setImmediate`.
- * - Slightly above the time to connect over loopback, so that such a connection is open by the next turn, as on a real machine.
+ * - Slightly above the time to connect over loopback, so that such a connection is open by the next
+ *   turn, as on a real machine.
  * - Below the time that data takes to travel between sockets.
  */
 const turnMs = 0.0105;
@@ -31,7 +32,10 @@ const phaseMs = 0.001;
 /** A Node-style, error-first callback supplied by a program. */
 export type NodeCallback = (error: unknown, ...results: readonly unknown[]) => void;
 
-/** Node's original `setImmediate`. The global cannot be used, because it is patched to act on behalf of the running simulated program. */
+/**
+ * Node's original `setImmediate`. The global cannot be used, because it is patched to act on behalf
+ * of the running simulated program.
+ */
 const realSetImmediate = globalThis.setImmediate;
 
 /** The simulated machine that a program runs on. */
@@ -42,20 +46,26 @@ export interface ProgramMachine
 }
 
 /**
- * The state of one simulated process, which runs an unmodified Node.js program. The program's simulated versions of `node:fs`, `node:net` and other
- * built-in modules all share this object.
+ * The state of one simulated process, which runs an unmodified Node.js program. The program's
+ * simulated versions of `node:fs`, `node:net` and other built-in modules all share this object.
  */
 export class SimProcess {
   readonly name: string;
   readonly machine: ProgramMachine;
   readonly random: Random;
   readonly addresses: HostAddresses;
-  /** The `AsyncLocalStorage` context for events that the program did not initiate, such as an incoming connection. */
+  /**
+   * The `AsyncLocalStorage` context for events that the program did not initiate, such as an
+   * incoming connection.
+   */
   readonly asyncResource = new AsyncResource('PROCESS');
   isDead = false;
   /** A program's environment variables. They decide its time zone and locale. */
   readonly env: NodeJS.ProcessEnv = {};
-  /** The working directory. File operations read it here, because programs may replace `process.cwd`, as graceful-fs does. */
+  /**
+   * The working directory. File operations read it here, because programs may replace
+   * `process.cwd`, as graceful-fs does.
+   */
   cwd: string;
   /** Null unless the run is traced. */
   readonly callSites: CallSites | null;
@@ -76,17 +86,22 @@ export class SimProcess {
   /** The program's `process.exitCode`. */
   exitCode: number | undefined = undefined;
   #isExiting = false;
-  /** The most recently queued thread pool task. Tasks run one at a time so that their order is deterministic. */
+  /**
+   * The most recently queued thread pool task. Tasks run one at a time so that their order is
+   * deterministic.
+   */
   #lastTask: Promise<unknown> = Promise.resolve();
   readonly #exitsWhenIdle: boolean;
-  /** Everything that keeps the process alive, such as timers, open sockets and thread pool tasks. */
+  /**
+   * Everything that keeps the process alive, such as timers, open sockets and thread pool tasks.
+   */
   readonly #activeHandles = new Set<object>();
   /** Whether the process has nothing left to wait for and has emitted `beforeExit`. */
   #emittedBeforeExit = false;
   #partialLine = '';
   /**
-   * The most recently set event loop phase. It is valid only at the virtual time when it was set, `#phaseNs`. Once time advances, the phase defaults
-   * to `sockets`.
+   * The most recently set event loop phase. It is valid only at the virtual time when it was set,
+   * `#phaseNs`. Once time advances, the phase defaults to `sockets`.
    */
   #phase: Phase = 'sockets';
   #phaseNs = -1;
@@ -94,7 +109,10 @@ export class SimProcess {
   #lastReadNs = Number.NEGATIVE_INFINITY;
   #busyNs = 0;
 
-  /** `project` is the program's package folder. If `exitsWhenIdle` is true, the process exits once it has nothing left to wait for, like a normal Node.js process. */
+  /**
+   * `project` is the program's package folder. If `exitsWhenIdle` is true, the process exits once
+   * it has nothing left to wait for, like a normal Node.js process.
+   */
   constructor(machine: ProgramMachine, project: string, start: number, exitsWhenIdle: boolean) {
     this.name = machine.node;
     this.machine = machine;
@@ -110,24 +128,30 @@ export class SimProcess {
     machine.eventLoop.onEnd(() => {
       this.isDead = true;
       restoreTimeZone();
-      // Close the HTTP parsers in a later turn of the real event loop, because the current event may still be using them.
+      // Close the HTTP parsers in a later turn of the real event loop, because the current event
+      // may still be using them.
       realSetImmediate(() => closeParsers(this.streams));
     });
   }
 
   /**
-   * Reads the monotonic clock for `process.hrtime` and `performance.now`. Computation takes no virtual time, but programs use these values as unique
-   * timestamps. So each reading is at least a microsecond after the previous one.
+   * Reads the monotonic clock for `process.hrtime` and `performance.now`. Computation takes no
+   * virtual time, but programs use these values as unique timestamps. So each reading is at least a
+   * microsecond after the previous one.
    */
   readClockNs(): number {
     const nowNs = this.machine.clock.nowNs() + this.#busyNs;
     this.#lastReadNs = Math.max(nowNs, this.#lastReadNs + 1000);
-    // A busy wait gets far ahead of virtual time. Keep that lead, or the readings would stand still until virtual time has caught up.
+    // A busy wait gets far ahead of virtual time. Keep that lead, or the readings would stand still
+    // until virtual time has caught up.
     this.#busyNs += Math.max(0, this.#lastReadNs - nowNs - 1e6);
     return this.#lastReadNs;
   }
 
-  /** Schedules `action` to run in this process after `delayMs` of virtual time. Keeps the process alive until then. */
+  /**
+   * Schedules `action` to run in this process after `delayMs` of virtual time. Keeps the process
+   * alive until then.
+   */
   schedule(delayMs: number, action: () => void): void {
     const event = {};
     this.refHandle(event);
@@ -147,8 +171,8 @@ export class SimProcess {
   }
 
   /**
-   * Exits the process if it has nothing left to wait for, emitting `beforeExit` first as Node does. Called after each event, once its
-   * `process.nextTick` and promise callbacks have all run.
+   * Exits the process if it has nothing left to wait for, emitting `beforeExit` first as Node does.
+   * Called after each event, once its `process.nextTick` and promise callbacks have all run.
    */
   endTurn(): void {
     if (this.callSites !== null) {
@@ -187,7 +211,10 @@ export class SimProcess {
     });
   }
 
-  /** Calls `action` almost immediately, as a separate event in the current event loop phase. It runs before the next turn's socket events. */
+  /**
+   * Calls `action` almost immediately, as a separate event in the current event loop phase. It runs
+   * before the next turn's socket events.
+   */
   scheduleSoon(action: () => void): void {
     const { phase } = this;
     this.schedule(phaseMs, () => {
@@ -197,8 +224,9 @@ export class SimProcess {
   }
 
   /**
-   * Emulates a function that Node runs on its thread pool. Calls `compute`, then invokes the program's callback in a separate event. The callback
-   * receives either an error, or null and the result.
+   * Emulates a function that Node runs on its thread pool. Calls `compute`, then invokes the
+   * program's callback in a separate event. The callback receives either an error, or null and the
+   * result.
    */
   runWithCallback(compute: () => unknown, done: NodeCallback): void {
     const callback = AsyncResource.bind(done);
@@ -211,7 +239,10 @@ export class SimProcess {
     this.schedule(threadPoolTaskMs, () => callback(...outcome));
   }
 
-  /** Runs work that takes real time, such as a task on Node's thread pool. Virtual time is paused until the work completes. */
+  /**
+   * Runs work that takes real time, such as a task on Node's thread pool. Virtual time is paused
+   * until the work completes.
+   */
   runInThreadPool<Value>(start: () => Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       const releaseClock = this.machine.eventLoop.hold();
@@ -227,8 +258,9 @@ export class SimProcess {
   }
 
   /**
-   * Makes the simulator wait three turns of the real event loop after each of this process's events before advancing virtual time. Call this when the
-   * program starts using TLS or HTTP/2, because Node's code for those may take three turns to finish handling one event.
+   * Makes the simulator wait three turns of the real event loop after each of this process's events
+   * before advancing virtual time. Call this when the program starts using TLS or HTTP/2, because
+   * Node's code for those may take three turns to finish handling one event.
    */
   enableExtraTurns(): void {
     if (this.#needsExtraTurns) {
@@ -255,7 +287,10 @@ export class SimProcess {
     return controller.signal;
   }
 
-  /** Appends text to the node's output, which is line-buffered. Stack frames in it are translated to the user's source. */
+  /**
+   * Appends text to the node's output, which is line-buffered. Stack frames in it are translated to
+   * the user's source.
+   */
   print(text: string, source = this.callSites?.source()): void {
     if (this.isDead) {
       return;
@@ -276,7 +311,10 @@ export class SimProcess {
       : line.replace(location, () => sourceLocation(location, this.#project) ?? location);
   }
 
-  /** Handles an error that the program did not catch. For an unhandled rejection, `promise` is the rejected promise. */
+  /**
+   * Handles an error that the program did not catch. For an unhandled rejection, `promise` is the
+   * rejected promise.
+   */
   handleUncaught(error: unknown, origin: ErrorOrigin = 'uncaughtException', promise?: unknown): void {
     if (this.isDead || error instanceof ProcessExitError) {
       return;
@@ -304,8 +342,8 @@ export class SimProcess {
 
   /** Handles a warning emitted by Node or by the program. */
   warn(warning: NodeJS.ErrnoException): void {
-    // Drop deprecation and experimental warnings. Node prints each only once per real process, so only the first simulated process to trigger one
-    // would see it.
+    // Drop deprecation and experimental warnings. Node prints each only once per real process, so
+    // only the first simulated process to trigger one would see it.
     if (/^(Deprecation|Experimental)Warning$/.test(warning.name)) {
       return;
     }
@@ -359,14 +397,20 @@ export class SimProcess {
   }
 }
 
-/** Closes every connection's HTTP parser. Otherwise Node would retain each parser and everything it references. */
+/**
+ * Closes every connection's HTTP parser. Otherwise Node would retain each parser and everything it
+ * references.
+ */
 function closeParsers(streams: Iterable<{ readonly parser?: { close(): void } | null }>): void {
   for (const { parser } of streams) {
     parser?.close();
   }
 }
 
-/** Returns an error's stack trace without this package's frames, which are irrelevant to the program. */
+/**
+ * Returns an error's stack trace without this package's frames, which are irrelevant to the
+ * program.
+ */
 function formatError(error: unknown): string {
   if (!(error instanceof Error)) {
     return String(error);

@@ -23,16 +23,19 @@ import { prepareStub } from './stub.ts';
 /** The module that defines a system. Each simulation loads the system's clients from it. */
 export interface SystemModule {
   readonly file: string;
-  /** This package's modules, keyed by the specifiers that the system's module uses to import them. */
+  /**
+   * This package's modules, keyed by the specifiers that the system's module uses to import them.
+   */
   readonly harnessModules: ReadonlyMap<string, unknown>;
 }
 
 /**
- * Prepares a system for simulation. Its nodes run on simulated machines, and the functions in its definition, such as its clients, run in virtual
- * time.
+ * Prepares a system for simulation. Its nodes run on simulated machines, and the functions in its
+ * definition, such as its clients, run in virtual time.
  *
- * `module` is the file that exports the definition. Each machine loads its own copy of that file and calls the functions in the copy. If `module` is
- * null, all machines share the functions in `definition`.
+ * `module` is the file that exports the definition. Each machine loads its own copy of that file
+ * and calls the functions in the copy. If `module` is null, all machines share the functions in
+ * `definition`.
  */
 export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
   const createSimulate = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
@@ -63,7 +66,8 @@ function start(system: SystemDefinition, module: SystemModule | null, machine: S
 const portlessStartMs = 500;
 
 /**
- * Starts a system's program on a simulated machine. Resolves once the program is listening on the system's port, and rejects if that takes too long.
+ * Starts a system's program on a simulated machine. Resolves once the program is listening on the
+ * system's port, and rejects if that takes too long.
  */
 async function startProgram(
   system: ReturnType<typeof programOf>,
@@ -84,7 +88,8 @@ async function startProgram(
     exitsWhenIdle: true,
     allowed: system,
   });
-  // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated immediately.
+  // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated
+  // immediately.
   const onTerminate = (end: () => void): void => {
     if (!program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM)) {
       end();
@@ -107,14 +112,18 @@ async function startProgram(
   }
 }
 
-/** Calls a system's or dependency's `simulate` function. Each node gets its own copy of the module, as if it were a separate program. */
+/**
+ * Calls a system's or dependency's `simulate` function. Each node gets its own copy of the module,
+ * as if it were a separate program.
+ */
 async function startFunction(
   definition: SystemDefinition,
   module: SystemModule | null,
   machine: SimulatedMachine,
 ): Promise<void> {
-  // If the system interprets its own traces (`observer.traces`), do not add socket traffic to the trace. The system's trace reader understands only
-  // the records that its `simulate` function writes.
+  // If the system interprets its own traces (`observer.traces`), do not add socket traffic to the
+  // trace. The system's trace reader understands only the records that its `simulate` function
+  // writes.
   const programMachine =
     (definition.observer?.traces ?? definition.observer?.traceFile) === undefined
       ? machine
@@ -157,8 +166,9 @@ async function startClients(
 }
 
 /**
- * Calls a function inside a simulated process and resolves to its result. The promise settles in a separate event, outside that process. Otherwise
- * the awaiting harness code would be treated as part of the process, and would get virtual time and timers where it expects real ones.
+ * Calls a function inside a simulated process and resolves to its result. The promise settles in a
+ * separate event, outside that process. Otherwise the awaiting harness code would be treated as
+ * part of the process, and would get virtual time and timers where it expects real ones.
  */
 type RunInProcess = <Value>(call: () => Value | Promise<Value>) => Promise<Value>;
 
@@ -175,7 +185,10 @@ function createProcessRunner(process: SimProcess, clock: Clock): RunInProcess {
     });
 }
 
-/** Wraps a system definition's functions, such as `status` and `clients`, so that they execute inside a simulated process. */
+/**
+ * Wraps a system definition's functions, such as `status` and `clients`, so that they execute
+ * inside a simulated process.
+ */
 function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Partial<SystemDefinition> {
   const { ready, administration, status, version, clients, finalChecks } = system;
   const dependencies = [...dependenciesOf(system)].map(

@@ -2,7 +2,10 @@ import type { Socket } from 'node:net';
 import { SimSocket } from './modules/net-socket.ts';
 import { type IdleTimeoutTarget, IdleTimer, type SimTimers } from './modules/timers.ts';
 
-/** Maps each socket created by Node itself, such as a TLS socket, to the underlying simulated socket. */
+/**
+ * Maps each socket created by Node itself, such as a TLS socket, to the underlying simulated
+ * socket.
+ */
 const transports = new WeakMap<object, SimSocket>();
 
 const addressNames = [
@@ -15,8 +18,9 @@ export function getTransport(socket: object): SimSocket | null {
 }
 
 /**
- * Adapts one of Node's real socket objects, such as a TLS socket, that runs on top of the simulated socket `transport`. The adapted socket reports the
- * simulated socket's addresses and times out in virtual time.
+ * Adapts one of Node's real socket objects, such as a TLS socket, that runs on top of the simulated
+ * socket `transport`. The adapted socket reports the simulated socket's addresses and times out in
+ * virtual time.
  */
 export function attachTransport(socket: Socket, transport: SimSocket | null, timers: SimTimers): void {
   if (getTransport(socket) !== null) {
@@ -27,7 +31,8 @@ export function attachTransport(socket: Socket, transport: SimSocket | null, tim
     return;
   }
   transports.set(socket, transport);
-  // Keep the simulated socket open after the peer half-closes the connection. Otherwise any data the program has not yet read would be lost.
+  // Keep the simulated socket open after the peer half-closes the connection. Otherwise any data
+  // the program has not yet read would be lost.
   transport.allowHalfOpen = true;
   for (const name of addressNames) {
     Object.defineProperty(socket, name, { get: () => transport[name], configurable: true });
@@ -42,8 +47,9 @@ export function attachTransport(socket: Socket, transport: SimSocket | null, tim
 }
 
 /**
- * Makes an object created by Node itself, such as a TLS socket, time out in virtual time instead of real time. The timeout resets whenever `transport`,
- * the underlying simulated socket, sends or receives data.
+ * Makes an object created by Node itself, such as a TLS socket, time out in virtual time instead of
+ * real time. The timeout resets whenever `transport`, the underlying simulated socket, sends or
+ * receives data.
  */
 export function useIdleTimer(
   owner: IdleTimeoutTarget & { setTimeout(delayMs: number, done?: () => void): unknown },

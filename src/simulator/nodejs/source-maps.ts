@@ -15,13 +15,22 @@ interface Position {
   readonly column: number;
 }
 
-/** Translates a position in generated code. Returns null if there is no source map, or if it has no entry for the line. */
+/**
+ * Translates a position in generated code. Returns null if there is no source map, or if it has no
+ * entry for the line.
+ */
 type Translate = (position: Position) => Position | null;
 
-/** For each loaded file of the user's own code: from the code that runs to the file, and from the file to what it was built from. */
+/**
+ * For each loaded file of the user's own code: from the code that runs to the file, and from the
+ * file to what it was built from.
+ */
 const translations = new Map<string, { readonly toFile: Translate; readonly toSource: Translate }>();
 
-/** Makes a loaded file's stack frames translatable. `positions` is the transpiler's `CodePositions` in JSON, which is empty if the file runs as it is. */
+/**
+ * Makes a loaded file's stack frames translatable. `positions` is the transpiler's `CodePositions`
+ * in JSON, which is empty if the file runs as it is.
+ */
 export function registerSourceMaps(file: string, text: string, positions: string): void {
   if (isInPackage(file) || !isUserCode(file)) {
     return;
@@ -34,8 +43,9 @@ export function registerSourceMaps(file: string, text: string, positions: string
 }
 
 /**
- * Translates a stack frame's location, such as `/srv/shop/dist/db.js:9:3`, to the user's source, such as `src/db.ts:12:5`. The path is relative to
- * `project`, so it is the same in every checkout. Returns null if the location is not in the user's own code.
+ * Translates a stack frame's location, such as `/srv/shop/dist/db.js:9:3`, to the user's source,
+ * such as `src/db.ts:12:5`. The path is relative to `project`, so it is the same in every checkout.
+ * Returns null if the location is not in the user's own code.
  */
 export function sourceLocation(location: string, project: string): string | null {
   const [, file = '', line, column] = /^(.*):(\d+):(\d+)$/.exec(location) ?? [];
@@ -50,18 +60,25 @@ export function sourceLocation(location: string, project: string): string | null
   if (isInPackage(source.file)) {
     return null;
   }
-  // Node resolves the symbolic links in the paths of imported files, but the path of the program is as the user gave it.
+  // Node resolves the symbolic links in the paths of imported files, but the path of the program is
+  // as the user gave it.
   const root = source.file.startsWith(project) ? project : realpathSync(project);
   return `${isAbsolute(source.file) ? relative(root, source.file) : source.file}:${source.line}:${source.column}`;
 }
 
-/** Translates a line of compiled TypeScript to its line in `file`. The lines of other files stay as they are. */
+/**
+ * Translates a line of compiled TypeScript to its line in `file`. The lines of other files stay as
+ * they are.
+ */
 export function typeScriptLine(file: string, line: number): number {
   const end = { file, line, column: Number.MAX_SAFE_INTEGER };
   return (isTypeScript(file) ? translations.get(file)?.toSource(end)?.line : undefined) ?? line;
 }
 
-/** Creates a translation only when it is first needed, because most runs never look at a stack. Every log line and call then repeats the same few. */
+/**
+ * Creates a translation only when it is first needed, because most runs never look at a stack.
+ * Every log line and call then repeats the same few.
+ */
 function lazily(create: () => Translate): Translate {
   let translate: Translate | undefined;
   const results = new Map<string, Position | null>();

@@ -10,7 +10,10 @@ import type { Program } from './program.ts';
 /** The port on which a stub really listens if it asks for one of the proxy's ports. */
 const movedPort = 10_080;
 
-/** Returns the machine on which to run a stub that listens on `port`, and a function that starts the proxy in its process once it does. */
+/**
+ * Returns the machine on which to run a stub that listens on `port`, and a function that starts the
+ * proxy in its process once it does.
+ */
 export function prepareStub(machine: SimulatedMachine, port: number) {
   const stubPort = port === 80 || port === 443 ? movedPort : port;
   let isProxy = false;
@@ -34,7 +37,8 @@ export function prepareStub(machine: SimulatedMachine, port: number) {
       stubPort,
       nextStatus: (when, caller) => (isHarness(caller) ? null : (machine.nextHttpError?.(when) ?? null)),
     });
-    // Without a `data` listener, Node's parser reads from the TLS handle directly, and the trace would miss the requests.
+    // Without a `data` listener, Node's parser reads from the TLS handle directly, and the trace
+    // would miss the requests.
     secure.on('secureConnection', (socket) => socket.on('data', () => {}));
     isProxy = true;
     plain.listen(80).unref();

@@ -26,7 +26,10 @@ export function systemError(code: string, syscall: string, details: SyscallDetai
   return Object.assign(new Error(`${syscall} ${code}${suffix}`), { errno, code, syscall, ...fields });
 }
 
-/** Creates a file system error, such as `ENOENT: no such file or directory, open '/data/orders.json'`. */
+/**
+ * Creates a file system error, such as
+ * `ENOENT: no such file or directory, open '/data/orders.json'`.
+ */
 export function fileError(code: string, syscall: string, path?: string, dest?: string): NodeJS.ErrnoException {
   const quotedPaths = [path, dest].filter((name) => name !== undefined).map((name) => `'${name}'`);
   const error = new Error(

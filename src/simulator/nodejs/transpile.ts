@@ -3,7 +3,10 @@ import { createRequire } from 'node:module';
 import { createJiti, type Jiti } from 'jiti';
 import { cachedCode } from './code-cache.ts';
 
-/** A jiti instance, used to translate TypeScript and ES modules to CommonJS. The simulation's own module loader runs the result, not jiti. */
+/**
+ * A jiti instance, used to translate TypeScript and ES modules to CommonJS. The simulation's own
+ * module loader runs the result, not jiti.
+ */
 export const transpiler: Jiti = createJiti(import.meta.url, { fsCache: false });
 
 interface SourceFile {
@@ -11,7 +14,10 @@ interface SourceFile {
   readonly filename: string;
   /** Whether the source is TypeScript. */
   readonly ts: boolean;
-  /** Whether to check that imported names exist. TypeScript may import types, which no module exports at run time. */
+  /**
+   * Whether to check that imported names exist. TypeScript may import types, which no module
+   * exports at run time.
+   */
   readonly checksImports: boolean;
   /** Whether the code may use top-level `await`. */
   readonly async: boolean;
@@ -20,8 +26,9 @@ interface SourceFile {
 }
 
 /**
- * Translates a file to CommonJS. If `isInstrumented` is set, the code is instrumented to report the line number of each block it executes, and ends with
- * `positionsMarker` and its `CodePositions`. Throws a SyntaxError if the file cannot be parsed.
+ * Translates a file to CommonJS. If `isInstrumented` is set, the code is instrumented to report the
+ * line number of each block it executes, and ends with `positionsMarker` and its `CodePositions`.
+ * Throws a SyntaxError if the file cannot be parsed.
  */
 export function transpile(file: SourceFile, isInstrumented: boolean): string {
   const plugins = isInstrumented
@@ -44,7 +51,10 @@ function throwOnSyntaxError(code: string, filename: string): string {
 
 let version: string | null = null;
 
-/** Identifies everything a translation depends on apart from the source file: the jiti version and this module's source. */
+/**
+ * Identifies everything a translation depends on apart from the source file: the jiti version and
+ * this module's source.
+ */
 function transpilerVersion(): string {
   const { version: jitiVersion } = createRequire(import.meta.url)('jiti/package.json') as { readonly version: string };
   version ??= `${jitiVersion} ${readFileSync(import.meta.filename, 'utf8')}`;
@@ -64,7 +74,8 @@ interface BlockPath {
 
 /** A Babel plugin that instruments each block to report its line number on entry. */
 function instrumentBlocks({ template }: Babel): object {
-  // Check that the coverage callback exists, because a program may evaluate a function's source in another context, where it is undefined.
+  // Check that the coverage callback exists, because a program may evaluate a function's source in
+  // another context, where it is undefined.
   const report = (line: number) =>
     template.statement.ast(`typeof raftChaosReached === "function" && raftChaosReached(${line});`);
   return {
@@ -85,7 +96,10 @@ interface SyntaxNode {
   readonly property?: SyntaxNode;
 }
 
-/** Positions in the translated code, each with its position in the file. Lines and columns count from 1. */
+/**
+ * Positions in the translated code, each with its position in the file. Lines and columns count
+ * from 1.
+ */
 export type CodePositions = readonly (readonly [line: number, column: number, fileLine: number, fileColumn: number])[];
 
 export const positionsMarker = '\n// positions: ';
@@ -94,8 +108,9 @@ export const positionsMarker = '\n// positions: ';
 const frameNodeType = /^((Optional)?(Call|Member)|New|Await)Expression$|^(Expression|Return|Throw)Statement$/;
 
 /**
- * A Babel plugin that appends a `CodePositions` to the code. Translation moves imports and class fields, and with them other lines, and the Babel in
- * jiti cannot make source maps. So the code is parsed again, and its nodes are paired with those that it was generated from.
+ * A Babel plugin that appends a `CodePositions` to the code. Translation moves imports and class
+ * fields, and with them other lines, and the Babel in jiti cannot make source maps. So the code is
+ * parsed again, and its nodes are paired with those that it was generated from.
  */
 function appendPositions({ types, parseSync }: Babel): object {
   const positionsIn = (root: SyntaxNode) => {
@@ -132,7 +147,10 @@ interface ModulePath {
   replaceWithSourceString(code: string): void;
 }
 
-/** A Babel plugin that hands to the loader what jiti leaves of `import.meta`, and the imports that it has turned into calls of `require`. */
+/**
+ * A Babel plugin that hands to the loader what jiti leaves of `import.meta`, and the imports that
+ * it has turned into calls of `require`.
+ */
 function useLoader(): object {
   const visitor = {
     MetaProperty: (path: ModulePath) => {
@@ -157,7 +175,10 @@ interface ImportPath {
   insertAfter(statement: object): void;
 }
 
-/** A Babel plugin that passes the names of each import to the loader, which fails like Node.js if one is not exported. */
+/**
+ * A Babel plugin that passes the names of each import to the loader, which fails like Node.js if
+ * one is not exported.
+ */
 function checkImports({ template }: Babel): object {
   return {
     visitor: {

@@ -10,7 +10,10 @@ export function loadTypeScript(): typeof TypeScript {
   return createRequire(import.meta.url)('typescript');
 }
 
-/** The nearest tsconfig.json above a file. Those of installed packages do not count, because what they extend is rarely installed. */
+/**
+ * The nearest tsconfig.json above a file. Those of installed packages do not count, because what
+ * they extend is rarely installed.
+ */
 export function findTsconfig(file: string): string | undefined {
   if (isInPackage(file)) {
     return undefined;
@@ -21,8 +24,9 @@ export function findTsconfig(file: string): string | undefined {
 }
 
 /**
- * Returns the options with which a project compiles `file`. If its tsconfig.json leaves the file to one of its `references`, as in Nx, they are the
- * options of that one. Throws a UsageError if a configuration is malformed, or extends a missing one.
+ * Returns the options with which a project compiles `file`. If its tsconfig.json leaves the file to
+ * one of its `references`, as in Nx, they are the options of that one. Throws a UsageError if a
+ * configuration is malformed, or extends a missing one.
  */
 export function projectOptions(file: string, system: TypeScript.System): TypeScript.CompilerOptions {
   const path = findTsconfig(file);
@@ -37,7 +41,10 @@ export function projectOptions(file: string, system: TypeScript.System): TypeScr
   return installedMajorVersion(path, system) < 6 ? withTypeScript5Defaults(options) : options;
 }
 
-/** The codes of the diagnostics for a missing or circular `extends`. Others, such as for the options of another version, leave a usable result. */
+/**
+ * The codes of the diagnostics for a missing or circular `extends`. Others, such as for the options
+ * of another version, leave a usable result.
+ */
 const extendsErrorCodes = [5083, 6053, 18000];
 
 function parseTsconfig(path: string, system: TypeScript.System): TypeScript.ParsedCommandLine {
@@ -62,7 +69,10 @@ function installedMajorVersion(tsconfig: string, system: TypeScript.System): num
   return Number.parseInt(JSON.parse(manifest ?? '{}').version, 10);
 }
 
-/** TypeScript 6 changed these defaults. Each affects the output: `strict`, for example, changes the metadata of `string | null`. */
+/**
+ * TypeScript 6 changed these defaults. Each affects the output: `strict`, for example, changes the
+ * metadata of `string | null`.
+ */
 function withTypeScript5Defaults(options: TypeScript.CompilerOptions): TypeScript.CompilerOptions {
   const { ModuleKind, ScriptTarget } = loadTypeScript();
   if ((options.module ?? 0) >= ModuleKind.Node16) {

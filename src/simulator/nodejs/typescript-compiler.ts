@@ -14,7 +14,10 @@ type Output = { readonly code: string } | { readonly error: string };
 
 /** The result of compiling a file together with those that it imports. */
 interface Compilation {
-  /** The digest of each file that the compiler read or looked for, and null for each missing folder, keyed by path. */
+  /**
+   * The digest of each file that the compiler read or looked for, and null for each missing folder,
+   * keyed by path.
+   */
   readonly inputs: Readonly<Record<string, string | null>>;
   readonly outputs: Readonly<Record<string, Output>>;
 }
@@ -26,13 +29,17 @@ export function isTypeScript(file: string): boolean {
 }
 
 /**
- * Compiles TypeScript as its project's tsconfig.json says, without checking types. A file is compiled together with its imports, because its output
- * depends on their types: the metadata of an imported enum is `String`, for example. An instance reads each file once, and misses later edits.
+ * Compiles TypeScript as its project's tsconfig.json says, without checking types. A file is
+ * compiled together with its imports, because its output depends on their types: the metadata of an
+ * imported enum is `String`, for example. An instance reads each file once, and misses later edits.
  */
 export class TypeScriptCompiler {
   readonly #outputs = new Map<string, Output>();
   readonly #digests = new Map<string, string | null>();
-  /** Saves parsing the types of packages for each file that a program loads dynamically. It is weak, because it can take hundreds of megabytes. */
+  /**
+   * Saves parsing the types of packages for each file that a program loads dynamically. It is weak,
+   * because it can take hundreds of megabytes.
+   */
   #parsedFiles = new WeakRef(new Map<string, TypeScript.SourceFile | undefined>());
 
   /** The user's TypeScript and JavaScript files that the compiled files import. */
@@ -42,8 +49,9 @@ export class TypeScriptCompiler {
   }
 
   /**
-   * Returns the JavaScript for a file, in which aliases from `paths` are relative paths. Returns null if stripping the types is enough, because
-   * there is neither a tsconfig.json nor a decorator. Throws a SyntaxError, or a UsageError for a broken tsconfig.json.
+   * Returns the JavaScript for a file, in which aliases from `paths` are relative paths. Returns
+   * null if stripping the types is enough, because there is neither a tsconfig.json nor a
+   * decorator. Throws a SyntaxError, or a UsageError for a broken tsconfig.json.
    */
   compile(file: string): string | null {
     if (!isTypeScript(file)) {
@@ -94,7 +102,8 @@ export class TypeScriptCompiler {
     const readFile = (path: string) => (fileExists(path) ? ts.sys.readFile(path) : undefined);
     const project = projectOptions(root, { ...ts.sys, readFile });
     const options = emitOptions(project, root);
-    // The compiler looks for no files in a missing folder, which a generator or an installation may create later.
+    // The compiler looks for no files in a missing folder, which a generator or an installation may
+    // create later.
     const directoryExists = (path: string): boolean => ts.sys.directoryExists(path) || fileExists(`${path}/`);
     const host = { ...ts.createCompilerHost(options), fileExists, directoryExists, readFile };
     const program = this.#createProgram(root, options, host);
@@ -114,7 +123,10 @@ export class TypeScriptCompiler {
     return { inputs, outputs };
   }
 
-  /** The types of packages take seconds to load, so they are left out unless the metadata of decorators or a `const enum` needs them. */
+  /**
+   * The types of packages take seconds to load, so they are left out unless the metadata of
+   * decorators or a `const enum` needs them.
+   */
   #createProgram(root: string, options: TypeScript.CompilerOptions, host: TypeScript.CompilerHost) {
     const ts = loadTypeScript();
     const parsedFiles = this.#parsedFiles.deref() ?? new Map();
@@ -147,7 +159,10 @@ function compilerVersion(): readonly string[] {
 /** The options that only say what to write where. */
 const outputOptionPattern = /^(noEmit|out|declaration|emitDeclaration|composite|incremental|source|mapRoot|inline)/;
 
-/** Adapts a project's options, so that each file gets self-contained code that every supported Node.js can run. */
+/**
+ * Adapts a project's options, so that each file gets self-contained code that every supported
+ * Node.js can run.
+ */
 function emitOptions(project: TypeScript.CompilerOptions, file: string): TypeScript.CompilerOptions {
   const { JsxEmit, ModuleKind, ModuleResolutionKind, ScriptTarget } = loadTypeScript();
   const { module = ModuleKind.Preserve, target = ScriptTarget.ES2022, jsx = JsxEmit.Preserve } = project;
@@ -188,7 +203,8 @@ function emit(
   }
   let output: Output | undefined;
   const write = (_: string, code: string): void => {
-    // Without `esModuleInterop`, `import * as f` yields the module itself, which may be called. Default imports still get the interop, as in tsx.
+    // Without `esModuleInterop`, `import * as f` yields the module itself, which may be called.
+    // Default imports still get the interop, as in tsx.
     const blank = (name: string): string => ' '.repeat(name.length);
     output = { code: project.esModuleInterop === false ? code.replace(/__importStar(?=\(require)/g, blank) : code };
   };
@@ -197,8 +213,9 @@ function emit(
 }
 
 /**
- * A transformer that replaces each specifier that only `paths` or `baseUrl` resolves by a relative path, as tsc-alias and Nest's CLI do. A relative
- * specifier of a TypeScript file gets its extension, because Node.js would prefer JSON or stale JavaScript of the same name.
+ * A transformer that replaces each specifier that only `paths` or `baseUrl` resolves by a relative
+ * path, as tsc-alias and Nest's CLI do. A relative specifier of a TypeScript file gets its
+ * extension, because Node.js would prefer JSON or stale JavaScript of the same name.
  */
 function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFactory<TypeScript.SourceFile> {
   const ts = loadTypeScript();

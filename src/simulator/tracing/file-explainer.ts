@@ -7,14 +7,20 @@ export interface TracedFileCall {
   readonly time: number;
   readonly what: 'file';
   readonly node: string;
-  /** The name of the system call. `empty` is an `open` that discards the file's contents, and `write-sync` is a write that is durable at once. */
+  /**
+   * The name of the system call. `empty` is an `open` that discards the file's contents, and
+   * `write-sync` is a write that is durable at once.
+   */
   readonly call: keyof FileSyscalls | 'empty' | 'write-sync';
   readonly path: string;
   /** The new path of a `rename` or `link`. */
   readonly to?: string;
   /** The number of bytes that were read or written, or the new length of a truncated file. */
   readonly bytes?: number;
-  /** The offset at which a write ended, unless it appended. For a read, the offset at which the file ends, if that is known. */
+  /**
+   * The offset at which a write ended, unless it appended. For a read, the offset at which the file
+   * ends, if that is known.
+   */
   readonly end?: number;
   /** The end of the data that was read or written, if it is text. */
   readonly text?: string;
@@ -32,18 +38,27 @@ interface ChangedFile {
   isUnread: boolean;
   /** The size in bytes that the node's writes have given the file, at least. */
   size: number;
-  /** Whether the power was cut while the file had unsynced changes, and it has not been written since. */
+  /**
+   * Whether the power was cut while the file had unsynced changes, and it has not been written
+   * since.
+   */
   isAtRisk: boolean;
 }
 
-/** Describes the nodes' file operations for the explanation in the report. Files that a node only reads, such as those of its program, are omitted. */
+/**
+ * Describes the nodes' file operations for the explanation in the report. Files that a node only
+ * reads, such as those of its program, are omitted.
+ */
 export class FileCallExplainer {
   /** The changed files, keyed by node and path. */
   readonly #files = new Map<string, ChangedFile>();
   readonly #isRelevant: (text: string) => boolean;
   readonly #suspectNodes: readonly string[];
 
-  /** `isRelevant` tells whether a text mentions the subject of the anomaly. `suspectNodes` are the nodes whose file operations all matter to it. */
+  /**
+   * `isRelevant` tells whether a text mentions the subject of the anomaly. `suspectNodes` are the
+   * nodes whose file operations all matter to it.
+   */
   constructor(isRelevant: (text: string) => boolean, suspectNodes: readonly string[]) {
     this.#isRelevant = isRelevant;
     this.#suspectNodes = suspectNodes;
@@ -57,7 +72,10 @@ export class FileCallExplainer {
     }
   }
 
-  /** Describes a file system call as a step of the anomaly's explanation, or returns null to omit it. Calls must be passed in chronological order. */
+  /**
+   * Describes a file system call as a step of the anomaly's explanation, or returns null to omit
+   * it. Calls must be passed in chronological order.
+   */
   explain(timeNs: number, traced: TracedFileCall): ExplanationStep | null {
     const { node, call, path, to, text = '', error } = traced;
     const tracked = this.#files.get(`${node} ${path}`);

@@ -43,7 +43,10 @@ export function readStrings(message: PostgresMessage, count: number, start = 5):
   return strings;
 }
 
-/** The fields of an error or notice, keyed by field type. For example, `C` is the code and `M` is the message. */
+/**
+ * The fields of an error or notice, keyed by field type. For example, `C` is the code and `M` is
+ * the message.
+ */
 export function readFields(message: PostgresMessage): ReadonlyMap<string, string> {
   const fields = new Map<string, string>();
   for (let offset = 5; message[offset] !== 0 && offset < message.length; ) {
@@ -72,10 +75,16 @@ export function readColumns(row: PostgresMessage): readonly (string | null)[] {
   return columns;
 }
 
-/** CommandComplete for a COMMIT, or for a write of some rows followed by ReadyForQuery outside a transaction. */
+/**
+ * CommandComplete for a COMMIT, or for a write of some rows followed by ReadyForQuery outside a
+ * transaction.
+ */
 const commitPattern = /C\0{3}.(COMMIT\0|(INSERT 0|UPDATE|DELETE|MERGE) [1-9]\d*\0Z\0{3}.I)/s;
 
-/** Whether a server's bytes, which may begin in the middle of a message, acknowledge a commit. Autocommitted writes inside a SELECT or CALL are missed. */
+/**
+ * Whether a server's bytes, which may begin in the middle of a message, acknowledge a commit.
+ * Autocommitted writes inside a SELECT or CALL are missed.
+ */
 export function acknowledgesCommit(response: Uint8Array): boolean {
   return commitPattern.test(Buffer.from(response).toString('latin1'));
 }

@@ -10,7 +10,10 @@ import {
 /** The maximum length of a statement or response in a trace, in characters. */
 const maxSummaryChars = 200;
 
-/** The major protocol version in a client's startup message. Encryption and cancel requests put a larger, special number in the same field. */
+/**
+ * The major protocol version in a client's startup message. Encryption and cancel requests put a
+ * larger, special number in the same field.
+ */
 const protocolVersion = 3;
 
 /** Reads one direction of a PostgreSQL connection and summarizes each request or response. */
@@ -26,7 +29,10 @@ export class PostgresDecoder {
   /** The SQL text of the current request's first statement. */
   #call: string | undefined;
 
-  /** Returns a reader if a connection's first bytes look like the PostgreSQL protocol, or null otherwise. */
+  /**
+   * Returns a reader if a connection's first bytes look like the PostgreSQL protocol, or null
+   * otherwise.
+   */
   static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): PostgresDecoder | null {
     const isClient = bytes.length >= 8 && isStartupCode(bytes.readInt32BE(4));
     const isServer = /^(?:N$|N?R\0\0\0)/.test(bytes.toString('latin1', 0, 5));
@@ -57,8 +63,9 @@ export class PostgresDecoder {
   }
 
   /**
-   * Skips the next piece of the connection handshake, such as an encryption request or the startup message. These precede the regular messages, which
-   * have a type byte and a length. Returns false if more bytes are needed.
+   * Skips the next piece of the connection handshake, such as an encryption request or the startup
+   * message. These precede the regular messages, which have a type byte and a length. Returns false
+   * if more bytes are needed.
    */
   #skipHandshake(): boolean {
     const bytes = this.#buffer;
@@ -129,14 +136,17 @@ export class PostgresDecoder {
 }
 
 /**
- * Whether `code`, the integer after the length in a connection's first message, identifies a PostgreSQL client. It must be a protocol version or an
- * encryption request.
+ * Whether `code`, the integer after the length in a connection's first message, identifies a
+ * PostgreSQL client. It must be a protocol version or an encryption request.
  */
 function isStartupCode(code: number): boolean {
   return code >> 16 === protocolVersion || code === 80_877_103 || code === 80_877_104;
 }
 
-/** The parameter values in a `Bind` message, as SQL literals. `start` is the offset just past the portal and statement names. */
+/**
+ * The parameter values in a `Bind` message, as SQL literals. `start` is the offset just past the
+ * portal and statement names.
+ */
 function readBindValues(bind: PostgresMessage, start: number): readonly string[] {
   const formatCount = bind.readInt16BE(start);
   let offset = start + 2 + 2 * formatCount;

@@ -4,7 +4,9 @@ export const redacted = '[redacted]';
 const secretName =
   /auth(?!ors?\b|ority)|cookie|token|secret|passw|pass[-_]?(phrase|code)|pwd|credential|signature|session|jwt|[cx]srf|hmac|(api|access|private|subscription|app|admin|master|client|license|functions)[-_]?key|(^|[-_.])(sig|pass|pw|sid)$/i;
 
-/** Matches names that look like those of credentials, but whose values are often the clue to a bug. */
+/**
+ * Matches names that look like those of credentials, but whose values are often the clue to a bug.
+ */
 const harmlessName = /idempoten|fenc|(timeout|ttl)([-_]?m?s)?$/i;
 
 /** `key` usually names a record, but some APIs take their credential in it. Those are long. */
@@ -18,7 +20,9 @@ function isSecret(name: string, value: string): boolean {
   return secretName.test(words) || (/(^|[-_])key$/i.test(name) && value.length >= minApiKeyChars);
 }
 
-/** Like `isSecret`, but lets switches and small counts through, such as `auth=off` and `"tokens":3`. */
+/**
+ * Like `isSecret`, but lets switches and small counts through, such as `auth=off` and `"tokens":3`.
+ */
 function isSecretSetting(name: string, value: string): boolean {
   const isCount = /^\d{1,4}$/.test(value) && !/pass|pw|secret/i.test(name);
   return !isCount && !/^(true|false|null|on|off|none|)$/.test(value) && isSecret(name, value);
@@ -32,7 +36,10 @@ export function redactHeader(name: string, value: string): string {
   return isSecret(name, value) ? redacted : redact(value);
 }
 
-/** Removes the credentials from URLs, forms and JSON in a text, which may be cut off. Traces and reports are passed around, so they must have none. */
+/**
+ * Removes the credentials from URLs, forms and JSON in a text, which may be cut off. Traces and
+ * reports are passed around, so they must have none.
+ */
 export function redact(text: string): string {
   const redactValue = (match: string, prefix: string, name: string, value: string): string =>
     isSecret(name, value) ? `${prefix}${redacted}` : match;
@@ -44,7 +51,9 @@ export function redact(text: string): string {
     .replaceAll(/\beyJ[\w-]{8,}\.[\w.-]*|\b([sr]k_(live|test)_|gh[opsu]_|xox[abp]-)[\w-]{8,}/g, redacted);
 }
 
-/** Replaces the whole value of each secret field, also in JSON that is itself quoted in a string. */
+/**
+ * Replaces the whole value of each secret field, also in JSON that is itself quoted in a string.
+ */
 function redactJson(text: string): string {
   let result = '';
   let end = 0;
@@ -60,7 +69,10 @@ function redactJson(text: string): string {
   return result + text.slice(end);
 }
 
-/** `quote` delimits strings: a quotation mark, after the backslashes that escape it at this level of quoting. */
+/**
+ * `quote` delimits strings: a quotation mark, after the backslashes that escape it at this level of
+ * quoting.
+ */
 function leadingJsonValue(text: string, quote: string): string {
   let depth = 0;
   let isInString = false;

@@ -1,7 +1,10 @@
 /** The maximum length of a command or reply in a trace, in characters. */
 const maxSummaryChars = 200;
 
-/** The maximum length of a single argument in a trace, in characters. Arguments such as scripts can be long. */
+/**
+ * The maximum length of a single argument in a trace, in characters. Arguments such as scripts can
+ * be long.
+ */
 const maxArgumentChars = 60;
 
 /** A Redis protocol value rendered as text, and the offset just past it. */
@@ -16,7 +19,9 @@ export class RedisDecoder {
   readonly #isClient: boolean;
   #buffer: Buffer = Buffer.alloc(0);
 
-  /** Returns a reader if a connection's first bytes look like the Redis protocol, or null otherwise. */
+  /**
+   * Returns a reader if a connection's first bytes look like the Redis protocol, or null otherwise.
+   */
   static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): RedisDecoder | null {
     const prefix = bytes.toString('latin1', 0, maxSummaryChars);
     // An array that starts with `server` is the reply to `HELLO`, not a command.

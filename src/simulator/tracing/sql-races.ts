@@ -7,7 +7,9 @@ interface Statement {
   /** Undefined for statements such as `BEGIN`. */
   readonly table: string | undefined;
   readonly response: Transmission;
-  /** When its changes became visible. Null if it changed nothing, or is not known to have committed. */
+  /**
+   * When its changes became visible. Null if it changed nothing, or is not known to have committed.
+   */
   readonly committedNs: number | null;
 }
 
@@ -17,12 +19,17 @@ export interface SqlRace {
   readonly text: string;
 }
 
-/** How soon after a response a node must send a statement on another connection for that to count as its reaction. */
+/**
+ * How soon after a response a node must send a statement on another connection for that to count as
+ * its reaction.
+ */
 const reactionNs = 1e6;
 
 /**
- * Finds the last race about the subject of an anomaly. `requests` are in the order in which they were sent. A race is a deadlock, or a write that commits
- * after another request has read the row and before that request commits its own write. Rows are recognized by their table and a literal in `WHERE`.
+ * Finds the last race about the subject of an anomaly. `requests` are in the order in which they
+ * were sent. A race is a deadlock, or a write that commits after another request has read the row
+ * and before that request commits its own write. Rows are recognized by their table and a literal
+ * in `WHERE`.
  */
 export function findSqlRace(requests: readonly Transmission[]): SqlRace | null {
   const statements = requests.flatMap((request, index) => toStatement(request, requests.slice(index + 1)));

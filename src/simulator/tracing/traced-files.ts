@@ -21,7 +21,10 @@ interface OpenFile {
 /** Calls that do not read or change file data. */
 const untracedCalls = new Set<keyof FileSyscalls>(['close', 'status', 'setStatus', 'list']);
 
-/** Wraps a simulated machine's file system so that its calls are added to the node's trace and appear in reports. */
+/**
+ * Wraps a simulated machine's file system so that its calls are added to the node's trace and
+ * appear in reports.
+ */
 export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' | 'trace' | 'eventLoop'>): FileSystem {
   const { node, files, trace } = machine;
   if (trace === undefined || trace === null) {
@@ -113,8 +116,8 @@ function advance(file: OpenFile, { name, args: [, position, length] }: Call, byt
 }
 
 /**
- * Returns the end of the data on one line, or an empty string if it is binary. New data is usually at the end, whether a program appends to a file or
- * replaces it.
+ * Returns the end of the data on one line, or an empty string if it is binary. New data is usually
+ * at the end, whether a program appends to a file or replaces it.
  */
 function previewText(data: Uint8Array): string {
   const text = new TextDecoder()

@@ -31,7 +31,10 @@ export function isWrite({ message }: Transmission): boolean {
   return !readRequest.test(message.text);
 }
 
-/** Finds the request that made an element take effect twice. `writes` are those that mention the element, in the order in which they were sent. */
+/**
+ * Finds the request that made an element take effect twice. `writes` are those that mention the
+ * element, in the order in which they were sent.
+ */
 export function findDuplicateCause(writes: readonly Transmission[]): TrafficCause | null {
   const repeats = findRepeats(writes.filter(mayHaveChangedData));
   // A retry comes first, because it also repeats all that its receiver does for it.
@@ -44,7 +47,10 @@ export function findDuplicateCause(writes: readonly Transmission[]): TrafficCaus
   return { request, clause: ` a second time: ${describeAttempt(first, request)}` };
 }
 
-/** Finds the request that explains why an acknowledged element is missing. `writes` are as for `findDuplicateCause`. */
+/**
+ * Finds the request that explains why an acknowledged element is missing. `writes` are as for
+ * `findDuplicateCause`.
+ */
 export function findLossCause(writes: readonly Transmission[]): TrafficCause | null {
   const last = writes.at(-1);
   if (last === undefined) {
@@ -71,7 +77,10 @@ export function mayHaveChangedData({ arrivedNs, response }: Transmission): boole
   return arrivedNs !== null && !noEffect.test(response?.message.text ?? '');
 }
 
-/** Pairs each request with the first equal one to the same receiver. Long identifiers and timestamps may differ between attempts. */
+/**
+ * Pairs each request with the first equal one to the same receiver. Long identifiers and timestamps
+ * may differ between attempts.
+ */
 function findRepeats(requests: readonly Transmission[]): (readonly [first: Transmission, repeat: Transmission])[] {
   const shapeOf = ({ receiver, message }: Transmission): string =>
     `${receiver} ${message.text.replaceAll(/[\da-f][\da-fTZ:.-]{11,}/g, '#')}`;

@@ -9,7 +9,10 @@ import { findSqlRace } from './sql-races.ts';
 import type { TracedMessage } from './traffic.ts';
 import { findDuplicateCause, findLossCause, isWrite, type Transmission } from './traffic-cause.ts';
 
-/** Shows the messages that simulated programs exchanged before an anomaly, and what they did to their files. */
+/**
+ * Shows the messages that simulated programs exchanged before an anomaly, and what they did to
+ * their files.
+ */
 export const trafficObserver: TraceObserver = {
   parse: (line) => {
     const message = tryParseJson(line);
@@ -39,10 +42,16 @@ class TrafficExplainer implements TraceExplainer {
   readonly #isRelevant: (text: string) => boolean;
   readonly #findCause: typeof findLossCause | undefined;
   readonly #files: FileCallExplainer;
-  /** The messages that have not arrived, and the requests that have no response, by the two endpoints of their connection. */
+  /**
+   * The messages that have not arrived, and the requests that have no response, by the two
+   * endpoints of their connection.
+   */
   readonly #inFlight = new Map<string, Transmission[]>();
   readonly #unanswered = new Map<string, Transmission[]>();
-  /** The requests that may have caused the anomaly. They become steps at the end, when it is known which one did. */
+  /**
+   * The requests that may have caused the anomaly. They become steps at the end, when it is known
+   * which one did.
+   */
   readonly #suspects: Transmission[] = [];
   /** The last SQL statements before the end of the anomaly. */
   readonly #statements: Transmission[] = [];
@@ -53,8 +62,8 @@ class TrafficExplainer implements TraceExplainer {
 
   constructor(focus: AnomalyFocus, nodes: readonly string[], onStep: (step: ExplanationStep) => void) {
     const { anomaly, operations } = focus;
-    // If the anomaly is about one element of a collection, look for messages that mention that element. The operations' keys would match every
-    // message about the whole collection.
+    // If the anomaly is about one element of a collection, look for messages that mention that
+    // element. The operations' keys would match every message about the whole collection.
     const element = wordsOf(anomaly.details?.['element']);
     this.#isRelevant = matchesAny(
       element.length > 0 ? element : operations.flatMap(({ invocation }) => subjectOf(invocation)),
@@ -78,7 +87,10 @@ class TrafficExplainer implements TraceExplainer {
     }
   }
 
-  /** The traffic of clients is not traced, so a node is named only if all responses that could be the operation's come from it. */
+  /**
+   * The traffic of clients is not traced, so a node is named only if all responses that could be
+   * the operation's come from it.
+   */
   findResponder({ invocation, completion }: Pair): string | undefined {
     const answered = this.#clientRequests.filter(
       ({ sentNs, response }) =>
@@ -124,7 +136,8 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   #addFileCall(timeNs: number, call: TracedFileCall): void {
-    // The trace has only the end of the data, so any write during the anomaly may contain its subject.
+    // The trace has only the end of the data, so any write during the anomaly may contain its
+    // subject.
     if (call.call.startsWith('write') && timeNs >= this.#focus.fromNs) {
       this.#isPassedOn = true;
     }
@@ -143,7 +156,8 @@ class TrafficExplainer implements TraceExplainer {
     if (request !== undefined) {
       request.response = sent;
     }
-    // Omit messages to and from clients, because the explanation already shows the clients' operations.
+    // Omit messages to and from clients, because the explanation already shows the clients'
+    // operations.
     if (!this.#nodes.includes(sent.receiver)) {
       return;
     }
@@ -220,7 +234,10 @@ function isDuring({ invocation, completion }: Pair, timeNs: number): boolean {
   return timeNs >= (invocation.time ?? 0) && timeNs <= (completion?.time ?? 0);
 }
 
-/** Removes and returns a connection's first message that matches, or else its first message: sender and receiver may split data differently. */
+/**
+ * Removes and returns a connection's first message that matches, or else its first message: sender
+ * and receiver may split data differently.
+ */
 function takeFrom(
   queues: Map<string, Transmission[]>,
   connection: string,
@@ -234,7 +251,10 @@ function takeFrom(
   return taken;
 }
 
-/** The words by which the messages for an operation are recognized: its keys, or its value if it has none. */
+/**
+ * The words by which the messages for an operation are recognized: its keys, or its value if it has
+ * none.
+ */
 function subjectOf({ f, key, value }: Operation): readonly string[] {
   if (f === 'txn' && Array.isArray(value)) {
     return value.flatMap((part) => (Array.isArray(part) ? wordsOf(part[1]) : []));
@@ -250,7 +270,10 @@ function wordsOf(value: unknown): readonly string[] {
   return typeof value === 'number' || (typeof value === 'string' && value !== '') ? [String(value)] : [];
 }
 
-/** Returns a test for whether a text has one of `words` as a whole word, rather than as part of a longer key. */
+/**
+ * Returns a test for whether a text has one of `words` as a whole word, rather than as part of a
+ * longer key.
+ */
 function matchesAny(words: readonly string[]): (text: string) => boolean {
   if (words.length === 0) {
     return () => false;

@@ -8,7 +8,10 @@ import { RedisDecoder } from './redis-traffic.ts';
 /** The maximum length of a message's text in a trace, in characters. */
 const maxSummaryChars = 120;
 
-/** How much of a text is searched for credentials before it is shortened. A credential that is cut off may not be recognized. */
+/**
+ * How much of a text is searched for credentials before it is shortened. A credential that is cut
+ * off may not be recognized.
+ */
 const maxRedactedChars = 1000;
 
 /** The maximum number of bytes to scan for the end of an HTTP message's headers. */
@@ -19,7 +22,10 @@ const maxHeaderValueChars = 200;
 
 type Headers = NonNullable<ExplanationStep['headers']>;
 
-/** Receives a message's summary. For a request, `call` is the text by which the program's call is recognized (see call-sites.ts). */
+/**
+ * Receives a message's summary. For a request, `call` is the text by which the program's call is
+ * recognized (see call-sites.ts).
+ */
 type OnMessage = (text: string, call?: string, headers?: Headers) => void;
 
 /** A trace entry for a message that a node sent or received. Times are in nanoseconds. */
@@ -44,7 +50,10 @@ export interface TracedMessage {
   readonly headers?: Headers;
 }
 
-/** Recognizes HTTP, PostgreSQL and Redis messages in one direction of a connection, and summarizes each one. */
+/**
+ * Recognizes HTTP, PostgreSQL and Redis messages in one direction of a connection, and summarizes
+ * each one.
+ */
 export class TrafficDecoder {
   readonly #onMessage: OnMessage;
   /** The buffered start of a message whose headers are still incomplete. */
@@ -53,7 +62,10 @@ export class TrafficDecoder {
   #summary = '';
   #remainingBodyBytes = 0;
   #request: readonly [call?: string, headers?: Headers] = [];
-  /** The reader for a non-HTTP protocol. Undefined until the first bytes arrive; null for HTTP and unknown protocols. */
+  /**
+   * The reader for a non-HTTP protocol. Undefined until the first bytes arrive; null for HTTP and
+   * unknown protocols.
+   */
   #protocolDecoder: { push(bytes: Uint8Array): void } | null | undefined;
 
   constructor(onMessage: OnMessage) {
@@ -95,8 +107,8 @@ export class TrafficDecoder {
     const head = text.slice(0, headerBytes);
     const rest = bytes.subarray(headerBytes - bufferedLength);
     const length = /\r\ncontent-length: *(\d+)/i.exec(head)?.[1];
-    // The body length is unknown for a response without `Content-Length` and for any message with `Transfer-Encoding`. The trace treats the data
-    // received so far as the whole body.
+    // The body length is unknown for a response without `Content-Length` and for any message with
+    // `Transfer-Encoding`. The trace treats the data received so far as the whole body.
     const isLengthUnknown = length === undefined && (status !== undefined || /\r\ntransfer-encoding: */i.test(head));
     this.#summary = method === undefined ? `${status} ` : `${method} ${path} `;
     this.#request = method === undefined ? [] : [`${method} ${path}`, parseHeaders(head)];
@@ -135,7 +147,10 @@ function parseHeaders(head: string): Headers {
 
 const emptyBuffer = Buffer.alloc(0);
 
-/** Creates a decoder that appends the messages in one direction of a connection to a node's trace. `sourceOf` is called for each one that is sent. */
+/**
+ * Creates a decoder that appends the messages in one direction of a connection to a node's trace.
+ * `sourceOf` is called for each one that is sent.
+ */
 export function createTraceDecoder(
   trace: { nowNs(): number; append(lines: string): void },
   what: TracedMessage['what'],
@@ -149,7 +164,10 @@ export function createTraceDecoder(
   });
 }
 
-/** The layer whose data a connection's trace shows. HTTPS to a stub is shown decrypted, and the hop from its proxy to the stub is left out. */
+/**
+ * The layer whose data a connection's trace shows. HTTPS to a stub is shown decrypted, and the hop
+ * from its proxy to the stub is left out.
+ */
 export function tracedLayer({ local, remote }: Socket): 'tcp' | 'tls' | null {
   if (local.host === remote.host && isOutsideHost(local.host)) {
     return null;

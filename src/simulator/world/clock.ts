@@ -6,19 +6,22 @@ import { HostTime } from './host-time.ts';
 import { invariant } from './invariant.ts';
 import { VirtualProcess } from './process.ts';
 
-/** A clock that runs in virtual time. Time advances only during `run` or `drive`, jumping from one event to the next. */
+/**
+ * A clock that runs in virtual time. Time advances only during `run` or `drive`, jumping from one
+ * event to the next.
+ */
 export interface VirtualClock extends Clock {
   /**
-   * Calls `action` after `delayNs` nanoseconds (an integer). The call is not tied to any simulated process, so pausing or killing a process does not
-   * affect it.
+   * Calls `action` after `delayNs` nanoseconds (an integer). The call is not tied to any simulated
+   * process, so pausing or killing a process does not affect it.
    */
   schedule(delayNs: number, action: () => void): void;
   /**
-   * Creates a simulated process and its clock. The clock's timers fire only while the process is alive and not paused. `onUncaught` handles errors
-   * thrown by the process.
+   * Creates a simulated process and its clock. The clock's timers fire only while the process is
+   * alive and not paused. `onUncaught` handles errors thrown by the process.
    *
-   * The process reads the time from `time`, its host's clock, which outlives the process. Stepping that clock or changing its rate does not affect
-   * timers that are already set.
+   * The process reads the time from `time`, its host's clock, which outlives the process. Stepping
+   * that clock or changing its rate does not affect timers that are already set.
    */
   startProcess(
     name: string,
@@ -26,18 +29,19 @@ export interface VirtualClock extends Clock {
     onUncaught?: (error: unknown) => void,
   ): { readonly process: VirtualProcess; readonly clock: Clock };
   /**
-   * Runs all events up to `untilNs`, or until none are left if `untilNs` is omitted. If an event throws, the clock stops and the error is rethrown
-   * here. The clock can be run again afterwards, and the failed event is not repeated.
+   * Runs all events up to `untilNs`, or until none are left if `untilNs` is omitted. If an event
+   * throws, the clock stops and the error is rethrown here. The clock can be run again afterwards,
+   * and the failed event is not repeated.
    */
   run(untilNs?: number): Promise<void>;
   /**
-   * Runs until `promise` settles, and returns its outcome. Rejects with `deadlock` if no events are left, or with `virtual-timeout` if `untilNs` is
-   * reached first.
+   * Runs until `promise` settles, and returns its outcome. Rejects with `deadlock` if no events are
+   * left, or with `virtual-timeout` if `untilNs` is reached first.
    */
   drive<T>(promise: Promise<T>, untilNs?: number): Promise<T>;
   /**
-   * Freezes virtual time until the returned function is called. Use it for work that happens in real time, such as on another thread. The clock must
-   * be running.
+   * Freezes virtual time until the returned function is called. Use it for work that happens in
+   * real time, such as on another thread. The clock must be running.
    */
   hold(): () => void;
   /** The number of events that have happened. */
@@ -45,8 +49,9 @@ export interface VirtualClock extends Clock {
 }
 
 /**
- * Creates a virtual clock. Simultaneous events run in the order in which they were scheduled. When an event settles a promise created by
- * `clock.promise`, all continuations run before the next event.
+ * Creates a virtual clock. Simultaneous events run in the order in which they were scheduled. When
+ * an event settles a promise created by `clock.promise`, all continuations run before the next
+ * event.
  */
 export function virtualClock(): VirtualClock {
   const queue = new EventQueue();
@@ -95,8 +100,9 @@ export function virtualClock(): VirtualClock {
   };
 
   /**
-   * Runs simulated events for one turn of Node's event loop. Returns early if promise continuations or `process.nextTick` callbacks may be pending,
-   * so that Node runs them before the next event. Returns true if `shouldStop` returned true or no event is left up to `untilNs`.
+   * Runs simulated events for one turn of Node's event loop. Returns early if promise continuations
+   * or `process.nextTick` callbacks may be pending, so that Node runs them before the next event.
+   * Returns true if `shouldStop` returned true or no event is left up to `untilNs`.
    */
   const runTurn = (untilNs: number, shouldStop: () => boolean): boolean => {
     endTurn();
@@ -144,8 +150,8 @@ export function virtualClock(): VirtualClock {
           return;
         }
         try {
-          // The last turn of a batch runs no events and only cleans up after the previous one. Node may handle real I/O next, which must not run in
-          // the context of a simulated process.
+          // The last turn of a batch runs no events and only cleans up after the previous one. Node
+          // may handle real I/O next, which must not run in the context of a simulated process.
           if (scheduledTurns === 0) {
             endTurn();
           } else if (runTurn(untilNs, shouldStop)) {
@@ -159,7 +165,8 @@ export function virtualClock(): VirtualClock {
         }
       };
       const scheduleTurns = (): void => {
-        // Do not add event loop turns to a batch in progress. Node would handle real I/O between the old and new turns, with no cleanup turn before it.
+        // Do not add event loop turns to a batch in progress. Node would handle real I/O between
+        // the old and new turns, with no cleanup turn before it.
         if (scheduledTurns > 0) {
           return;
         }
@@ -227,10 +234,16 @@ export function virtualClock(): VirtualClock {
   };
 }
 
-/** The maximum number of simulated events per turn of Node's event loop. The limit gives Node a chance to handle signals and other real events. */
+/**
+ * The maximum number of simulated events per turn of Node's event loop. The limit gives Node a
+ * chance to handle signals and other real events.
+ */
 const maxEventsPerTurn = 1 << 16;
 
-/** The number of event loop turns scheduled in one batch. Batching saves time because Node does not poll for real events between the turns. */
+/**
+ * The number of event loop turns scheduled in one batch. Batching saves time because Node does not
+ * poll for real events between the turns.
+ */
 const turnsPerBatch = 64;
 
 /** Node's original `setImmediate`, saved because tests may replace the global. */

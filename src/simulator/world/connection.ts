@@ -16,42 +16,53 @@ export const lostTransmission = -1;
 export interface NetworkLayer {
   nowNs(): number;
   schedule(delayNs: number, action: () => void): void;
-  /** Decides the fate of one transmission. Returns its delay in nanoseconds, or `lostTransmission`. */
+  /**
+   * Decides the fate of one transmission. Returns its delay in nanoseconds, or `lostTransmission`.
+   */
   transmit(link: VirtualLink, kind: TransmissionKind, byteCount: number): number;
   /** Whether the host has power. A host without power does not respond. */
   isPowered(host: string): boolean;
   /**
-   * Returns the offset at which to split received bytes into two chunks, or 0 for no split. Splitting checks that programs do not rely on chunk
-   * boundaries.
+   * Returns the offset at which to split received bytes into two chunks, or 0 for no split.
+   * Splitting checks that programs do not rely on chunk boundaries.
    */
   pickSplitOffset(byteCount: number): number;
   readonly initialRetransmitNs: number;
   readonly maxRetransmitNs: number;
   readonly ackTimeoutNs: number;
   /**
-   * Whether messages lost to simulated packet loss are retransmitted, as in TCP. If true, `transmit` decides which messages are lost. If false, the
-   * connection decides, and a lost message never arrives.
+   * Whether messages lost to simulated packet loss are retransmitted, as in TCP. If true,
+   * `transmit` decides which messages are lost. If false, the connection decides, and a lost
+   * message never arrives.
    */
   readonly retransmitsOnLoss: boolean;
 }
 
 /**
- * An item sent in one direction of a connection: data, `establish` (the client's final handshake step, which opens the connection at the server),
- * `end` (a graceful close) or `reset`.
+ * An item sent in one direction of a connection: data, `establish` (the client's final handshake
+ * step, which opens the connection at the server), `end` (a graceful close) or `reset`.
  */
 export type Segment = Uint8Array | 'establish' | 'end' | 'reset';
 
-/** One end of a connection, as seen by its pipes. A pipe carries one direction of the connection. */
+/**
+ * One end of a connection, as seen by its pipes. A pipe carries one direction of the connection.
+ */
 export interface PipeEnd {
   /** The state of the connection at this end. A closed end answers everything with a reset. */
   readonly state: 'connecting' | 'open' | 'closed';
   readonly process: VirtualProcess;
   readonly outbound: Pipe;
-  /** Whether this is the server end, which accepted the connection. All data sent from this end counts as a response. */
+  /**
+   * Whether this is the server end, which accepted the connection. All data sent from this end
+   * counts as a response.
+   */
   readonly isServer: boolean;
   /** Handles the next segment from the peer. */
   receive(segment: Segment): void;
-  /** Closes the connection with an error. Must be called through `process.deliver`, which defers the call while the process is paused. */
+  /**
+   * Closes the connection with an error. Must be called through `process.deliver`, which defers the
+   * call while the process is paused.
+   */
   destroy(error: ChaosError): void;
 }
 
@@ -70,10 +81,16 @@ export class Endpoint implements Connection, PipeEnd {
   readonly process: VirtualProcess;
   #events: ConnectionEvents | null = null;
   readonly #ownerSets: readonly Set<Endpoint>[];
-  /** Hands the connection to the listening process once the client has completed the handshake. Null on the client end. */
+  /**
+   * Hands the connection to the listening process once the client has completed the handshake. Null
+   * on the client end.
+   */
   readonly #accept: ((endpoint: Endpoint) => void) | null;
 
-  /** Creates one end of a connection. The endpoint is added to each set in `ownerSets` and removed when it closes. */
+  /**
+   * Creates one end of a connection. The endpoint is added to each set in `ownerSets` and removed
+   * when it closes.
+   */
   constructor(
     outbound: Pipe,
     process: VirtualProcess,
@@ -121,7 +138,10 @@ export class Endpoint implements Connection, PipeEnd {
     this.outbound.wire.schedule(0, () => this.process.deliver(() => this.#events?.closed(null)));
   }
 
-  /** Opens the client end of the connection after the server has responded. `server` is the other end. */
+  /**
+   * Opens the client end of the connection after the server has responded. `server` is the other
+   * end.
+   */
   opened(server: Endpoint): void {
     this.state = 'open';
     this.outbound.receiver = server;
@@ -157,8 +177,9 @@ export class Endpoint implements Connection, PipeEnd {
   }
 
   /**
-   * Detaches the connection from its process without notifying the process. If `graceful` is true, pending data is still sent and the stream is closed
-   * gracefully, as the kernel does for a dead process. Otherwise pending data is discarded, as in a power failure.
+   * Detaches the connection from its process without notifying the process. If `graceful` is true,
+   * pending data is still sent and the stream is closed gracefully, as the kernel does for a dead
+   * process. Otherwise pending data is discarded, as in a power failure.
    */
   detach(graceful: boolean): void {
     const wasOpen = this.state === 'open';
@@ -205,15 +226,20 @@ export class Endpoint implements Connection, PipeEnd {
 }
 
 /**
- * One direction of a connection, modelled on TCP. Segments arrive in order. A lost segment is retransmitted after 200 ms, and the interval doubles on
- * each retry until the sender gives up. Later segments are blocked in the meantime. A lost acknowledgement has the same effect.
+ * One direction of a connection, modelled on TCP. Segments arrive in order. A lost segment is
+ * retransmitted after 200 ms, and the interval doubles on each retry until the sender gives up.
+ * Later segments are blocked in the meantime. A lost acknowledgement has the same effect.
  *
- * There is one exception: data dropped by a packet-loss fault, as opposed to a cut link, is retransmitted only on connections opened through the
- * `Sockets` interface. On other connections it never arrives. See MemoryNetwork.
+ * There is one exception: data dropped by a packet-loss fault, as opposed to a cut link, is
+ * retransmitted only on connections opened through the `Sockets` interface. On other connections it
+ * never arrives. See MemoryNetwork.
  */
 export class Pipe {
   readonly wire: NetworkLayer;
-  /** The number of bytes that the pipe has not sent yet, because the connection is not open or an earlier segment was lost. */
+  /**
+   * The number of bytes that the pipe has not sent yet, because the connection is not open or an
+   * earlier segment was lost.
+   */
   bufferedBytes = 0;
   /** The end of the connection that sends through this pipe. Null until it exists. */
   sender: PipeEnd | null = null;
@@ -225,8 +251,8 @@ export class Pipe {
   readonly #reverseLink: VirtualLink;
   readonly #sendQueue: Segment[] = [];
   /**
-   * `connecting`: waiting for the connection to open. `flowing`: sending immediately. `stalled`: waiting for a retransmission. `dropped`: no longer
-   * sending.
+   * `connecting`: waiting for the connection to open. `flowing`: sending immediately. `stalled`:
+   * waiting for a retransmission. `dropped`: no longer sending.
    */
   #state: 'connecting' | 'flowing' | 'stalled' | 'dropped' = 'connecting';
   /** The link's degradation when the connection was opened. */
@@ -277,13 +303,19 @@ export class Pipe {
     this.bufferedBytes = 0;
   }
 
-  /** Drops all queued segments and sends a reset, which arrives after any segments in flight. A lost reset is not retransmitted. */
+  /**
+   * Drops all queued segments and sends a reset, which arrives after any segments in flight. A lost
+   * reset is not retransmitted.
+   */
   reset(): void {
     this.drop();
     this.#trySend('reset');
   }
 
-  /** Lets the link's faults reset the connection, if this pipe carries its responses and both directions are silent. */
+  /**
+   * Lets the link's faults reset the connection, if this pipe carries its responses and both
+   * directions are silent.
+   */
   resetIfIdle(): void {
     const requests = this.receiver?.outbound;
     if (this.sender?.isServer !== true || requests === undefined || !this.#isIdle() || !requests.#isIdle()) {
@@ -296,7 +328,10 @@ export class Pipe {
     this.#resetBothEnds();
   }
 
-  /** The outcome of a keepalive probe. Probes take no time and ignore random loss, so that they draw no random numbers. */
+  /**
+   * The outcome of a keepalive probe. Probes take no time and ignore random loss, so that they draw
+   * no random numbers.
+   */
   probe(): 'acknowledged' | 'reset' | 'lost' {
     const isCut = this.#link.cutCount > 0 || this.#reverseLink.cutCount > 0;
     if (isCut || !this.wire.isPowered(this.to)) {
@@ -338,7 +373,10 @@ export class Pipe {
     return true;
   }
 
-  /** Delivers only the bytes before `offset` and resets the connection, at the time the response would have arrived. */
+  /**
+   * Delivers only the bytes before `offset` and resets the connection, at the time the response
+   * would have arrived.
+   */
   #cutResponse(response: Uint8Array, offset: number): boolean {
     const transitNs = this.#transmitInOrder(response);
     if (transitNs === lostTransmission) {
@@ -364,8 +402,8 @@ export class Pipe {
   }
 
   /**
-   * Sends a message over a link with a fault that may randomly lose, delay or duplicate it. If the link is also cut, the cut takes precedence and the
-   * message waits for retransmission.
+   * Sends a message over a link with a fault that may randomly lose, delay or duplicate it. If the
+   * link is also cut, the cut takes precedence and the message waits for retransmission.
    */
   #sendDegraded(message: Uint8Array, degradation: Degradation): boolean {
     const delays = this.#link.cutCount > 0 ? noDelays : degradation.sampleDelays(this.wire.nowNs());
@@ -386,7 +424,10 @@ export class Pipe {
     return true;
   }
 
-  /** Sends a segment over the link. Returns its delay in nanoseconds, or `lostTransmission`. A segment never overtakes an earlier one. */
+  /**
+   * Sends a segment over the link. Returns its delay in nanoseconds, or `lostTransmission`. A
+   * segment never overtakes an earlier one.
+   */
   #transmitInOrder(segment: Segment): number {
     const delayNs = this.wire.transmit(this.#link, kindOf(segment), sizeOf(segment));
     if (delayNs === lostTransmission) {
@@ -407,7 +448,10 @@ export class Pipe {
     });
   }
 
-  /** Delivers a message out of order. The message is not acknowledged, and is ignored if the connection has closed. */
+  /**
+   * Delivers a message out of order. The message is not acknowledged, and is ignored if the
+   * connection has closed.
+   */
   #deliverOutOfOrder(message: Uint8Array): boolean {
     if (this.receiver?.state !== 'open') {
       return false;
@@ -435,8 +479,8 @@ export class Pipe {
   }
 
   /**
-   * Notifies the sender that the receiving host does not recognize the connection. Returns false if the notification was lost or the host is powered
-   * off.
+   * Notifies the sender that the receiving host does not recognize the connection. Returns false if
+   * the notification was lost or the host is powered off.
    */
   #replyWithReset(): boolean {
     if (!this.wire.isPowered(this.#link.to)) {

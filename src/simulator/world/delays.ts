@@ -19,8 +19,9 @@ export function sampleDelayNs(delays: DelayDistribution, random: Random): number
 }
 
 /**
- * Samples the exponential distribution with mean 1 using von Neumann's method (1951), which needs no logarithm. Each attempt draws uniform random
- * numbers for as long as they keep decreasing. An attempt succeeds if the decreasing sequence has odd length. The result is that sequence's first
+ * Samples the exponential distribution with mean 1 using von Neumann's method (1951), which needs
+ * no logarithm. Each attempt draws uniform random numbers for as long as they keep decreasing. An
+ * attempt succeeds if the decreasing sequence has odd length. The result is that sequence's first
  * number plus the number of failed attempts.
  */
 function sampleExponential(random: Random): number {

@@ -4,12 +4,17 @@ import type { DiskFault, DiskOperationKind } from '../../base/ports/conditions.t
 import type { Random } from '../../base/random.ts';
 import { sampleDelayNs } from './delays.ts';
 
-/** A disk's active faults. Their delays are cumulative, and any of them can make an operation fail. */
+/**
+ * A disk's active faults. Their delays are cumulative, and any of them can make an operation fail.
+ */
 export class ActiveDiskFaults {
   readonly #active = new Map<string, DiskFault>();
   readonly #random: Random;
 
-  /** `random` decides which disk operations fail and how long they are delayed. It is used only while a fault is active. */
+  /**
+   * `random` decides which disk operations fail and how long they are delayed. It is used only
+   * while a fault is active.
+   */
   constructor(random: Random) {
     this.#random = random;
   }
@@ -30,7 +35,10 @@ export class ActiveDiskFaults {
     return [...this.#active.values()].some(({ kind }) => kind === 'slow');
   }
 
-  /** Randomly decides the extra delay for an operation starting now, and whether the operation fails. */
+  /**
+   * Randomly decides the extra delay for an operation starting now, and whether the operation
+   * fails.
+   */
   sampleEffect(kind: DiskOperationKind): { readonly extraNs: number; readonly error: 'EIO' | null } {
     if (this.#active.size === 0) {
       return noEffect;

@@ -26,39 +26,58 @@ import { FileStore, memoryFileSystem } from './file-system.ts';
 import { find, findDirectory, losePower, StoredDirectory, type StoredFile } from './file-tree.ts';
 import type { VirtualProcess } from './process.ts';
 
-/** A virtual host's disk. It outlives the processes that use it. Power loss is simulated in file-tree.ts. */
+/**
+ * A virtual host's disk. It outlives the processes that use it. Power loss is simulated in
+ * file-tree.ts.
+ */
 export interface MemoryDisk {
   /** Returns the `Disk` through which a process accesses this disk. */
   port(process: VirtualProcess): Disk;
-  /** Returns a file system view of this disk, for a process that does not use the `Disk` interface. `clock` is the process's clock. */
+  /**
+   * Returns a file system view of this disk, for a process that does not use the `Disk` interface.
+   * `clock` is the process's clock.
+   */
   files(process: VirtualProcess, clock: Clock): FileSystem;
-  /** Aborts the pending calls of a dying process. Each call may or may not take effect. All written data remains readable. */
+  /**
+   * Aborts the pending calls of a dying process. Each call may or may not take effect. All written
+   * data remains readable.
+   */
   crash(): void;
-  /** Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change is randomly kept or lost. */
+  /**
+   * Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change
+   * is randomly kept or lost.
+   */
   powerLoss(random: Random): void;
   /**
-   * Stops a process partway through a sequence of calls. Counting from now, the `call`-th mutating call (one-based) and all later ones have no
-   * effect. `kill` receives the kind and path of that call, and must kill the process. Returns a function that cancels the stop.
+   * Stops a process partway through a sequence of calls. Counting from now, the `call`-th mutating
+   * call (one-based) and all later ones have no effect. `kill` receives the kind and path of that
+   * call, and must kill the process. Returns a function that cancels the stop.
    *
-   * If the call is asynchronous, the process first finishes its current event. If it is synchronous, the process is killed during the call, which
-   * then throws `ProcessExitError`.
+   * If the call is asynchronous, the process first finishes its current event. If it is
+   * synchronous, the process is killed during the call, which then throws `ProcessExitError`.
    */
   killAtCall(call: number, kill: (callName: string) => void): () => void;
   /**
-   * Injects a disk fault, such as slow or failing calls, until `heal` is called with the same `fault` name. Several faults can be active at
-   * once.
+   * Injects a disk fault, such as slow or failing calls, until `heal` is called with the same
+   * `fault` name. Several faults can be active at once.
    */
   impair(fault: string, diskFault: DiskFault): void;
-  /** Ends a disk fault. Once the disk is no longer slow, pending calls that were slowed complete, so that the fault has no lingering effect. */
+  /**
+   * Ends a disk fault. Once the disk is no longer slow, pending calls that were slowed complete, so
+   * that the fault has no lingering effect.
+   */
   heal(fault: string): void;
   /**
-   * Flips one bit (0 to 7) of a byte in a file. The durable data, the page cache and any unsynced writes to that byte are all changed. Flipping the
-   * bit again restores the byte, unless it has been overwritten. Returns false if there is no such byte.
+   * Flips one bit (0 to 7) of a byte in a file. The durable data, the page cache and any unsynced
+   * writes to that byte are all changed. Flipping the bit again restores the byte, unless it has
+   * been overwritten. Returns false if there is no such byte.
    */
   flipBit(path: string, byteOffset: number, bit: number): boolean;
   /** The content of a file as a process sees it, or null if there is no such file. */
   content(path: string): Uint8Array | null;
-  /** The sorted names in a directory as a process sees them; empty if there is no such directory. */
+  /**
+   * The sorted names in a directory as a process sees them; empty if there is no such directory.
+   */
   names(directory: string): readonly string[];
   counters(): DiskCounters;
   /** Whether the error was caused by a fault injected into this disk. */
@@ -80,7 +99,10 @@ export interface MemoryDiskOptions {
   /** The latency of reading bytes. */
   readonly readLatency?: DelayDistribution;
   readonly otherLatency?: DelayDistribution;
-  /** Decides each operation's duration and error, overriding the latency options. Tests use it to make a specific call fail. */
+  /**
+   * Decides each operation's duration and error, overriding the latency options. Tests use it to
+   * make a specific call fail.
+   */
   readonly decide?: (operation: DiskOperation) => DiskOutcome;
 }
 
@@ -99,7 +121,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   const root = new StoredDirectory();
   const store = new FileStore(root);
   const locks: Locks = new Map();
-  /** The calls in progress, keyed by the function that performs each. `end` completes the call and notifies the process. */
+  /**
+   * The calls in progress, keyed by the function that performs each. `end` completes the call and
+   * notifies the process.
+   */
   const pendingCalls = new Map<() => unknown, { readonly isSlowed: boolean; readonly end: () => void }>();
   const slowedCalls = () => [...pendingCalls.values()].filter(({ isSlowed }) => isSlowed);
   const decide = options.decide ?? randomLatency(random, { ...defaults, ...options });
@@ -135,7 +160,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     killPoint = null;
     kill(callName);
   };
-  /** Counts a mutating call, and returns true if it must have no effect because the call number set by `killAtCall` has been reached. */
+  /**
+   * Counts a mutating call, and returns true if it must have no effect because the call number set
+   * by `killAtCall` has been reached.
+   */
   const isPastKillPoint = ({ kind, path }: DiskOperation): boolean => {
     if (killPoint === null || readOnlyKinds.includes(kind)) {
       return false;
@@ -148,7 +176,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     return killPoint.callsLeft <= 0;
   };
 
-  /** Starts an operation. Picks a random duration and returns a function that completes the operation. */
+  /**
+   * Starts an operation. Picks a random duration and returns a function that completes the
+   * operation.
+   */
   const startOperation = <T>(operation: FileOperation<T>) => {
     const decision = decide(operation);
     const { extraNs, error } = activeFaults.sampleEffect(operation.kind);

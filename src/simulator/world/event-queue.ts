@@ -3,8 +3,8 @@ import { invariant } from './invariant.ts';
 import type { VirtualProcess } from './process.ts';
 
 /**
- * An event scheduled at a virtual time. If `process` is set, the event fires only while that process is running. If it is null, the event is
- * unaffected by pauses and crashes.
+ * An event scheduled at a virtual time. If `process` is set, the event fires only while that
+ * process is running. If it is null, the event is unaffected by pauses and crashes.
  */
 export class VirtualEvent implements Timer {
   readonly timeNs: number;
@@ -38,8 +38,8 @@ export class VirtualEvent implements Timer {
 }
 
 /**
- * A binary heap of events, ordered by time and then by insertion order. Cancelled events are removed eagerly: most timers get cancelled, and they
- * would otherwise fill the heap.
+ * A binary heap of events, ordered by time and then by insertion order. Cancelled events are
+ * removed eagerly: most timers get cancelled, and they would otherwise fill the heap.
  */
 export class EventQueue {
   readonly #heap: VirtualEvent[] = [];

@@ -10,7 +10,10 @@ export interface DiskOperation {
   readonly byteCount: number;
 }
 
-/** A disk call made by a process. `effect` runs when the call completes. If the call fails, `onError` runs instead. */
+/**
+ * A disk call made by a process. `effect` runs when the call completes. If the call fails,
+ * `onError` runs instead.
+ */
 export interface FileOperation<T> extends DiskOperation {
   readonly effect: () => T;
   readonly onError?: () => void;
@@ -25,7 +28,8 @@ export function fileOperation<T>(
   return { kind, path, byteCount, effect };
 }
 
-// The functions below implement the `Disk` calls on the file tree. They take effect immediately and throw errors with OS error codes.
+// The functions below implement the `Disk` calls on the file tree. They take effect immediately and
+// throw errors with OS error codes.
 
 export function openFile(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): StoredFile {
   const { directory, name } = parentOf(root, segments);
@@ -86,28 +90,31 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
       assertEmpty(replaced);
     }
   } else if (replaced instanceof StoredDirectory) {
-    // Linux reports ENOTEMPTY rather than EISDIR when a file is renamed onto a directory that contains it.
+    // Linux reports ENOTEMPTY rather than EISDIR when a file is renamed onto a directory that
+    // contains it.
     if (isWithin(to, from)) {
       throw new ChaosError('ENOTEMPTY', 'directory not empty');
     }
     throw new ChaosError('EISDIR', 'cannot overwrite a directory with a file');
   }
   if (source.directory === target.directory) {
-    // A rename within one directory is a single atomic change, so a power loss leaves either the old name or the new one.
+    // A rename within one directory is a single atomic change, so a power loss leaves either the
+    // old name or the new one.
     source.directory.applyChange((entries) => {
       entries.delete(source.name);
       entries.set(target.name, moved);
     });
     return;
   }
-  // When a directory is moved, adding its new name must not become durable without the removal of the old one. Otherwise a power loss could leave the
-  // directory with two names.
+  // When a directory is moved, adding its new name must not become durable without the removal of
+  // the old one. Otherwise a power loss could leave the directory with two names.
   const unlinkChangeCount = source.directory.changeCount + 1;
   const beforeSync =
     moved instanceof StoredDirectory ? () => source.directory.markSynced(unlinkChangeCount) : undefined;
   target.directory.applyChange((entries) => entries.set(target.name, moved), beforeSync);
   const linkChangeCount = target.directory.changeCount;
-  // Before the removal of the old name becomes durable, make the new name durable. Otherwise a power loss could leave the file with no name at all.
+  // Before the removal of the old name becomes durable, make the new name durable. Otherwise a
+  // power loss could leave the file with no name at all.
   source.directory.applyChange(
     (entries) => entries.delete(source.name),
     () => target.directory.markSynced(linkChangeCount),

@@ -19,7 +19,10 @@ import { wallOriginMs } from './host-time.ts';
 
 type MutableStatus = { -readonly [Name in keyof FileStatus]: FileStatus[Name] };
 
-/** The files shared by all processes on a machine, and their metadata. A power loss does not affect timestamps or permissions. */
+/**
+ * The files shared by all processes on a machine, and their metadata. A power loss does not affect
+ * timestamps or permissions.
+ */
 export class FileStore {
   readonly root: StoredDirectory;
   readonly #statuses = new WeakMap<Inode, MutableStatus>();
@@ -54,8 +57,8 @@ export class FileStore {
         mode: isDirectory ? 0o755 : 0o644,
         userId: 0,
         groupId: 0,
-        // Files that are on the simulated disk from the start get fixed timestamps. Their real timestamps differ between machines and would make
-        // runs irreproducible.
+        // Files that are on the simulated disk from the start get fixed timestamps. Their real
+        // timestamps differ between machines and would make runs irreproducible.
         atimeMs: wallOriginMs,
         mtimeMs: wallOriginMs,
         ctimeMs: wallOriginMs,
@@ -90,7 +93,8 @@ interface Descriptor {
 }
 
 /**
- * Maps each file system call to a function that builds its disk operation. The operation is then performed either synchronously or asynchronously.
+ * Maps each file system call to a function that builds its disk operation. The operation is then
+ * performed either synchronously or asynchronously.
  */
 type Operations = {
   readonly [Name in keyof FileSyscalls]: (
@@ -140,7 +144,10 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
     const ms = clock.wallMs();
     store.set(inode, { mode, atimeMs: ms, mtimeMs: ms, ctimeMs: ms, birthtimeMs: ms });
   };
-  /** Calls `change`, which adds or removes a directory entry, and then updates the timestamps of the directory containing `path`. */
+  /**
+   * Calls `change`, which adds or removes a directory entry, and then updates the timestamps of the
+   * directory containing `path`.
+   */
   const updateParent = (path: string, change: () => void): void => {
     const { directory } = parentOf(root, splitPath(path));
     change();

@@ -7,8 +7,9 @@ import type { Random } from '../../base/random.ts';
 export const sectorBytes = 512;
 
 /**
- * A simulated file, with both its cached and its durable contents. On a power loss, one of three outcomes is picked at random: all unsynced sectors
- * survive, none do, or each survives with probability 1/2. In the last case, a later write can survive while an earlier one is lost.
+ * A simulated file, with both its cached and its durable contents. On a power loss, one of three
+ * outcomes is picked at random: all unsynced sectors survive, none do, or each survives with
+ * probability 1/2. In the last case, a later write can survive while an earlier one is lost.
  */
 export class StoredFile {
   #cached = new GrowableBytes();
@@ -31,7 +32,8 @@ export class StoredFile {
   }
 
   /**
-   * The number of writes and truncations so far. A sync reads this count when it starts, and makes only that many changes durable when it completes.
+   * The number of writes and truncations so far. A sync reads this count when it starts, and makes
+   * only that many changes durable when it completes.
    */
   get changeCount(): number {
     return this.#flushedCount + this.#unsynced.length;
@@ -73,16 +75,16 @@ export class StoredFile {
   }
 
   /**
-   * Records that a sync of the first `count` changes failed. As on Linux, later syncs do not retry these changes. They remain readable from the
-   * cache, but a power loss discards them.
+   * Records that a sync of the first `count` changes failed. As on Linux, later syncs do not retry
+   * these changes. They remain readable from the cache, but a power loss discards them.
    */
   markSyncFailed(count: number): void {
     this.#takeUnsynced(count);
   }
 
   /**
-   * Flips one bit of a byte in the cache, in the durable contents and in any unsynced writes. Flipping it again restores the byte. Returns false if
-   * the file has no such byte.
+   * Flips one bit of a byte in the cache, in the durable contents and in any unsynced writes.
+   * Flipping it again restores the byte. Returns false if the file has no such byte.
    */
   flipBit(byteOffset: number, bit: number): boolean {
     assert(Number.isInteger(bit) && bit >= 0 && bit < 8, () => `bit index must be 0 to 7, got ${bit}`);
@@ -106,7 +108,8 @@ export class StoredFile {
 
   /** Simulates a power loss for this file. Adds the lost and torn writes to `loss`. */
   losePower(random: Random, loss: PowerLossStats): void {
-    // Draw no random numbers for an unmodified file. Otherwise files that the run never uses would shift the random sequence for the other files.
+    // Draw no random numbers for an unmodified file. Otherwise files that the run never uses would
+    // shift the random sequence for the other files.
     if (this.#isUnmodified) {
       return;
     }
@@ -171,7 +174,10 @@ function splitIntoSectors(change: FileChange): readonly FileChange[] {
 class GrowableBytes {
   #bytes: Uint8Array;
   #length: number;
-  /** Whether `#bytes` is still the array that the constructor was given. It is copied before the first change. */
+  /**
+   * Whether `#bytes` is still the array that the constructor was given. It is copied before the
+   * first change.
+   */
   #isShared = true;
 
   constructor(initial: Uint8Array = new Uint8Array(0)) {
@@ -232,8 +238,8 @@ type Entries = Map<string, Inode>;
 interface DirectoryChange {
   readonly apply: (names: Entries) => void;
   /**
-   * Called just before this change becomes durable, to persist any change that must not be lost without it. For example, a rename persists the new
-   * name before the removal of the old one.
+   * Called just before this change becomes durable, to persist any change that must not be lost
+   * without it. For example, a rename persists the new name before the removal of the old one.
    */
   readonly beforeSync: () => void;
 }
@@ -241,8 +247,8 @@ interface DirectoryChange {
 type DirectoryImage = Extract<DiskImage, { readonly kind: 'directory' }>;
 
 /**
- * A simulated directory. On a power loss, one of three outcomes is picked at random: all unsynced changes to its entries survive, none do, or each
- * survives with probability 1/2.
+ * A simulated directory. On a power loss, one of three outcomes is picked at random: all unsynced
+ * changes to its entries survive, none do, or each survives with probability 1/2.
  */
 export class StoredDirectory {
   #entries: Entries = new Map();
@@ -251,7 +257,10 @@ export class StoredDirectory {
   #flushedCount = 0;
   /** The directory's initial entries, loaded lazily. Null once loaded, and for new directories. */
   #image: DirectoryImage | null;
-  /** Whether the directory is part of the initial disk image and its entries have never been modified. */
+  /**
+   * Whether the directory is part of the initial disk image and its entries have never been
+   * modified.
+   */
   #isUnmodified: boolean;
   /** Whether a sync would be a no-op. */
   isClean: boolean;
@@ -292,7 +301,10 @@ export class StoredDirectory {
     }
   }
 
-  /** Returns all files and directories that are linked here now or could reappear after a power loss. */
+  /**
+   * Returns all files and directories that are linked here now or could reappear after a power
+   * loss.
+   */
   children(): Set<Inode> {
     const names = new Map(this.#durable);
     const all = new Set(names.values());
@@ -306,10 +318,11 @@ export class StoredDirectory {
   }
 
   /**
-   * Calls `apply` to modify the directory's entries. A power loss keeps or loses the change atomically.
+   * Calls `apply` to modify the directory's entries. A power loss keeps or loses the change
+   * atomically.
    *
-   * `beforeSync` orders changes across directories: it is called just before this change becomes durable, and can make another directory's change durable
-   * first.
+   * `beforeSync` orders changes across directories: it is called just before this change becomes
+   * durable, and can make another directory's change durable first.
    */
   applyChange(apply: DirectoryChange['apply'], beforeSync: DirectoryChange['beforeSync'] = () => {}): void {
     this.#loadImage();
@@ -344,7 +357,10 @@ export class StoredDirectory {
     }
   }
 
-  /** Simulates a power loss for this directory. Only the unsynced changes in `survivors` survive; the rest are counted in `loss`. */
+  /**
+   * Simulates a power loss for this directory. Only the unsynced changes in `survivors` survive;
+   * the rest are counted in `loss`.
+   */
   losePower(survivors: ReadonlySet<DirectoryChange>, loss: PowerLossStats): void {
     for (const change of this.#unsynced) {
       if (survivors.has(change)) {
@@ -360,7 +376,10 @@ export class StoredDirectory {
   }
 }
 
-/** Simulates a power loss. Everything durable survives, along with a random subset of the unsynced changes. */
+/**
+ * Simulates a power loss. Everything durable survives, along with a random subset of the unsynced
+ * changes.
+ */
 export function losePower(root: StoredDirectory, random: Random): PowerLossStats {
   const loss = { lost: 0, torn: 0 };
   const all = new Set<Inode>([root]);
@@ -372,8 +391,8 @@ export function losePower(root: StoredDirectory, random: Random): PowerLossStats
     }
   }
   const directories = [...all].filter((inode) => inode instanceof StoredDirectory);
-  // Choose the survivors in all directories before discarding anything. Keeping one half of a cross-directory rename can force the other half to be
-  // kept too.
+  // Choose the survivors in all directories before discarding anything. Keeping one half of a
+  // cross-directory rename can force the other half to be kept too.
   const survivors = new Set<DirectoryChange>();
   for (const directory of directories) {
     directory.pickSurvivors(random, survivors);

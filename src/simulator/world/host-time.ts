@@ -3,12 +3,16 @@ import type { ClockChange } from '../../base/ports/conditions.ts';
 
 const nsPerMs = 1e6;
 /**
- * The wall-clock time at which every simulation starts. It must be close to the real date for two reasons. Simulated programs may generate
- * certificates at startup, and these must also be valid in real time. And some programs reject dates earlier than their own release.
+ * The wall-clock time at which every simulation starts. It must be close to the real date for two
+ * reasons. Simulated programs may generate certificates at startup, and these must also be valid in
+ * real time. And some programs reject dates earlier than their own release.
  */
 export const wallOriginMs = Date.UTC(2026, 11, 1);
 
-/** A host's clocks, which faults can alter. The monotonic clock may run fast or slow but never goes backward. The wall clock may also jump. */
+/**
+ * A host's clocks, which faults can alter. The monotonic clock may run fast or slow but never goes
+ * backward. The wall clock may also jump.
+ */
 export class HostTime {
   #rate = 1;
   /** The true time at which the host's clock was last changed. */
@@ -35,8 +39,9 @@ export class HostTime {
   }
 
   /**
-   * Returns when a timer fires, in true (unskewed) simulation time. The timer is set at true time `trueNs`, and `delayMs` is measured by this host's
-   * clock. For example, on a clock running at twice the true rate, a 100 ms timer fires after 50 ms.
+   * Returns when a timer fires, in true (unskewed) simulation time. The timer is set at true time
+   * `trueNs`, and `delayMs` is measured by this host's clock. For example, on a clock running at
+   * twice the true rate, a 100 ms timer fires after 50 ms.
    */
   timerDueNs(trueNs: number, delayMs: number): number {
     const delayNs = Math.ceil(delayMs * nsPerMs);
@@ -45,7 +50,8 @@ export class HostTime {
     }
     const dueNs = this.nowNs(trueNs) + delayNs;
     let fireNs = trueNs + Math.ceil(delayNs / this.#rate);
-    // Rounding may leave the result a few nanoseconds early. Advance it until the host's clock shows that the full delay has passed.
+    // Rounding may leave the result a few nanoseconds early. Advance it until the host's clock
+    // shows that the full delay has passed.
     while (this.nowNs(fireNs) < dueNs) {
       fireNs += 1;
     }

@@ -13,14 +13,15 @@ import { sampleDelayNs } from './delays.ts';
 
 const maxQueueDelayNs = 500e6;
 /**
- * The possible upper bounds on a reordered message's delay, in nanoseconds. Each message picks a bound at random, then a delay up to that bound. The
- * largest bound lets a message arrive after a whole Raft election.
+ * The possible upper bounds on a reordered message's delay, in nanoseconds. Each message picks a
+ * bound at random, then a delay up to that bound. The largest bound lets a message arrive after a
+ * whole Raft election.
  */
 const maxReorderDelaysNs = [100e6, 100e6, 100e6, 5e9] as const;
 const maxDuplicateDelayNs = 10e6;
 /**
- * The maximum delay of an out-of-order TCP segment, in nanoseconds. Longer delays are not simulated, because a real sender would have retransmitted
- * the segment by then.
+ * The maximum delay of an out-of-order TCP segment, in nanoseconds. Longer delays are not
+ * simulated, because a real sender would have retransmitted the segment by then.
  */
 const maxSegmentDelayNs = 200e6;
 
@@ -35,10 +36,15 @@ export class VirtualLink {
   readonly traffic: Record<keyof LinkTraffic, number> = { ...noTraffic };
   /** The ports on `to` that `from` has connected to. */
   readonly ports = new Set<number>();
-  /** The time at which a bandwidth-limited link will have finished sending everything queued so far. */
+  /**
+   * The time at which a bandwidth-limited link will have finished sending everything queued so far.
+   */
   queueEndNs = 0;
   readonly #conditions = new Map<string, LinkCondition>();
-  /** This link's random number generator. Each link has its own, so traffic on one link does not perturb another link's random sequence. */
+  /**
+   * This link's random number generator. Each link has its own, so traffic on one link does not
+   * perturb another link's random sequence.
+   */
   readonly random: Random;
 
   constructor(from: string, to: string, random: Random) {
@@ -93,7 +99,10 @@ export class Degradation {
     this.#link = link;
   }
 
-  /** Adds a transmission to the bandwidth queue. Returns the delay that the link's conditions add to the network latency. */
+  /**
+   * Adds a transmission to the bandwidth queue. Returns the delay that the link's conditions add to
+   * the network latency.
+   */
   extraDelayNs(nowNs: number, byteCount: number): number {
     let extraNs = this.#queueDelayNs(nowNs, byteCount);
     for (const delays of this.#condition.delays) {
@@ -128,11 +137,11 @@ export class Degradation {
   }
 
   /**
-   * Decides what a degraded link does to a TCP segment. Returns null if the segment is lost, its extra delay in nanoseconds if it is reordered, and 0
-   * otherwise.
+   * Decides what a degraded link does to a TCP segment. Returns null if the segment is lost, its
+   * extra delay in nanoseconds if it is reordered, and 0 otherwise.
    *
-   * A duplicate is counted in the statistics but not delivered, because TCP would discard it. A bandwidth limit never causes a loss, because TCP
-   * senders slow down instead.
+   * A duplicate is counted in the statistics but not delivered, because TCP would discard it. A
+   * bandwidth limit never causes a loss, because TCP senders slow down instead.
    */
   sampleSegmentDelayNs(): number | null {
     const { traffic } = this.#link;
@@ -153,8 +162,9 @@ export class Degradation {
   }
 
   /**
-   * Decides whether a connection is reset at a response. Returns the number of bytes that arrive before the reset, or null if there is none.
-   * `earlierCount` is the number of the connection's earlier responses, or 0 if the connection is older than this degradation.
+   * Decides whether a connection is reset at a response. Returns the number of bytes that arrive
+   * before the reset, or null if there is none. `earlierCount` is the number of the connection's
+   * earlier responses, or 0 if the connection is older than this degradation.
    */
   sampleResetOffset(response: Uint8Array, earlierCount: number): number | null {
     const { from, random } = this.#link;
@@ -170,7 +180,8 @@ export class Degradation {
     if (response.length < 2 || !this.#resets('cut-responses')) {
       return null;
     }
-    // A reset right after a whole response is the only one that loses the next request, such as a COMMIT.
+    // A reset right after a whole response is the only one that loses the next request, such as a
+    // COMMIT.
     return random.integer(1, 3) === 1 ? response.length : random.integer(1, response.length - 1);
   }
 

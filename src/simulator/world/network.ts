@@ -21,30 +21,42 @@ import { VirtualLink } from './link.ts';
 import type { VirtualProcess } from './process.ts';
 import { SocketTable } from './sockets.ts';
 
-/** Virtual hosts and the connections between them, modelled on TCP. All random choices derive from a single seed. */
+/**
+ * Virtual hosts and the connections between them, modelled on TCP. All random choices derive from a
+ * single seed.
+ */
 export interface MemoryNetwork {
   /** Returns the `Network` for a process on the named host. The first call creates the host. */
   host(name: string, process?: VirtualProcess): Network;
   /** Returns the `Sockets` for a process on a host. */
   sockets(host: string, process: VirtualProcess): Sockets;
-  /** Whether a process on the host accepts connections from other hosts at this port of its `Sockets`. */
+  /**
+   * Whether a process on the host accepts connections from other hosts at this port of its
+   * `Sockets`.
+   */
   isListening(host: string, port: number): boolean;
-  /** Replaces a host's address. A host's initial address is its name. Methods such as `cut` always identify hosts by name. */
+  /**
+   * Replaces a host's address. A host's initial address is its name. Methods such as `cut` always
+   * identify hosts by name.
+   */
   setAddress(host: string, address: string): void;
   /** Cuts the link from `from` to `to`. Each cut needs its own `heal`. */
   cut(from: string, to: string): void;
   /** Undoes one cut. Connections resume at their next retransmission, not immediately. */
   heal(from: string, to: string): void;
   /**
-   * Applies `condition` (delay, loss and so on) to a link until `restore` is called with the same `fault` name. Several conditions can be active at
-   * once. Messages already in flight are not affected.
+   * Applies `condition` (delay, loss and so on) to a link until `restore` is called with the same
+   * `fault` name. Several conditions can be active at once. Messages already in flight are not
+   * affected.
    *
-   * On connections opened through the `Network` interface, the data of each `write` is treated like a datagram: it can be lost, duplicated or
-   * reordered as a whole. Connection setup and teardown are exempt, and delays and bandwidth limits alone preserve order. `Network` normally promises
-   * an ordered, reliable stream, so use this only between programs that tolerate the violation, such as the Raft library's peers. Do not use it for
-   * client calls.
+   * On connections opened through the `Network` interface, the data of each `write` is treated like
+   * a datagram: it can be lost, duplicated or reordered as a whole. Connection setup and teardown
+   * are exempt, and delays and bandwidth limits alone preserve order. `Network` normally promises
+   * an ordered, reliable stream, so use this only between programs that tolerate the violation,
+   * such as the Raft library's peers. Do not use it for client calls.
    *
-   * On connections opened through the `Sockets` interface, the same conditions only cause delays, because lost data is retransmitted as in TCP.
+   * On connections opened through the `Sockets` interface, the same conditions only cause delays,
+   * because lost data is retransmitted as in TCP.
    */
   degrade(fault: string, from: string, to: string, condition: LinkCondition): void;
   restore(fault: string, from: string, to: string): void;
@@ -55,8 +67,8 @@ export interface MemoryNetwork {
   /** Kills all processes on the host. Peers see their connections close. */
   crash(host: string): void;
   /**
-   * Cuts power to the host. Peers are not notified, and everything sent to the host is lost until `powerOn`. After that, the host responds to old
-   * connections with a reset.
+   * Cuts power to the host. Peers are not notified, and everything sent to the host is lost until
+   * `powerOn`. After that, the host responds to old connections with a reset.
    */
   powerLoss(host: string): void;
   /** Powers the host on. Does nothing if it is already on. */
@@ -66,15 +78,24 @@ export interface MemoryNetwork {
 export interface MemoryNetworkOptions {
   /** The latency of one transmission. */
   readonly latency?: DelayDistribution;
-  /** Overrides `latency` for each transmission on a link that is not cut. Returns the delay in nanoseconds, or `lostTransmission`. */
+  /**
+   * Overrides `latency` for each transmission on a link that is not cut. Returns the delay in
+   * nanoseconds, or `lostTransmission`.
+   */
   readonly decide?: (link: VirtualLink, kind: TransmissionKind, byteCount: number) => number;
   /** How often a received chunk is split in two: 16 means one chunk in 16, and 0 means never. */
   readonly splitOneIn?: number;
-  /** The connection timeout in milliseconds. An attempt that goes unanswered for this long fails with ETIMEDOUT. */
+  /**
+   * The connection timeout in milliseconds. An attempt that goes unanswered for this long fails
+   * with ETIMEDOUT.
+   */
   readonly connectTimeoutMs?: number;
   /** The maximum interval between retransmissions, in milliseconds. */
   readonly maxRetransmitMs?: number;
-  /** How long sent data may go unacknowledged before the connection fails with ETIMEDOUT, in milliseconds. */
+  /**
+   * How long sent data may go unacknowledged before the connection fails with ETIMEDOUT, in
+   * milliseconds.
+   */
   readonly ackTimeoutMs?: number;
 }
 
@@ -88,7 +109,10 @@ const defaults = {
 } satisfies MemoryNetworkOptions;
 const initialRetransmitNs = 200e6;
 const initialConnectRetryNs = 1e9;
-/** The latency between two sockets on the same host, in nanoseconds. It is constant, so simultaneous writes arrive simultaneously. */
+/**
+ * The latency between two sockets on the same host, in nanoseconds. It is constant, so simultaneous
+ * writes arrive simultaneously.
+ */
 const loopbackNs = 5_000;
 const minEphemeralPort = 49_152;
 const maxPort = 65_535;
@@ -122,8 +146,8 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
   const hosts = new Map<string, Host>();
   const links = new Map<string, Map<string, VirtualLink>>();
   /**
-   * Address changes made by `setAddress`. Maps a newly assigned address to its host's name, and an abandoned address to null. Any address not listed
-   * here is simply a host's name.
+   * Address changes made by `setAddress`. Maps a newly assigned address to its host's name, and an
+   * abandoned address to null. Any address not listed here is simply a host's name.
    */
   const addressOverrides = new Map<string, string | null>();
 
@@ -141,7 +165,8 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     if (delayNs === lostTransmission) {
       traffic.dropped += 1;
     }
-    // Acknowledgements are modelled as instantaneous, so they are exempt from the delays that faults add.
+    // Acknowledgements are modelled as instantaneous, so they are exempt from the delays that
+    // faults add.
     if (degradation === null || delayNs === lostTransmission || kind === 'acknowledge') {
       return delayNs;
     }
@@ -164,8 +189,9 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     retransmitsOnLoss: false,
   };
   /**
-   * The network as seen by `Sockets` connections. Unlike on `Network` connections, data dropped by a packet-loss fault is retransmitted. Traffic
-   * within one host is never affected by network faults.
+   * The network as seen by `Sockets` connections. Unlike on `Network` connections, data dropped by
+   * a packet-loss fault is retransmitted. Traffic within one host is never affected by network
+   * faults.
    */
   const socketWire: NetworkLayer = {
     ...wire,
@@ -199,7 +225,10 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
       sockets: new SocketTable(name),
     }));
 
-  /** Removes a host's listeners and connections. If `graceful` is true, the peers are notified, as they would be by the kernel when a process dies. */
+  /**
+   * Removes a host's listeners and connections. If `graceful` is true, the peers are notified, as
+   * they would be by the kernel when a process dies.
+   */
   const closeAll = (name: string, graceful: boolean): void => {
     const host = hostOf(name);
     host.listeners.clear();
@@ -209,7 +238,10 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     }
   };
 
-  /** Exposes a link's idle connections to its faults, at intervals, for as long as the condition lasts. */
+  /**
+   * Exposes a link's idle connections to its faults, at intervals, for as long as the condition
+   * lasts.
+   */
   const sweepIdle = (link: VirtualLink, condition: LinkCondition): void =>
     clock.schedule(idleMs * 1e6, () => {
       if (!link.isDegradedBy(condition)) {
@@ -224,7 +256,10 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
       sweepIdle(link, condition);
     });
 
-  /** The route from the host `name` to an address. `to` is the host at this address, or null if there is none. */
+  /**
+   * The route from the host `name` to an address. `to` is the host at this address, or null if
+   * there is none.
+   */
   const routeFrom = (name: string, address: Address, to: string | null): Route => ({
     address,
     forward: linkOf(name, to ?? address.host),
@@ -263,7 +298,8 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     return {
       listen: (port, accept, scope = 'everywhere') => sockets.listen(port, process, accept, scope),
       connect: (address, events) => {
-        // A host can reach itself by name even after its address has changed, unless another host has taken that address.
+        // A host can reach itself by name even after its address has changed, unless another host
+        // has taken that address.
         const route = routeFrom(name, address, hostAt(address.host) ?? (address.host === name ? name : null));
         const pipe = new Pipe(socketWire, route.forward, route.reverse);
         const client = sockets.client(pipe, process, { host: route.forward.to, port: address.port });
@@ -349,7 +385,10 @@ function bind(
   return success({ address: { host: address.host, port }, close });
 }
 
-/** Opens a connection with a TCP-style three-way handshake. Unanswered attempts are retried after 1 s, 2 s, 4 s and so on. */
+/**
+ * Opens a connection with a TCP-style three-way handshake. Unanswered attempts are retried after 1
+ * s, 2 s, 4 s and so on.
+ */
 function openConnection<End extends ClientEnd>(
   wire: NetworkLayer,
   route: Route,
@@ -408,8 +447,9 @@ function openConnection<End extends ClientEnd>(
       fail('ECONNREFUSED', 'connection refused');
     } else {
       const server = listener.createServerEnd(new Pipe(wire, route.reverse, route.forward), client);
-      // The listener may have gone away while its handshake reply was in flight, for example because the process died. If so, close the server end,
-      // so that the client's next segment is answered with a reset.
+      // The listener may have gone away while its handshake reply was in flight, for example
+      // because the process died. If so, close the server end, so that the client's next segment is
+      // answered with a reset.
       if (listeners?.get(route.address.port) !== listener) {
         server.detach(false);
       }

@@ -7,33 +7,39 @@ interface Scheduler {
   nowNs(): number;
   schedule(delayNs: number, action: () => void): void;
   /**
-   * Calls `entry` in the next turn of Node's event loop, before any other event. `entry` returns a function to call at the end of that turn, or
-   * null.
+   * Calls `entry` in the next turn of Node's event loop, before any other event. `entry` returns a
+   * function to call at the end of that turn, or null.
    */
   soon(entry: () => (() => void) | null): void;
 }
 
 /**
- * A process on a virtual host. All its timer, disk and connection events arrive through `deliver`. Events are queued in order while the process is
- * paused, and dropped once it is dead.
+ * A process on a virtual host. All its timer, disk and connection events arrive through `deliver`.
+ * Events are queued in order while the process is paused, and dropped once it is dead.
  */
 export class VirtualProcess {
   readonly name: string;
   readonly #clock: Scheduler;
   readonly #onUncaught: ((error: unknown) => void) | null;
   /**
-   * The wrapper through which each event runs if the process is unaware of virtual time, as an ordinary Node.js program is. Null for all other
-   * processes, whose events are called directly.
+   * The wrapper through which each event runs if the process is unaware of virtual time, as an
+   * ordinary Node.js program is. Null for all other processes, whose events are called directly.
    */
   enter: EventWrapper | null = null;
   /** The functions to call when the process is killed. */
   readonly exitListeners: (() => void)[] = [];
   #state: 'running' | 'paused' | 'resuming' | 'dead' = 'running';
   #queuedEvents: (() => void)[] = [];
-  /** The time at which the process's latest blocking call, such as a synchronous disk read, completes. */
+  /**
+   * The time at which the process's latest blocking call, such as a synchronous disk read,
+   * completes.
+   */
   #blockedUntilNs = 0;
 
-  /** `onUncaught` handles errors thrown by the process's code and must kill the process. If it is null, such an error aborts the whole simulation. */
+  /**
+   * `onUncaught` handles errors thrown by the process's code and must kill the process. If it is
+   * null, such an error aborts the whole simulation.
+   */
   constructor(name: string, clock: Scheduler, onUncaught: ((error: unknown) => void) | null) {
     this.name = name;
     this.#clock = clock;
@@ -45,14 +51,17 @@ export class VirtualProcess {
   }
 
   /**
-   * The current simulation time for this process, without clock skew. A blocking call returns instantly but adds its duration to this value, so it
-   * can be ahead of the simulation's clock.
+   * The current simulation time for this process, without clock skew. A blocking call returns
+   * instantly but adds its duration to this value, so it can be ahead of the simulation's clock.
    */
   get nowNs(): number {
     return Math.max(this.#clock.nowNs(), this.#blockedUntilNs);
   }
 
-  /** Simulates a blocking call. The running code continues immediately, but the process's next event is deferred until `durationNs` has elapsed. */
+  /**
+   * Simulates a blocking call. The running code continues immediately, but the process's next event
+   * is deferred until `durationNs` has elapsed.
+   */
   block(durationNs: number): void {
     this.#blockedUntilNs = this.nowNs + durationNs;
     if (this.#state !== 'running') {
@@ -70,7 +79,10 @@ export class VirtualProcess {
     }
   }
 
-  /** Delivers a clock event to the process. While the process is paused, the event is queued and can still be cancelled. */
+  /**
+   * Delivers a clock event to the process. While the process is paused, the event is queued and can
+   * still be cancelled.
+   */
   deliverEvent(event: { readonly action: (() => void) | null }): void {
     if (this.#state !== 'running') {
       this.deliver(() => event.action?.());
@@ -85,7 +97,10 @@ export class VirtualProcess {
     this.#state = 'paused';
   }
 
-  /** Resumes a paused process, like SIGCONT. Queued events are delivered one at a time, ahead of newer ones. */
+  /**
+   * Resumes a paused process, like SIGCONT. Queued events are delivered one at a time, ahead of
+   * newer ones.
+   */
   resume(): void {
     if (this.#state !== 'paused') {
       return;

@@ -18,8 +18,8 @@ import {
 } from '../../base/ports/network.ts';
 
 /**
- * Serves client calls over a virtual network so that they are subject to network faults. Messages are length-prefixed JSON. As in HTTP, connections
- * are reused and carry one call at a time.
+ * Serves client calls over a virtual network so that they are subject to network faults. Messages
+ * are length-prefixed JSON. As in HTTP, connections are reused and carry one call at a time.
  */
 export function networkRequestServer(network: Network): RequestServer {
   return {
@@ -30,8 +30,8 @@ export function networkRequestServer(network: Network): RequestServer {
 }
 
 /**
- * Creates a client for `networkRequestServer`. It writes a request only once the connection is open. A `connection-refused` error therefore
- * guarantees that the request was never sent.
+ * Creates a client for `networkRequestServer`. It writes a request only once the connection is
+ * open. A `connection-refused` error therefore guarantees that the request was never sent.
  */
 export function networkRequestClient(network: Network, clock: Clock): RequestClient {
   const idle = new Map<string, ClientConnection[]>();
@@ -196,7 +196,10 @@ function encodeFrame(message: ApiRequest | ApiResponse): Uint8Array {
   return frameWriter.clear().string(JSON.stringify(message)).finish();
 }
 
-/** Reassembles a connection's messages from received chunks. At most one message is in flight, because each is answered before the next is sent. */
+/**
+ * Reassembles a connection's messages from received chunks. At most one message is in flight,
+ * because each is answered before the next is sent.
+ */
 class FrameReader {
   #buffer: Uint8Array = emptyBytes;
 

@@ -7,11 +7,17 @@ import type { HostListener, Pipe, PipeEnd, Segment } from './connection.ts';
 import { invariant } from './invariant.ts';
 import type { VirtualProcess } from './process.ts';
 
-/** The maximum number of bytes buffered in one direction by the two hosts' kernels: a 64 KiB send buffer plus a 64 KiB receive buffer. */
+/**
+ * The maximum number of bytes buffered in one direction by the two hosts' kernels: a 64 KiB send
+ * buffer plus a 64 KiB receive buffer.
+ */
 const kernelBufferBytes = 128 * 1024;
 /** The maximum number of bytes sent or read in one chunk. */
 const maxChunkBytes = 64 * 1024;
-/** The ephemeral port range, used for clients and for listeners on port 0. It matches the range on Linux. */
+/**
+ * The ephemeral port range, used for clients and for listeners on port 0. It matches the range on
+ * Linux.
+ */
 const minEphemeralPort = 32_768;
 const maxEphemeralPort = 60_999;
 /** The values that libuv gives to TCP_KEEPINTVL and TCP_KEEPCNT. */
@@ -91,7 +97,10 @@ export class SocketTable {
     }
   }
 
-  /** Removes all sockets. If `graceful` is true, the peers are notified, as they would be by the kernel when a process dies. */
+  /**
+   * Removes all sockets. If `graceful` is true, the peers are notified, as they would be by the
+   * kernel when a process dies.
+   */
   closeAll(graceful: boolean): void {
     this.listeners.clear();
     this.publicListeners.clear();
@@ -100,7 +109,9 @@ export class SocketTable {
     }
   }
 
-  /** Returns a free port. Ports are allocated round-robin to delay reuse for as long as possible. */
+  /**
+   * Returns a free port. Ports are allocated round-robin to delay reuse for as long as possible.
+   */
   #allocatePort(): number {
     for (let tries = minEphemeralPort; tries <= maxEphemeralPort; tries++) {
       const port = this.#nextPort;
@@ -117,7 +128,10 @@ type SocketEventKind = 'received' | 'ended' | 'failed' | 'drained';
 
 /** One end of a connection. Models both the program's socket and the kernel state behind it. */
 export class SocketEnd implements Socket, PipeEnd {
-  /** The connection state in the simulated kernel. The program learns of a change only later, through an event. */
+  /**
+   * The connection state in the simulated kernel. The program learns of a change only later,
+   * through an event.
+   */
   state: 'connecting' | 'open' | 'closed' = 'connecting';
   bufferedBytes = 0;
   readonly process: VirtualProcess;
@@ -131,9 +145,15 @@ export class SocketEnd implements Socket, PipeEnd {
   #peer: SocketEnd | null = null;
   /** Bytes written by the program but not yet accepted by the kernel. */
   readonly #unsent: Uint8Array[] = [];
-  /** The number of bytes that this end has passed to the kernel and that the peer program has not yet read. It limits how much more can be sent. */
+  /**
+   * The number of bytes that this end has passed to the kernel and that the peer program has not
+   * yet read. It limits how much more can be sent.
+   */
   #inFlightBytes = 0;
-  /** Whether the program has written more than the kernel could accept and is waiting for the `drained` event. */
+  /**
+   * Whether the program has written more than the kernel could accept and is waiting for the
+   * `drained` event.
+   */
   #isBlocked = false;
   /** Whether the program has shut down its write side of the connection. */
   #hasEnded = false;
@@ -149,7 +169,10 @@ export class SocketEnd implements Socket, PipeEnd {
   #isClosed = false;
   /** Whether a notification to the program, such as for received bytes, is already scheduled. */
   #isNotifyScheduled = false;
-  /** The keepalive setting, or null if it is off. A timer belongs to one such object, and ends when that is replaced. */
+  /**
+   * The keepalive setting, or null if it is off. A timer belongs to one such object, and ends when
+   * that is replaced.
+   */
   #keepAlive: { readonly idleNs: number } | null = null;
   #receivedNs = 0;
 
@@ -267,8 +290,9 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   /**
-   * Detaches the socket from its dead process. Pass true for `graceful` if only the process died: the kernel then closes the connection. Pass false if the
-   * host lost power: the peer is then not notified.
+   * Detaches the socket from its dead process. Pass true for `graceful` if only the process died:
+   * the kernel then closes the connection. Pass false if the host lost power: the peer is then not
+   * notified.
    */
   detach(graceful: boolean): void {
     if (graceful) {
@@ -278,7 +302,10 @@ export class SocketEnd implements Socket, PipeEnd {
     }
   }
 
-  /** Opens the client end of the connection after the server has responded. `server` is the other end. */
+  /**
+   * Opens the client end of the connection after the server has responded. `server` is the other
+   * end.
+   */
   opened(server: SocketEnd): void {
     this.state = 'open';
     this.#peer = server;
@@ -286,7 +313,8 @@ export class SocketEnd implements Socket, PipeEnd {
     this.outbound.receiver = server;
     server.outbound.receiver = this;
     this.outbound.open('establish');
-    // Defer the `opened` event so that a server on the same host sees the connection before the client does.
+    // Defer the `opened` event so that a server on the same host sees the connection before the
+    // client does.
     this.outbound.wire.schedule(0, () =>
       this.process.deliver(() => {
         if (!this.#isClosed) {
@@ -306,7 +334,8 @@ export class SocketEnd implements Socket, PipeEnd {
       this.#hasReceivedFin = true;
       this.#scheduleNotify();
     } else if (this.#isClosed) {
-      // The program has closed the socket and will never read these bytes, so reset the connection to let the peer know.
+      // The program has closed the socket and will never read these bytes, so reset the connection
+      // to let the peer know.
       this.#reset();
     } else {
       this.#unread.push(segment);
@@ -347,7 +376,10 @@ export class SocketEnd implements Socket, PipeEnd {
     this.outbound.reset();
   }
 
-  /** Removes the connection from the kernel. Any further segments from the peer are answered with a reset. */
+  /**
+   * Removes the connection from the kernel. Any further segments from the peer are answered with a
+   * reset.
+   */
   #discard(): void {
     this.state = 'closed';
     this.#table.remove(this);
@@ -396,8 +428,8 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   /**
-   * Schedules a notification to the program. More bytes may arrive before it fires, in which case a single read returns them all. As with real TCP,
-   * programs cannot rely on one read per write.
+   * Schedules a notification to the program. More bytes may arrive before it fires, in which case a
+   * single read returns them all. As with real TCP, programs cannot rely on one read per write.
    */
   #scheduleNotify(): void {
     if (this.#isNotifyScheduled || this.#nextEvent() === null) {
@@ -441,8 +473,8 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   /**
-   * Returns up to 64 KiB of received bytes for the program, and occasionally fewer than are available, to simulate a short read. Reading frees buffer
-   * space, so the peer can send more.
+   * Returns up to 64 KiB of received bytes for the program, and occasionally fewer than are
+   * available, to simulate a short read. Reading frees buffer space, so the peer can send more.
    */
   #read(): Uint8Array {
     const unread = this.#unread;

@@ -19,12 +19,14 @@ import { networkRequestClient, networkRequestServer } from './requests.ts';
 export interface MemoryWorld {
   readonly clock: VirtualClock;
   /**
-   * A random stream for the code that drives the simulation, such as a test. It is separate from the streams of the network and disks, so drawing
-   * from it does not change their random choices.
+   * A random stream for the code that drives the simulation, such as a test. It is separate from
+   * the streams of the network and disks, so drawing from it does not change their random choices.
    */
   readonly random: Random;
   readonly network: MemoryNetwork;
-  /** Returns the named host, creating it on first use. Clients must not share a host with a node. */
+  /**
+   * Returns the named host, creating it on first use. Clients must not share a host with a node.
+   */
   host(name: string): MemoryHost;
 }
 
@@ -33,17 +35,21 @@ export interface MemoryHost {
   readonly name: string;
   readonly disk: MemoryDisk;
   /**
-   * Starts a process on the host and returns its clock, disk, network and other interfaces. The previous process must be dead.
+   * Starts a process on the host and returns its clock, disk, network and other interfaces. The
+   * previous process must be dead.
    *
-   * `onUncaught` receives errors thrown by the new process, and must kill the process by calling the host's `crash`. If `onUncaught` is omitted, such an
-   * error aborts the simulation.
+   * `onUncaught` receives errors thrown by the new process, and must kill the process by calling
+   * the host's `crash`. If `onUncaught` is omitted, such an error aborts the simulation.
    */
   start(onUncaught?: (error: unknown) => void): HostPorts;
-  /** Kills the process, like SIGKILL. Written data survives, even if it was not synced. Peers see their connections close. */
+  /**
+   * Kills the process, like SIGKILL. Written data survives, even if it was not synced. Peers see
+   * their connections close.
+   */
   crash(): void;
   /**
-   * Cuts the power, whether or not a process is running. Unsynced writes are randomly kept or lost. Peers are not notified, and messages to the host
-   * are lost until the next `start`.
+   * Cuts the power, whether or not a process is running. Unsynced writes are randomly kept or lost.
+   * Peers are not notified, and messages to the host are lost until the next `start`.
    */
   powerLoss(): void;
   /** Stops the process until `resume` is called, like SIGSTOP. */
@@ -52,7 +58,10 @@ export interface MemoryHost {
   resume(): void;
   /** Skews the host's clock. To undo the skew, set the rate to 1 and jump by `-wallSkewMs()`. */
   setClock(change: ClockChange): void;
-  /** Reads the host's clocks: monotonic time in nanoseconds, and wall-clock time in milliseconds since the Unix epoch. */
+  /**
+   * Reads the host's clocks: monotonic time in nanoseconds, and wall-clock time in milliseconds
+   * since the Unix epoch.
+   */
   readClock(): { readonly nowNs: number; readonly wallMs: number };
   /** How far the host's wall clock is ahead of true time, in milliseconds. */
   wallSkewMs(): number;
@@ -62,7 +71,10 @@ export interface MemoryHost {
 export interface HostPorts {
   readonly clock: Clock;
   readonly disk: Disk;
-  /** An OS-style file system view of `disk`, for programs that are not written against the `Disk` interface. */
+  /**
+   * An OS-style file system view of `disk`, for programs that are not written against the `Disk`
+   * interface.
+   */
   readonly files: FileSystem;
   readonly network: Network;
   readonly sockets: Sockets;
@@ -76,7 +88,10 @@ export interface MemoryWorldOptions {
   readonly disk?: MemoryDiskOptions;
 }
 
-/** Creates a simulated world of hosts, fully determined by `seed`. The seed can be a number or a random stream. */
+/**
+ * Creates a simulated world of hosts, fully determined by `seed`. The seed can be a number or a
+ * random stream.
+ */
 export function memoryWorld(seed: number | Random, options: MemoryWorldOptions = {}): MemoryWorld {
   const rootRandom = typeof seed === 'number' ? seededRandom(seed) : seed;
   const clock = virtualClock();

@@ -16,7 +16,10 @@ export const bank: Workload<BankClient> = {
   summary: 'transfers money between accounts and reads all balances; checks the total and the final balances',
   start: (context) => {
     const forbidsOverdrafts = context.optionalGuarantees?.includes('no-overdrafts') === true;
-    /** The accounts used for transfers, with their initial balances. Null until a read has revealed which accounts exist. */
+    /**
+     * The accounts used for transfers, with their initial balances. Null until a read has revealed
+     * which accounts exist.
+     */
     let accounts: Balances | null = null;
     const read = () => ({ f: 'read' });
     const transfer: OperationGenerator = ({ random }) => {
@@ -48,7 +51,8 @@ export const bank: Workload<BankClient> = {
     transfer: async (client, { from, to, amount }: Transfer) => void (await client.transfer(from, to, amount)),
     read: async (client) => expectResult('read', await client.read(), resultTypes.numbersByName),
   },
-  // Eventual consistency is the default, because many correct banks acknowledge a transfer before they apply it.
+  // Eventual consistency is the default, because many correct banks acknowledge a transfer before
+  // they apply it.
   guarantees: ['eventual', 'linearizable'],
   optionalGuarantees: ['no-overdrafts'],
   converges: true,
@@ -64,18 +68,25 @@ export const bank: Workload<BankClient> = {
 
 type Balances = ReadonlyMap<string, number>;
 
-/** The accounts that the workload uses if the system has none. They start at zero, so they do not need to be created first. */
+/**
+ * The accounts that the workload uses if the system has none. They start at zero, so they do not
+ * need to be created first.
+ */
 const defaultAccounts: Balances = new Map(['a1', 'a2', 'a3', 'a4', 'a5', 'a6', 'a7', 'a8'].map((name) => [name, 0]));
 
-/** Returns the accounts to use, given the result of the first read, which precedes all transfers. A transfer needs two, so `defaultAccounts` fills in. */
+/**
+ * Returns the accounts to use, given the result of the first read, which precedes all transfers. A
+ * transfer needs two, so `defaultAccounts` fills in.
+ */
 function initialBalances(firstResult: unknown): Balances {
   const existing = Object.entries(firstResult as Record<string, number>);
   return new Map(existing.length < 2 ? [...defaultAccounts, ...existing] : existing);
 }
 
 /**
- * Returns the largest amount to transfer from an account: 5% of its initial balance, but at least 5. A wide range of amounts makes it easier to tell
- * from the balances which transfers took effect. The cap keeps the account from running dry after a few transfers. A test for overdrafts needs the
+ * Returns the largest amount to transfer from an account: 5% of its initial balance, but at least
+ * 5. A wide range of amounts makes it easier to tell from the balances which transfers took effect.
+ * The cap keeps the account from running dry after a few transfers. A test for overdrafts needs the
  * opposite, so it transfers up to the whole initial balance.
  */
 function maxTransfer(balance: number, forbidsOverdrafts: boolean): number {

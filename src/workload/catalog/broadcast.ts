@@ -8,7 +8,10 @@ import { mix } from '../generators.ts';
 import { expectResult, resultTypes } from '../results.ts';
 import type { Perform, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
-/** Broadcasts unique messages through all nodes, and repeatedly reads which messages each node has delivered. */
+/**
+ * Broadcasts unique messages through all nodes, and repeatedly reads which messages each node has
+ * delivered.
+ */
 export const broadcast: Workload<BroadcastClient> = {
   name: 'broadcast',
   summary: 'broadcasts unique messages and reads what every node delivers; checks that deliveries are totally ordered',
@@ -29,8 +32,8 @@ export const broadcast: Workload<BroadcastClient> = {
 const retryDelayMs = 100;
 
 /**
- * The position at which the next read of a node's deliveries starts. It resets to 1 after a restart, to check that the node redelivers the same
- * messages.
+ * The position at which the next read of a node's deliveries starts. It resets to 1 after a
+ * restart, to check that the node redelivers the same messages.
  */
 interface ReadCursor {
   boot: number;
@@ -43,8 +46,9 @@ class BroadcastRun implements WorkloadRun {
   readonly #cursors = new Map<string, ReadCursor>();
   #messages = 0;
   /**
-   * The highest position among the marker messages (probes) that are broadcast at the end of the run. A node has caught up once it has delivered this
-   * position. Null if no probe has been acknowledged.
+   * The highest position among the marker messages (probes) that are broadcast at the end of the
+   * run. A node has caught up once it has delivered this position. Null if no probe has been
+   * acknowledged.
    */
   #markerPosition: number | null = null;
 
@@ -66,10 +70,12 @@ class BroadcastRun implements WorkloadRun {
   /**
    * Reads each node's remaining deliveries at the end of the run.
    *
-   * It first broadcasts a marker message (a probe) through each node. The last probe is ordered after all acknowledged messages, so a node that has
-   * delivered it must have delivered them too. Each node is then read until it has delivered that probe.
+   * It first broadcasts a marker message (a probe) through each node. The last probe is ordered
+   * after all acknowledged messages, so a node that has delivered it must have delivered them too.
+   * Each node is then read until it has delivered that probe.
    *
-   * Only the reads after that point are marked as final. The checker reports a message as lost if it is still missing at a final read.
+   * Only the reads after that point are marked as final. The checker reports a message as lost if
+   * it is still missing at a final read.
    */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
     for (;;) {
@@ -82,7 +88,8 @@ class BroadcastRun implements WorkloadRun {
       if (this.#markerPosition !== null || deadline.isExpired()) {
         break;
       }
-      // Without this pause, nodes that refuse immediately would receive thousands of requests per second.
+      // Without this pause, nodes that refuse immediately would receive thousands of requests per
+      // second.
       await sleep(this.#context.clock, retryDelayMs);
     }
     await Promise.all(nodes.map((node) => this.#readToEnd(node, perform, deadline)));
@@ -95,7 +102,8 @@ class BroadcastRun implements WorkloadRun {
       const isCaughtUp = markerPosition !== null && before > markerPosition;
       const { type, value } = await perform(node, this.#read(node, isCaughtUp));
       const isEmpty = type === 'ok' && (value as DeliveriesValue).messages.length === 0;
-      // Without a successful probe, there is no way to tell when a node has delivered everything, so treat an empty read as the end.
+      // Without a successful probe, there is no way to tell when a node has delivered everything,
+      // so treat an empty read as the end.
       if ((isEmpty && (isCaughtUp || markerPosition === null)) || deadline.isExpired()) {
         return;
       }
@@ -113,7 +121,8 @@ class BroadcastRun implements WorkloadRun {
   #advance(read: DeliveriesValue): void {
     const cursor = this.#cursor(read.node);
     if (read.boot > cursor.boot) {
-      // The node has restarted. Reread its deliveries from position 1, so that the checker can compare them with the earlier ones.
+      // The node has restarted. Reread its deliveries from position 1, so that the checker can
+      // compare them with the earlier ones.
       cursor.next = cursor.boot === 0 ? read.from + read.messages.length : 1;
       cursor.boot = read.boot;
     } else if (read.boot === cursor.boot && read.from <= cursor.next) {

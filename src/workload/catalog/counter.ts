@@ -10,7 +10,8 @@ import type { Workload } from '../workload.ts';
 export const counter: Workload<CounterClient> = {
   name: 'counter',
   summary: 'adds to counters and reads them; checks that each read is within the possible bounds',
-  // Each key gets only a few operations, because an addition with an unknown outcome makes all later reads of that key less conclusive.
+  // Each key gets only a few operations, because an addition with an unknown outcome makes all
+  // later reads of that key less conclusive.
   options: { keys: 4, operations: 100 },
   start: (context) => perKey(context, { ...keyOptions(context), readsAllNodes: true }, counterWorkload),
   operations: {

@@ -8,11 +8,11 @@ import type { Workload } from '../workload.ts';
 import { holdMs, LockRun, lock, lockOptions, markAbandonedLocks } from './lock.ts';
 
 /**
- * Jepsen's lock-set workload. While holding a lock, each owner reads a set and writes it back with one more element. If two owners held the lock at
- * once, an element would be lost.
+ * Jepsen's lock-set workload. While holding a lock, each owner reads a set and writes it back with
+ * one more element. If two owners held the lock at once, an element would be lost.
  *
- * The set is never actually stored, so any lock service can be tested. Instead, the checker treats each successful `acquire` as a read of the set,
- * and each `release` as the write.
+ * The set is never actually stored, so any lock service can be tested. Instead, the checker treats
+ * each successful `acquire` as a read of the set, and each `release` as the write.
  */
 export const lockSet: Workload<LockClient> = {
   name: 'lock-set',
@@ -25,8 +25,9 @@ export const lockSet: Workload<LockClient> = {
 };
 
 /**
- * Every fourth acquisition holds its lock for a long time, cycling through these durations in milliseconds. The longest exceeds most services'
- * leases, so that a lease can expire while the lock is still in use.
+ * Every fourth acquisition holds its lock for a long time, cycling through these durations in
+ * milliseconds. The longest exceeds most services' leases, so that a lease can expire while the
+ * lock is still in use.
  */
 const longHoldsMs = [1000, 3000, 7000, 15_000];
 
@@ -35,8 +36,9 @@ function holdDurationMs(acquired: number): number {
 }
 
 /**
- * The state of a lock-protected set. `writes` lists all writes so far. `reads` records how many writes had happened when each owner read the set. Any
- * later writes are lost when that owner writes the set back.
+ * The state of a lock-protected set. `writes` lists all writes so far. `reads` records how many
+ * writes had happened when each owner read the set. Any later writes are lost when that owner
+ * writes the set back.
  */
 interface GuardedSet {
   readonly writes: Operation[];

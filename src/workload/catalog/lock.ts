@@ -6,7 +6,10 @@ import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
 import { expectResult, resultTypes } from '../results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
-/** The minimum time a lock is held, in milliseconds. It is long enough for a faulty service to grant the lock to a second client. */
+/**
+ * The minimum time a lock is held, in milliseconds. It is long enough for a faulty service to grant
+ * the lock to a second client.
+ */
 export const holdMs = 200;
 
 export const lockOptions = { keys: 4, operations: 200 };
@@ -32,8 +35,9 @@ export const lock: Workload<LockClient> = {
 };
 
 /**
- * Returns the history with an unknown outcome for each `acquire` whose client terminated while holding the lock. The service may release such a lock
- * at any time. The checker must therefore not object if another client acquires it.
+ * Returns the history with an unknown outcome for each `acquire` whose client terminated while
+ * holding the lock. The service may release such a lock at any time. The checker must therefore not
+ * object if another client acquires it.
  */
 export function markAbandonedLocks(history: readonly Operation[]): readonly Operation[] {
   const terminated = terminatedOwners(history);
@@ -44,8 +48,8 @@ export function markAbandonedLocks(history: readonly Operation[]): readonly Oper
 }
 
 /**
- * Returns the lock owners whose client terminated while holding the lock. Either the client's program died, or the client was closed after an unknown
- * outcome without having released the lock.
+ * Returns the lock owners whose client terminated while holding the lock. Either the client's
+ * program died, or the client was closed after an unknown outcome without having released the lock.
  */
 function terminatedOwners(history: readonly Operation[]): ReadonlySet<unknown> {
   const terminated = new Set<unknown>();
@@ -77,11 +81,11 @@ interface HeldLock {
 }
 
 /**
- * One run of a lock workload, in which all clients compete for a few locks. A client holds at most one lock, and its next operation is always the
- * release.
+ * One run of a lock workload, in which all clients compete for a few locks. A client holds at most
+ * one lock, and its next operation is always the release.
  *
- * The reason is that a client is closed after any operation with an unknown outcome. Some systems then release all of that client's locks, including
- * any that the history still shows as held.
+ * The reason is that a client is closed after any operation with an unknown outcome. Some systems
+ * then release all of that client's locks, including any that the history still shows as held.
  */
 export class LockRun implements WorkloadRun {
   readonly #context: WorkloadContext;
@@ -92,7 +96,10 @@ export class LockRun implements WorkloadRun {
   #ownerCount = 0;
   #acquired = 0;
 
-  /** `holdDurationMs` returns how long to hold a lock, in milliseconds, given the number of acquisitions so far in this run. */
+  /**
+   * `holdDurationMs` returns how long to hold a lock, in milliseconds, given the number of
+   * acquisitions so far in this run.
+   */
   constructor(context: WorkloadContext, holdDurationMs: (acquired: number) => number) {
     this.#context = context;
     this.#holdDurationMs = holdDurationMs;
@@ -113,8 +120,8 @@ export class LockRun implements WorkloadRun {
   }
 
   /**
-   * Tests whether the system has recovered by acquiring a brand-new lock. An existing lock might still be held, so acquiring it could fail even on a
-   * healthy system.
+   * Tests whether the system has recovered by acquiring a brand-new lock. An existing lock might
+   * still be held, so acquiring it could fail even on a healthy system.
    */
   probe(): Invocation {
     return { ...this.#acquire(), key: `${this.#context.keyPrefix}probe-${this.#ownerCount}` };
@@ -133,8 +140,9 @@ export class LockRun implements WorkloadRun {
   }
 
   /**
-   * The workload for a single lock. After an operation with an unknown outcome, the lock may be stuck with an owner that will never release it. The
-   * workload gives up on the lock if another operation then fails while no client is known to hold it.
+   * The workload for a single lock. After an operation with an unknown outcome, the lock may be
+   * stuck with an owner that will never release it. The workload gives up on the lock if another
+   * operation then fails while no client is known to hold it.
    */
   #lockWorkload(lock: string): KeyRun {
     let isInDoubt = false;

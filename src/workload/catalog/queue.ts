@@ -30,7 +30,10 @@ interface Dequeue {
 }
 
 const retryDelayMs = 100;
-/** Limits the final drain of the queue: it gives up after this many dequeues per element on average, plus one per node. */
+/**
+ * Limits the final drain of the queue: it gives up after this many dequeues per element on average,
+ * plus one per node.
+ */
 const maxDeliveries = 5;
 
 class QueueRun implements WorkloadRun {
@@ -40,7 +43,10 @@ class QueueRun implements WorkloadRun {
   #attempts = 0;
   /** How many more elements the current drain may take. */
   #dequeuesLeft = 0;
-  /** Dequeue operations with an unknown outcome, keyed by attempt. Each may have removed an element that no client has seen. */
+  /**
+   * Dequeue operations with an unknown outcome, keyed by attempt. Each may have removed an element
+   * that no client has seen.
+   */
   readonly #indeterminate = new Map<string, Invocation>();
 
   constructor(context: WorkloadContext) {
@@ -63,10 +69,14 @@ class QueueRun implements WorkloadRun {
     }
   }
 
-  /** Retries each dequeue with an unknown outcome until it succeeds, and drains the queue on every node. */
+  /**
+   * Retries each dequeue with an unknown outcome until it succeeds, and drains the queue on every
+   * node.
+   */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
     const { clock, random } = this.#context;
-    // A queue that never removes its elements would yield them until the deadline, and fill the history.
+    // A queue that never removes its elements would yield them until the deadline, and fill the
+    // history.
     this.#dequeuesLeft = (maxDeliveries + nodes.length) * this.#elements + 1000;
     while (!deadline.isExpired() && this.#dequeuesLeft > 0) {
       for (const dequeue of [...this.#indeterminate.values()]) {
@@ -101,8 +111,8 @@ class QueueRun implements WorkloadRun {
 }
 
 /**
- * Checks a queue history. Lost elements can be detected only once the queue is drained, so the verdict is "unknown" instead of "valid" if the run
- * ended before that.
+ * Checks a queue history. Lost elements can be detected only once the queue is drained, so the
+ * verdict is "unknown" instead of "valid" if the run ended before that.
  */
 function checkQueueHistory(history: readonly Operation[], options: QueueOptions): CheckerResult {
   const lastEnqueue = history.findLast(({ f, type }) => f === 'enqueue' && type === 'ok')?.index ?? -1;

@@ -8,12 +8,16 @@ import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
 import { expectResult, resultTypes } from '../results.ts';
 import type { OperationGenerator, Workload } from '../workload.ts';
 
-/** Performs reads, writes and compare-and-set operations on a few registers. Each register is eventually replaced with a new one. */
+/**
+ * Performs reads, writes and compare-and-set operations on a few registers. Each register is
+ * eventually replaced with a new one.
+ */
 export const register: Workload<RegisterClient> = {
   name: 'register',
   summary: 'reads, writes and compare-and-sets keys of a replicated map; checks that each key is linearizable',
-  // Each key gets 200 operations. That is few enough to keep the linearizability check fast, even with unknown outcomes. It is also enough for a key
-  // to stay in use from before a fault until after it.
+  // Each key gets 200 operations. That is few enough to keep the linearizability check fast, even
+  // with unknown outcomes. It is also enough for a key to stay in use from before a fault until
+  // after it.
   options: { keys: 5, operations: 200 },
   start: (context) => {
     const cas = { isSupported: true };
@@ -37,7 +41,10 @@ export const register: Workload<RegisterClient> = {
   },
 };
 
-/** Tests systems that need not be linearizable. Even so, a client must never see a value older than one it has already read or written. */
+/**
+ * Tests systems that need not be linearizable. Even so, a client must never see a value older than
+ * one it has already read or written.
+ */
 export const sessionGuarantees: Workload<RegisterClient> = {
   name: 'session-guarantees',
   summary: 'reads and writes registers; checks read-your-writes and monotonic reads',
@@ -49,8 +56,9 @@ export const sessionGuarantees: Workload<RegisterClient> = {
 };
 
 /**
- * The workload for a single register. Each value is written only once, so that every read can be traced to a unique write. `cas` tracks whether the
- * clients support compare-and-set. If `cas` is null, the workload only reads and writes.
+ * The workload for a single register. Each value is written only once, so that every read can be
+ * traced to a unique write. `cas` tracks whether the clients support compare-and-set. If `cas` is
+ * null, the workload only reads and writes.
  */
 function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
   let last = 0;
@@ -60,8 +68,9 @@ function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
     if (cas?.isSupported !== true) {
       return 'done';
     }
-    // Pick the expected value from the last three values written, so that about half of the compare-and-set operations fail. A failure is informative
-    // too: it shows that the register did not hold that value.
+    // Pick the expected value from the last three values written, so that about half of the
+    // compare-and-set operations fail. A failure is informative too: it shows that the register did
+    // not hold that value.
     const from = Math.max(1, last - random.integer(0, 2));
     return { f: 'cas', value: [from, ++last] };
   };

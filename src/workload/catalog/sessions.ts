@@ -8,8 +8,8 @@ import type { Perform, Workload, WorkloadContext, WorkloadRun } from '../workloa
 import { broadcast } from './broadcast.ts';
 
 /**
- * Sends half of the messages in the same way as the `broadcast` workload, and the other half in sessions. A session message is resent until it is
- * acknowledged, but must be delivered only once.
+ * Sends half of the messages in the same way as the `broadcast` workload, and the other half in
+ * sessions. A session message is resent until it is acknowledged, but must be delivered only once.
  */
 export const sessions: Workload<SessionClient> = {
   name: 'sessions',
@@ -43,16 +43,23 @@ interface Session {
   readonly unacknowledged: Map<number, { isInFlight: boolean; failures: number }>;
 }
 
-/** The maximum number of in-flight messages per session. Allowing more than one means that an old message may be resent after newer ones. */
+/**
+ * The maximum number of in-flight messages per session. Allowing more than one means that an old
+ * message may be resent after newer ones.
+ */
 const maxInFlight = 3;
 
-/** The number of failures after which a message is abandoned. By that point, the system has probably dropped the session silently. */
+/**
+ * The number of failures after which a message is abandoned. By that point, the system has probably
+ * dropped the session silently.
+ */
 const maxFailures = 50;
 const expiredCode = 'session-expired';
 
 /**
- * One run of the workload. Each client talks to its own node, and clients take turns using a session. A resent message therefore usually reaches a
- * different node, which must recognize it as a duplicate.
+ * One run of the workload. Each client talks to its own node, and clients take turns using a
+ * session. A resent message therefore usually reaches a different node, which must recognize it as
+ * a duplicate.
  */
 class SessionsRun implements WorkloadRun {
   readonly next: WorkloadRun['next'];
@@ -60,8 +67,9 @@ class SessionsRun implements WorkloadRun {
   readonly #broadcast: WorkloadRun;
   readonly #sessions = new Map<Session['id'], Session>();
   /**
-   * A queue of free send slots, each represented by the session that it belongs to. A session has three slots, so it appears three times when it has
-   * nothing in flight. A send takes the first slot, and its completion returns the slot to the back.
+   * A queue of free send slots, each represented by the session that it belongs to. A session has
+   * three slots, so it appears three times when it has nothing in flight. A send takes the first
+   * slot, and its completion returns the slot to the back.
    */
   readonly #freeSlots: Session[] = [];
 
@@ -122,7 +130,10 @@ class SessionsRun implements WorkloadRun {
     }
   }
 
-  /** Resends one of the session's unacknowledged messages, or sends a new one. Opens a session if none is available. */
+  /**
+   * Resends one of the session's unacknowledged messages, or sends a new one. Opens a session if
+   * none is available.
+   */
   #nextSend(session: Session | undefined): Invocation {
     if (session === undefined) {
       return { f: 'open-session' };
@@ -137,7 +148,9 @@ class SessionsRun implements WorkloadRun {
   }
 }
 
-/** Returns the number of an unacknowledged message that is not in flight, or null if there is none. */
+/**
+ * Returns the number of an unacknowledged message that is not in flight, or null if there is none.
+ */
 function findRetryable({ unacknowledged }: Session): number | null {
   for (const [number, { isInFlight }] of unacknowledged) {
     if (!isInFlight) {

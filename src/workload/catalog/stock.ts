@@ -4,9 +4,15 @@ import type { StockClient } from '../../system/typed-clients.ts';
 import { expectResult, resultTypes } from '../results.ts';
 import type { Workload } from '../workload.ts';
 
-/** The takes beyond its quantity after which an item is given up, because it never reports that it is sold out. */
+/**
+ * The takes beyond its quantity after which an item is given up, because it never reports that it
+ * is sold out.
+ */
 const maxExtraTakes = 10;
-/** The number of recent items of which a final take tries to get one more unit. That reveals a sale that a fault has undone. */
+/**
+ * The number of recent items of which a final take tries to get one more unit. That reveals a sale
+ * that a fault has undone.
+ */
 const maxFinalItems = 100;
 
 export const stock: Workload<StockClient> = {

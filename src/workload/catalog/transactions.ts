@@ -9,14 +9,16 @@ import { validateTransaction } from '../results.ts';
 import type { FinalRead, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /**
- * `keys` is the number of keys in use at a time, and `length` the maximum number of reads and writes in a transaction. A key is replaced after
- * `writes` writes, because lists are read often and must stay short.
+ * `keys` is the number of keys in use at a time, and `length` the maximum number of reads and
+ * writes in a transaction. A key is replaced after `writes` writes, because lists are read often
+ * and must stay short.
  */
 const defaults = { keys: 4, writes: 40, length: 4 };
 
 /**
- * Transactions that read and append to lists. Each value is appended only once, so a read reveals the order of the appends. This is Jepsen's workload
- * of the same name, from which Elle infers dependencies.
+ * Transactions that read and append to lists. Each value is appended only once, so a read reveals
+ * the order of the appends. This is Jepsen's workload of the same name, from which Elle infers
+ * dependencies.
  */
 export const append: Workload<ListClient> = {
   name: 'append',
@@ -32,8 +34,8 @@ export const append: Workload<ListClient> = {
 };
 
 /**
- * Transactions that read and write registers. Each value is written only once. Reads reveal less about the write order than they do in the `append`
- * workload.
+ * Transactions that read and write registers. Each value is written only once. Reads reveal less
+ * about the write order than they do in the `append` workload.
  */
 export const rwRegister: Workload<TransactionClient> = {
   name: 'rw-register',
@@ -64,7 +66,10 @@ class TransactionRun implements WorkloadRun {
   readonly #writeOp: 'append' | 'w';
   readonly #keys: Keys;
   readonly #maxLength: number;
-  /** The keys of the final reads. The probes after a final restart avoid them, or they would overwrite the evidence of a lost write. */
+  /**
+   * The keys of the final reads. The probes after a final restart avoid them, or they would
+   * overwrite the evidence of a lost write.
+   */
   #finalKeys: readonly string[] = [];
 
   constructor(context: WorkloadContext, write: 'append' | 'w') {

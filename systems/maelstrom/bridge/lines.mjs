@@ -1,6 +1,9 @@
 import { StringDecoder } from 'node:string_decoder';
 
-/** Calls `onLine` with each line of a stream. An unfinished last line, as a killed process leaves it, is dropped. */
+/**
+ * Calls `onLine` with each line of a stream. An unfinished last line, as a killed process leaves
+ * it, is dropped.
+ */
 export function eachLine(stream, onLine) {
   const decoder = new StringDecoder();
   let rest = '';
@@ -14,7 +17,10 @@ export function eachLine(stream, onLine) {
   });
 }
 
-/** Wraps each number that JavaScript would change, such as a 64-bit id or `1.0`, as `{"$number":"1.0"}`. */
+/**
+ * Wraps each number that JavaScript would change, such as a 64-bit id or `1.0`, as
+ * `{"$number":"1.0"}`.
+ */
 export function protectNumbers(json) {
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, (token) =>
     token.startsWith('"') || String(Number(token)) === token ? token : `{"$number":"${token}"}`,
@@ -25,7 +31,10 @@ export function restoreNumbers(json) {
   return json.replace(/\{"\$number":"([^"]+)"\}/g, '$1');
 }
 
-/** The most that waits for one receiver. Only a receiver that has stopped reading gets that far behind. */
+/**
+ * The most that waits for one receiver. Only a receiver that has stopped reading gets that far
+ * behind.
+ */
 const maxQueuedBytes = 64 * 2 ** 20;
 const overloaded = new WeakSet();
 

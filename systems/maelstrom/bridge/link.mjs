@@ -8,9 +8,10 @@ const ticksUntilCut = 4;
 const probeTimeoutMs = 3000;
 
 /**
- * Carries lines to one peer. TCP alone would deliver them all after a partition, which hides missing retries, and only after a long backoff. So a link
- * whose lines are not acknowledged opens test connections. The kernel accepts those for a paused or busy peer, which loses nothing. If none is
- * accepted for a second, the link is cut: it drops its lines until one is.
+ * Carries lines to one peer. TCP alone would deliver them all after a partition, which hides
+ * missing retries, and only after a long backoff. So a link whose lines are not acknowledged opens
+ * test connections. The kernel accepts those for a paused or busy peer, which loses nothing. If
+ * none is accepted for a second, the link is cut: it drops its lines until one is.
  */
 export class Link {
   #peer;

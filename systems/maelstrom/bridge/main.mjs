@@ -1,5 +1,6 @@
-// Runs a program that speaks Maelstrom's protocol, and routes its messages: to peers over TCP, and to clients and services over HTTP.
-// The only argument is the configuration as JSON, which ../../maelstrom.ts writes.
+// Runs a program that speaks Maelstrom's protocol, and routes its messages: to peers over TCP, and
+// to clients and services over HTTP. The only argument is the configuration as JSON, which
+// ../../maelstrom.ts writes.
 import { spawn } from 'node:child_process';
 import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -13,9 +14,14 @@ const { self, nodes, port, command, dataFolder, stateFile } = JSON.parse(process
 const names = nodes.map(({ name }) => name);
 const links = new Map(nodes.filter(({ name }) => name !== self).map((peer) => [peer.name, new Link(peer)]));
 const services = ['lin-kv', 'seq-kv', 'lww-kv', 'lin-tso'];
-/** The client in whose name the bridge itself asks. Like every client's, its number modulo the node count is the index of its node. */
+/**
+ * The client in whose name the bridge itself asks. Like every client's, its number modulo the node
+ * count is the index of its node.
+ */
 const ownClient = `c${names.indexOf(self)}`;
-/** How long messages from peers wait for the program to be initialized. It may need them for that. */
+/**
+ * How long messages from peers wait for the program to be initialized. It may need them for that.
+ */
 const holdMs = 1000;
 const maxRememberedRequests = 100_000;
 
@@ -27,7 +33,10 @@ const { boot } = state;
 const [inbox, serviceRequests] = [new PassThrough(), new PassThrough()];
 /** The callbacks of the clients' pending requests, by `requestKey`. */
 const pending = new Map();
-/** The boot in which a peer sent a request, by `requestKey`. A restarted program reuses its message ids, so it must not get older responses. */
+/**
+ * The boot in which a peer sent a request, by `requestKey`. A restarted program reuses its message
+ * ids, so it must not get older responses.
+ */
 const requestBoots = new Map();
 const requestKey = (sender, id) => `${sender} ${id}`;
 const nowNs = () => Math.round((performance.timeOrigin + performance.now()) * 1e6);
@@ -61,7 +70,10 @@ function fail(problem) {
   process.exit(1);
 }
 
-/** Routes a line that the program has printed. Lines are passed on as text, so that no number is rounded. */
+/**
+ * Routes a line that the program has printed. Lines are passed on as text, so that no number is
+ * rounded.
+ */
 function route(line) {
   if (line.trim() === '') {
     return;
@@ -98,7 +110,8 @@ function parseMessage(line) {
 
 function sendToPeer(peer, line, dest, { type = 'message', term, in_reply_to: requestId }) {
   const id = `${self}-${boot}-${++lastMessageId}`;
-  // The quotes keep a type such as `vote` from being explained as the Raft message of that name, whose fields the bridge does not know.
+  // The quotes keep a type such as `vote` from being explained as the Raft message of that name,
+  // whose fields the bridge does not know.
   const kind = Number.isInteger(term) ? `"${type}", term ${term}` : `"${type}"`;
   const traced = { id, from: self, to: peer, kind, term: 0 };
   const header = { traced, boot, forBoot: requestBoots.get(requestKey(dest, requestId)) };
@@ -134,7 +147,10 @@ function deliver(line, dest, body) {
   }
 }
 
-/** Sends a client's request to the program, and calls `onResponse` once. Returns a function that stops waiting. */
+/**
+ * Sends a client's request to the program, and calls `onResponse` once. Returns a function that
+ * stops waiting.
+ */
 function ask(src, body, onResponse) {
   const key = requestKey(src, body.msg_id);
   pending.set(key, (response) => {
@@ -173,7 +189,10 @@ async function serveClient(request, response) {
   respond({});
 }
 
-/** The harness runs the services. It connects to the bridge, because containers may be unable to reach it. */
+/**
+ * The harness runs the services. It connects to the bridge, because containers may be unable to
+ * reach it.
+ */
 function connectServices(_request, socket) {
   socket.on('error', () => socket.destroy()).on('end', () => socket.destroy());
   socket.write('HTTP/1.1 200 OK\r\n\r\n');

@@ -7,7 +7,10 @@ export interface ClockSubject {
   run<T>(scenario: Promise<T>): Promise<T>;
 }
 
-/** The conformance suite for `Clock`. Only lower bounds on durations are checked, because a real machine may be slow. */
+/**
+ * The conformance suite for `Clock`. Only lower bounds on durations are checked, because a real
+ * machine may be slow.
+ */
 export function clockConformance(name: string, make: () => ClockSubject): void {
   const scenario = (title: string, body: (clock: Clock) => Promise<void>): void => {
     it(title, async () => {

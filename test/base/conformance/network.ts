@@ -154,7 +154,10 @@ const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 type TestNetwork = ReturnType<typeof testNetwork>;
 
-/** Creates connections whose ends record their events. Shared with the tests of the simulated network. */
+/**
+ * Creates connections whose ends record their events. Shared with the tests of the simulated
+ * network.
+ */
 export function testNetwork({ clock, client, server, serverHost }: Omit<NetworkSubject, 'run' | 'dispose'>) {
   const accepted: End[] = [];
   let onAccepted = (): void => {};
@@ -199,7 +202,9 @@ export function testNetwork({ clock, client, server, serverHost }: Omit<NetworkS
       await end.until(() => end.log.includes('opened'));
       return { listener, client: end, server: peer };
     },
-    /** Waits for pending events in several short steps, so that a stalled machine cannot skip them. */
+    /**
+     * Waits for pending events in several short steps, so that a stalled machine cannot skip them.
+     */
     settle: async () => {
       for (let turn = 0; turn < 5; turn++) {
         await sleep(clock, 10);

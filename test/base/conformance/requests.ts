@@ -192,7 +192,10 @@ function testRequests({ clock, client, server, serverHost }: RequestsSubject) {
       });
       return { raised, raise: () => raise() };
     },
-    /** Waits for the peer to notice a close, in several short steps so that a stalled machine cannot skip them. */
+    /**
+     * Waits for the peer to notice a close, in several short steps so that a stalled machine cannot
+     * skip them.
+     */
     settle: async () => {
       for (let turn = 0; turn < 5; turn++) {
         await sleep(clock, 10);

@@ -25,15 +25,19 @@ interface Element {
 
 /** A level's conditions. */
 export interface Axioms {
-  /** Returns the transactions visible to one that commits at this point, or null if it cannot commit here. */
+  /**
+   * Returns the transactions visible to one that commits at this point, or null if it cannot commit
+   * here.
+   */
   readonly seenBy: (transaction: Attempt, moment: Moment) => Members | null;
   /** Whether the commit order of earlier transactions matters, apart from the resulting lists. */
   readonly isPrefix?: boolean;
 }
 
 /**
- * Whether some order of commits and some visibility fulfil the axioms (Cerone, Bernardi and Gotsman 2015). Tries all orders; an
- * indeterminate transaction may be left out. Uses no dependency graphs or cycles.
+ * Whether some order of commits and some visibility fulfil the axioms (Cerone, Bernardi and Gotsman
+ * 2015). Tries all orders; an indeterminate transaction may be left out. Uses no dependency graphs
+ * or cycles.
  */
 export function isAllowed(history: readonly Operation[], { seenBy, isPrefix = false }: Axioms): boolean {
   const attempts = attemptsOf(history);
@@ -73,15 +77,18 @@ export function isAllowed(history: readonly Operation[], { seenBy, isPrefix = fa
   return search({ attempts, before: [], lists: new Map() });
 }
 
-/** A read and the length of its prefix of external appends, or null if that state was never committed. */
+/**
+ * A read and the length of its prefix of external appends, or null if that state was never
+ * committed.
+ */
 interface Shown {
   readonly key: unknown;
   readonly length: number;
 }
 
 /**
- * Returns the external state that each read observed, in program order. Returns null if a read observed an uncommitted state
- * or missed its own appends.
+ * Returns the external state that each read observed, in program order. Returns null if a read
+ * observed an uncommitted state or missed its own appends.
  */
 function shownBy({ value, isCommitted }: Attempt, { lists }: Moment): (Shown | null)[] | null {
   const own = new Map<unknown, unknown[]>();
@@ -129,7 +136,10 @@ interface Visibility {
   readonly seesSession?: boolean;
 }
 
-/** Levels with atomic visibility: a transaction reads from exactly the transactions visible to it, and visibility is minimal. */
+/**
+ * Levels with atomic visibility: a transaction reads from exactly the transactions visible to it,
+ * and visibility is minimal.
+ */
 function atomic({ isTransitive, isPrefix = false, seesConflicts, seesSession }: Visibility): Axioms {
   const seenBy: Axioms['seenBy'] = (transaction, moment) => {
     const { attempts, before, lists } = moment;

@@ -37,7 +37,10 @@ export function attemptsOf(history: readonly Operation[]): Attempt[] {
 
 export type Store = ReadonlyMap<unknown, unknown>;
 
-/** Returns the store after running a transaction in isolation, or null if one of its reads does not match. */
+/**
+ * Returns the store after running a transaction in isolation, or null if one of its reads does not
+ * match.
+ */
 function run(store: Store, { value, isCommitted }: Attempt): Store | null {
   const next = new Map(store);
   for (const [f, key, argument] of value) {
@@ -56,7 +59,10 @@ function found(read: unknown): unknown {
   return Array.isArray(read) && read.length === 0 ? null : (read ?? null);
 }
 
-/** Whether some serial order explains all reads. If `isStrict`, it must also respect real time. Tries every order. */
+/**
+ * Whether some serial order explains all reads. If `isStrict`, it must also respect real time.
+ * Tries every order.
+ */
 export function isSerializable(history: readonly Operation[], isStrict: boolean): boolean {
   const attempts = attemptsOf(history);
   const dead = new Set<string>();
@@ -86,9 +92,10 @@ export function isSerializable(history: readonly Operation[], isStrict: boolean)
 }
 
 /**
- * Whether the transactions can have run under generalized snapshot isolation: each reads from what was committed at some
- * moment, and commits at a later one, no other having written the same key in between. In strong snapshot isolation that
- * moment is not before the completion of any transaction that completed before it was invoked. Tries all orders.
+ * Whether the transactions can have run under generalized snapshot isolation: each reads from what
+ * was committed at some moment, and commits at a later one, no other having written the same key in
+ * between. In strong snapshot isolation that moment is not before the completion of any transaction
+ * that completed before it was invoked. Tries all orders.
  */
 export function isSnapshotIsolated(history: readonly Operation[], isStrong: boolean): boolean {
   const attempts = attemptsOf(history);

@@ -16,7 +16,10 @@ interface Case {
   readonly history: readonly Operation[];
 }
 
-/** Verdicts that differ from Elle's, by zero-based case number. test/checker/elle/README.md explains each. */
+/**
+ * Verdicts that differ from Elle's, by zero-based case number. test/checker/elle/README.md explains
+ * each.
+ */
 const knownDifferences: Readonly<Record<number, Partial<Expected>>> = {
   23: { kinds: ['G-single', 'G0', 'incompatible-order'] },
   32: { valid: true, kinds: [], not: [] },
@@ -24,7 +27,9 @@ const knownDifferences: Readonly<Record<number, Partial<Expected>>> = {
   34: { not: ['read-uncommitted'] },
 };
 
-/** Elle knows no anomaly that rules out the first, and none but those of read atomic for the second. */
+/**
+ * Elle knows no anomaly that rules out the first, and none but those of read atomic for the second.
+ */
 const ruledOutHereOnly = ['causal', 'parallel-snapshot-isolation'];
 
 interface Expected {
@@ -89,7 +94,10 @@ function check({ workload, opts, history }: Case, overrides: RegisterOptions = {
   return workload === 'list-append' ? checkListAppend(history, options) : checkRwRegister(history, options);
 }
 
-/** Maps Elle's names to ours: drops the `-item` suffix and its marker for an empty transaction graph. */
+/**
+ * Maps Elle's names to ours: drops the `-item` suffix and its marker for an empty transaction
+ * graph.
+ */
 function expectedBy({ valid, types, not }: Case): Expected {
   const named = types.filter((type) => type !== 'empty-transaction-graph');
   const kinds = named.map((type) => type.replace(/^(G-single|G-nonadjacent)-item/, '$1'));

@@ -169,7 +169,8 @@ test(`the search finds a shortest cycle of every kind that exists (seed ${seed})
         for (const { kind, steps } of found) {
           expect(edges).toEqual(expect.arrayContaining([...steps]));
           expect(steps.every(({ to }, i) => steps[(i + 1) % steps.length]?.from === to)).toBe(true);
-          // A cycle with process edges is also a real-time cycle, so it may be reported under either name.
+          // A cycle with process edges is also a real-time cycle, so it may be reported under
+          // either name.
           expect(existing.has(kind)).toBe(true);
           if (components === 1) {
             expect([kind, steps.length]).toEqual([kind, shortestOf(existing, kind)]);
@@ -210,7 +211,8 @@ test('anti-dependencies between many readers and writers need only a linear numb
     [[5, 6], [5]],
   ] as const) {
     const analysis = analysisOf(history, []);
-    // An edge from each writer back to each reader creates a cycle for every pair of distinct transactions.
+    // An edge from each writer back to each reader creates a cycle for every pair of distinct
+    // transactions.
     for (const reader of readers) {
       for (const writer of writers) {
         const back: CycleStep[] = reader === writer ? [] : [{ from: writer, to: reader, kind: 'wr' }];

@@ -10,7 +10,8 @@ import type { MicroOperation } from './scripts.ts';
 import { isolations, mutate, SimulatedStore } from './stores.ts';
 import { verifyCycle } from './verify.ts';
 
-// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and `RAFT_CHAOS_HISTORIES` sets the number of histories.
+// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and
+// `RAFT_CHAOS_HISTORIES` sets the number of histories.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 100);
 const decisions = fc.array(fc.nat(119), { minLength: 120, maxLength: 400, size: 'max' });

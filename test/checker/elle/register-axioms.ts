@@ -2,9 +2,10 @@ import type { Operation } from '../../../src/history/operation.ts';
 import { type Attempt, attemptsOf } from './brute-force.ts';
 
 /**
- * Checks isolation levels for registers by trying their axioms on every transaction order. Shares no code with
- * the checker. Sources: Biswas and Enea (2019) for all but the last two rows; Cerone and Gotsman (2016) for parallel snapshot
- * isolation; Cerone, Bernardi and Gotsman (2015) for update atomic.
+ * Checks isolation levels for registers by trying their axioms on every transaction order. Shares
+ * no code with the checker. Sources: Biswas and Enea (2019) for all but the last two rows; Cerone
+ * and Gotsman (2016) for parallel snapshot isolation; Cerone, Bernardi and Gotsman (2015) for
+ * update atomic.
  */
 export type LevelName =
   | 'committed'
@@ -34,11 +35,17 @@ interface Case {
   readonly count: number;
   readonly writes: readonly ReadonlySet<unknown>[];
   readonly reads: readonly Read[];
-  /** For each pair, whether the second read from the first, or follows it in process or real-time order. */
+  /**
+   * For each pair, whether the second read from the first, or follows it in process or real-time
+   * order.
+   */
   readonly leads: readonly (readonly boolean[])[];
 }
 
-/** Whether some order of some of the transactions satisfies the level; those that completed are among them. */
+/**
+ * Whether some order of some of the transactions satisfies the level; those that completed are
+ * among them.
+ */
 export function holds(history: readonly Operation[], level: LevelName, scope: ScopeName): boolean {
   const attempts = attemptsOf(history);
   const open = attempts.filter(({ isCommitted }) => !isCommitted);
@@ -52,7 +59,10 @@ export function holds(history: readonly Operation[], level: LevelName, scope: Sc
   return false;
 }
 
-/** Returns null if a read returned a value that none of these transactions installed, or missed its own write. */
+/**
+ * Returns null if a read returned a value that none of these transactions installed, or missed its
+ * own write.
+ */
 function caseOf(happened: readonly Attempt[], scope: ScopeName): Case | null {
   const last = happened.map(
     ({ value }) => new Map(value.filter(([f]) => f === 'w').map(([, key, written]) => [key, written])),
@@ -123,7 +133,10 @@ function hasOrder(found: Case, level: LevelName): boolean {
   return index(0);
 }
 
-/** If a transaction reads a key from one writer and must see another writer of it, the other write must be earlier. */
+/**
+ * If a transaction reads a key from one writer and must see another writer of it, the other write
+ * must be earlier.
+ */
 function isAllowed(found: Case, level: LevelName, positions: readonly number[]): boolean {
   const { reads, writes } = found;
   const isKnown = knowledge(found, level, positions);

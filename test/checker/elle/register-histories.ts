@@ -3,7 +3,10 @@ import type { Choices } from '../histories.ts';
 import type { MicroOperation } from './scripts.ts';
 import { isolations, mutate, SimulatedStore } from './stores.ts';
 
-/** Generates a history of a possibly faulty store, or one in which each read returns any installed version. */
+/**
+ * Generates a history of a possibly faulty store, or one in which each read returns any installed
+ * version.
+ */
 export function registerHistory(choices: Choices): readonly Operation[] {
   if (choices.below(2) === 0) {
     return historyOfAnyReads(choices);

@@ -9,7 +9,8 @@ import { registerHistory } from './register-histories.ts';
 import { atOnce, inSequence } from './scripts.ts';
 import { SimulatedStore } from './stores.ts';
 
-// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and `RAFT_CHAOS_HISTORIES` sets the number of histories.
+// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and
+// `RAFT_CHAOS_HISTORIES` sets the number of histories.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 40);
 const decisions = fc.array(fc.nat(119), { minLength: 120, maxLength: 400, size: 'max' });

@@ -2,7 +2,10 @@ import type { Operation, OperationType } from '../../../src/history/operation.ts
 
 export type MicroOperation = readonly [f: 'append' | 'w' | 'r', key: unknown, value: unknown];
 
-/** Micro-operations in short: `ax1` appends 1 to x, `wx1` writes it, `rx12` reads [1, 2], `rx` reads nothing. */
+/**
+ * Micro-operations in short: `ax1` appends 1 to x, `wx1` writes it, `rx12` reads [1, 2], `rx` reads
+ * nothing.
+ */
 function txn(text: string): MicroOperation[] {
   const isOfRegisters = text.includes('w');
   return [...text.matchAll(/([awr])([a-z])(\d*)/g)].map(([, f = '', key = '', digits = '']) => {
@@ -19,7 +22,10 @@ function txn(text: string): MicroOperation[] {
   });
 }
 
-/** A history with one transaction after another, each as `[type] [process:]micro-operations`, such as `fail 3:ax1`. */
+/**
+ * A history with one transaction after another, each as `[type] [process:]micro-operations`, such
+ * as `fail 3:ax1`.
+ */
 export function inSequence(...lines: readonly string[]): Operation[] {
   return lines
     .flatMap((line, i) => {
@@ -38,7 +44,10 @@ export function atOnce(...lines: readonly string[]): Operation[] {
   ].map(numbered);
 }
 
-/** A history of these transactions, numbered from 1; `order` names each at its invocation and again at its completion. */
+/**
+ * A history of these transactions, numbered from 1; `order` names each at its invocation and again
+ * at its completion.
+ */
 export function interleaved(order: string, ...lines: readonly string[]): Operation[] {
   const parsed = lines.map(parse);
   const started = new Set<string>();

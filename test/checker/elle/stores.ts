@@ -27,10 +27,12 @@ interface Running {
 }
 
 /**
- * A store of lists or registers, and its clients. `serializable` runs each transaction whole; `snapshot` reads from the moment of
- * the invocation, and the first committer wins; `stale snapshot` may read from an earlier moment; `stale reads` runs each transaction
- * whole, but each read may find an earlier state; `read committed` reads and writes one micro-operation at a time, and shows its
- * writes when it commits; `read uncommitted` shows them at once, and never rolls back.
+ * A store of lists or registers, and its clients. `serializable` runs each transaction whole;
+ * `snapshot` reads from the moment of the invocation, and the first committer wins;
+ * `stale snapshot` may read from an earlier moment; `stale reads` runs each transaction whole, but
+ * each read may find an earlier state; `read committed` reads and writes one micro-operation at a
+ * time, and shows its writes when it commits; `read uncommitted` shows them at once, and never
+ * rolls back.
  */
 export class SimulatedStore {
   readonly history: Operation[] = [];

@@ -15,8 +15,8 @@ export function edgesOf(anomaly: Anomaly): readonly Edge[] | null {
 }
 
 /**
- * Verifies a reported list-append cycle independently of the checker: it must be a cycle of its kind, and each edge must match
- * the raw operations. Returns an error message, or null.
+ * Verifies a reported list-append cycle independently of the checker: it must be a cycle of its
+ * kind, and each edge must match the raw operations. Returns an error message, or null.
  */
 export function verifyCycle(history: readonly Operation[], anomaly: Anomaly): string | null {
   const edges = edgesOf(anomaly);

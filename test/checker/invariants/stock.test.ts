@@ -2,7 +2,9 @@ import { expect, it } from 'vitest';
 import { checkStock } from '../../../src/checker/invariants/stock.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 
-/** The history of an item with two units. Each take returns true or false, or has no such result. */
+/**
+ * The history of an item with two units. Each take returns true or false, or has no such result.
+ */
 function historyOf(takes: readonly (boolean | 'info' | 'fail')[]): Operation[] {
   const calls = [
     { f: 'create', input: 2, type: 'ok', value: 2 } as const,

@@ -206,7 +206,10 @@ interface Call {
   readonly end: Operation | undefined;
 }
 
-/** A lock service may refuse two clients that ask at the same time, so such a refusal does not show that the lock was held. */
+/**
+ * A lock service may refuse two clients that ask at the same time, so such a refusal does not show
+ * that the lock was held.
+ */
 function isContendedRefusal({ invoke, end }: Call, calls: readonly Call[]): boolean {
   if (invoke.f !== 'acquire' || end?.value !== false) {
     return false;

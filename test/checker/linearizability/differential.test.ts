@@ -3,7 +3,10 @@ import { defaultSemantics, type Semantics } from '../../../src/checker/lineariza
 import { linearizableByBruteForce, linearizableByPlainSearch } from './brute-force.ts';
 import { compareWithOracle, initials, sizeFor, type Tally } from './differential.ts';
 
-/** A long run: `RAFT_CHAOS_HISTORIES=200000 npx vitest run test/checker/linearizability/differential.test.ts`. */
+/**
+ * A long run: `RAFT_CHAOS_HISTORIES=200000 npx vitest run
+ * test/checker/linearizability/differential.test.ts`.
+ */
 const first = Number(process.env['RAFT_CHAOS_SEED'] ?? 1);
 const histories = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 100);
 
@@ -20,8 +23,8 @@ function report(kind: string, { nilRead, failedCas }: Semantics, count: number, 
       `${linearizable} linearizable, ${not} not; quickly ${fastPath}, of which unproven ${unproven}\n`,
   );
   expect(Math.min(linearizable, not)).toBeGreaterThanOrEqual(count / 50);
-  // The fast path guesses for pending removals and for duplicate values. Every other fast-path result
-  // must be verifiable.
+  // The fast path guesses for pending removals and for duplicate values. Every other fast-path
+  // result must be verifiable.
   const guesses = /^(?:fifo-queue|stack|priority-queue)(, unique)?/.exec(kind);
   expect(unproven).toBeLessThanOrEqual(guesses === null ? 0 : fastPath / (guesses[1] === undefined ? 10 : 50));
 }

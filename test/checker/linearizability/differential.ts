@@ -47,7 +47,10 @@ export const initials: Readonly<Record<string, unknown>> = {
   'set, unique': [],
 };
 
-/** Limits the size for models in which every order leads to a different state, so that a plain search still finishes. */
+/**
+ * Limits the size for models in which every order leads to a different state, so that a plain
+ * search still finishes.
+ */
 export function sizeFor(kind: string): Size {
   const operations = /^(fifo-queue|stack|priority-queue|log|counter)/.test(kind) ? 12 : 20;
   return { operations, clients: 6 };
@@ -56,7 +59,9 @@ export function sizeFor(kind: string): Size {
 export interface Tally {
   readonly linearizable: number;
   readonly not: number;
-  /** How many histories a fast path handled, and how many of those results could not be verified. */
+  /**
+   * How many histories a fast path handled, and how many of those results could not be verified.
+   */
   readonly fastPath: number;
   readonly unproven: number;
 }
@@ -99,7 +104,10 @@ interface Verdict {
   readonly fastPath: 'proven' | 'unproven' | null;
 }
 
-/** Returns a verdict per partition. Verifies each linearization, and that the fast path agrees with the search. */
+/**
+ * Returns a verdict per partition. Verifies each linearization, and that the fast path agrees with
+ * the search.
+ */
 function verdictsOf(
   subject: Subject,
   name: string,

@@ -2,14 +2,19 @@ import type { NewOperation, Operation } from '../../../src/history/operation.ts'
 
 export { unlimited } from '../../../src/checker/budget.ts';
 
-/** An operation to record: its invocation and its completion. `type` is null if it never completes. */
+/**
+ * An operation to record: its invocation and its completion. `type` is null if it never completes.
+ */
 export interface OperationSpec extends Pick<NewOperation, 'f' | 'key' | 'node' | 'error'> {
   readonly input: unknown;
   readonly type: 'ok' | 'fail' | null;
   readonly output: unknown;
 }
 
-/** A successful operation. A read returns `value`; any other operation takes it as input and echoes it. */
+/**
+ * A successful operation. A read returns `value`; any other operation takes it as input and echoes
+ * it.
+ */
 export function ok(f: string, value: unknown): OperationSpec {
   return { f, input: f === 'read' || f === 'get' ? null : value, type: 'ok', output: value };
 }

@@ -38,7 +38,9 @@ const calls = fc
       .sort((a, b) => a.invoked - b.invoked),
   );
 
-/** The calls that real-time order allows next: those invoked before any remaining call completed. */
+/**
+ * The calls that real-time order allows next: those invoked before any remaining call completed.
+ */
 function allowed(left: readonly Call<Action>[]): readonly Call<Action>[] {
   return left.filter((call) => left.every(({ completed }) => completed > call.invoked));
 }

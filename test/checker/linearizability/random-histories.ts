@@ -2,8 +2,9 @@ import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
 
 /**
- * Generates small histories of an object that may be faulty. A few clients make random calls. Each call takes effect while it is
- * in flight; a lost call may take effect later or never. Occasionally a result is corrupted.
+ * Generates small histories of an object that may be faulty. A few clients make random calls. Each
+ * call takes effect while it is in flight; a lost call may take effect later or never. Occasionally
+ * a result is corrupted.
  */
 export function randomHistory(modelName: string, seed: number, { operations, clients }: Size): Operation[] {
   const random = seededRandom(seed);

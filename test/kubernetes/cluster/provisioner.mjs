@@ -1,5 +1,5 @@
-// Gives each volume claim an empty folder, like local-path-provisioner, which is only distributed as an image.
-// Usage: node provisioner.mjs CONTROL_PLANE_IP TOKEN_FILE VOLUMES_FOLDER
+// Gives each volume claim an empty folder, like local-path-provisioner, which is only distributed
+// as an image. Usage: node provisioner.mjs CONTROL_PLANE_IP TOKEN_FILE VOLUMES_FOLDER
 import { chmod, mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -21,7 +21,10 @@ async function request(method, path, body) {
   return response;
 }
 
-/** Calls `onChange` for every existing, new or changed object. After an error it starts over, which retries the failed call. */
+/**
+ * Calls `onChange` for every existing, new or changed object. After an error it starts over, which
+ * retries the failed call.
+ */
 async function watch(path, onChange) {
   for (;;) {
     try {

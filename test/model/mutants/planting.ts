@@ -9,8 +9,9 @@ import { recover, step } from '../../../src/raft/protocol/step.ts';
 import { StepContext } from '../../../src/raft/protocol/step-context.ts';
 
 /**
- * Protocol cores with one bug each, modeled on bugs in real Raft implementations, to show that the model finds them. Each
- * wraps the real core and alters one transition, so the core itself needs no test hooks.
+ * Protocol cores with one bug each, modeled on bugs in real Raft implementations, to show that the
+ * model finds them. Each wraps the real core and alters one transition, so the core itself needs no
+ * test hooks.
  */
 export interface Mutant {
   readonly name: string;

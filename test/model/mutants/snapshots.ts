@@ -23,7 +23,9 @@ import {
 const withLearner = membersOf('n1', 'n2~');
 const three = membersOf('n1', 'n2', 'n3');
 
-/** n1, the only voter, led term 1, added n2 as a learner and compacted its log. n2's log is empty. */
+/**
+ * n1, the only voter, led term 1, added n2 as a learner and compacted its log. n2's log is empty.
+ */
 const behind: RaftScope = { ...elections, nodes: 2, members: 1, symmetry: false };
 
 function compacted(messages: readonly number[]): InitialCluster {

@@ -19,8 +19,9 @@ import { ScriptedNode } from './scripted-node.ts';
 
 /**
  * Replays a path on the library's own driver, one per node incarnation, with the same messages,
- * timeouts, syncs and crashes; an assertion fails if any node differs from the model. So the model's findings
- * are not modeling artifacts: it handles held effects, the disk and crashes exactly as the driver does.
+ * timeouts, syncs and crashes; an assertion fails if any node differs from the model. So the
+ * model's findings are not modeling artifacts: it handles held effects, the disk and crashes
+ * exactly as the driver does.
  */
 export async function replayOnDrivers(
   model: RaftModel,
@@ -121,7 +122,9 @@ class ScriptedCluster {
     }
   }
 
-  /** Returns the message that a driver sent, and removes it unless the network duplicates messages. */
+  /**
+   * Returns the message that a driver sent, and removes it unless the network duplicates messages.
+   */
   #onNetwork(model: RaftModel, id: number, lost: boolean): { from: number; to: number; message: Message } {
     const envelope = model.envelope(id);
     const found = this.#network.findIndex((sent) => equalPlain(this.#requests.inMessage(sent), envelope));

@@ -15,8 +15,9 @@ import type { TransportEvents } from '../../../src/raft/transport/transport.ts';
 import { ScriptedDisk } from './scripted-disk.ts';
 
 /**
- * Timers are identified by their delay. The clock never advances, and a remainder below a millisecond does not
- * keep a driver's timer from firing. Election timeouts back off after failed elections.
+ * Timers are identified by their delay. The clock never advances, and a remainder below a
+ * millisecond does not keep a driver's timer from firing. Election timeouts back off after failed
+ * elections.
  */
 const delaysMs = { election: 0.01, voteResend: 0.4, heartbeat: 0.5, request: 3 } as const;
 
@@ -124,7 +125,10 @@ export class ScriptedNode {
     this.#settle();
   }
 
-  /** The driver checks at the end of each turn whether a snapshot is due, so this triggers an empty turn. */
+  /**
+   * The driver checks at the end of each turn whether a snapshot is due, so this triggers an empty
+   * turn.
+   */
   takeSnapshot(): void {
     // Overdue, so that it is taken also while one is being sent.
     this.#settings.snapshotEvery = 0.01;

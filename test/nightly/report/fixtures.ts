@@ -44,7 +44,10 @@ export function passingNightly(): NightlyRecord {
 
 const noVerdict = { counts: { valid: 0, invalid: 0, inconclusive: 3 }, recoveryMs: [], duringFaults: {}, reports: [] };
 
-/** A nightly run in which Redis lost writes, as on earlier runs, and a planted bug was found for the first time. */
+/**
+ * A nightly run in which Redis lost writes, as on earlier runs, and a planted bug was found for the
+ * first time.
+ */
 export function failingNightly(): NightlyRecord {
   const nightly = passingNightly();
   const lossy = testOf({ system: 'redis', workload: 'register', nodes: 3, nemesis: 'partition' }, 13, 7);

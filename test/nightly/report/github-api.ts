@@ -14,8 +14,9 @@ export interface StoredIssue {
 }
 
 /**
- * A fake of GitHub's REST API for the issues of one repository (https://docs.github.com/rest/issues/issues). Lists start with the newest
- * issue and have pages of 30 to 100. They include pull requests, and closed issues only on request.
+ * A fake of GitHub's REST API for the issues of one repository
+ * (https://docs.github.com/rest/issues/issues). Lists start with the newest issue and have pages of
+ * 30 to 100. They include pull requests, and closed issues only on request.
  */
 export async function withGitHub(use: (repository: Repository, issues: StoredIssue[]) => Promise<void>): Promise<void> {
   const issues: StoredIssue[] = [];

@@ -11,8 +11,8 @@ import { failingNightly, inconclusiveNightly, largeNightly, passingNightly } fro
 const published = join(import.meta.dirname, '../../../docs/nightly.schema.json');
 
 /**
- * Generates the schema from the TypeScript types. The generator writes JSON Schema draft 7, in which definitions and tuples have
- * different names.
+ * Generates the schema from the TypeScript types. The generator writes JSON Schema draft 7, in
+ * which definitions and tuples have different names.
  */
 function schemaOfTypes(): string {
   const tsconfig = join(import.meta.dirname, 'tsconfig.schema.json');

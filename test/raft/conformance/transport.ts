@@ -270,7 +270,10 @@ class Cluster {
     return { a, b };
   }
 
-  /** Sends until something arrives: a connection may have to be made, and what is sent before may get lost. */
+  /**
+   * Sends until something arrives: a connection may have to be made, and what is sent before may
+   * get lost.
+   */
   async meet(from: Member, to: Member): Promise<void> {
     const { length } = to.received;
     const heard = (): boolean => to.received.slice(length).some((item) => item.from === from.id);

@@ -42,8 +42,9 @@ export interface PendingRequest {
 const heartbeatIntervalMs = 25;
 
 /**
- * Protocol cores with nothing real between them: the test decides what is delivered, what becomes durable, what times out,
- * what time it is and who crashes. The rules of Raft are checked after every event.
+ * Protocol cores with nothing real between them: the test decides what is delivered, what becomes
+ * durable, what times out, what time it is and who crashes. The rules of Raft are checked after
+ * every event.
  */
 export class ProtocolCluster {
   readonly members = new Map<NodeId, ClusterMember>();
@@ -272,7 +273,10 @@ export class ProtocolCluster {
     this.isCut = () => false;
   }
 
-  /** Syncs and delivers until nothing is left to do; messages between `apart` nodes and others are lost. */
+  /**
+   * Syncs and delivers until nothing is left to do; messages between `apart` nodes and others are
+   * lost.
+   */
   settle(apart: readonly NodeId[] = []): void {
     for (let round = 0; round < 20_000; round++) {
       for (const name of this.names) {

@@ -14,8 +14,9 @@ export interface StoredSnapshot {
 type StoreSnapshot = Effect & { readonly type: 'store-snapshot' };
 
 /**
- * The disk of one member, as the storage port describes it: writes become durable in their order and when the test says so;
- * a snapshot at once and whole; half a received one is lost with a crash.
+ * The disk of one member, as the storage port describes it: writes become durable in their order
+ * and when the test says so; a snapshot at once and whole; half a received one is lost with a
+ * crash.
  */
 export class ProtocolDisk {
   readonly unsynced: Write[] = [];

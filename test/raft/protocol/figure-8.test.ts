@@ -3,8 +3,9 @@ import { ProtocolCluster } from './cluster.ts';
 import { beat, deliverOne, five } from './scenes.ts';
 
 /**
- * Figure 8 at (c): `a` has led term 2 and brought its entry to `b` only, `e` has led term 3 and has an entry of its own. Now
- * `a` leads term 4 and has brought the entry of term 2 to `c`, while its own of term 4 has reached nobody.
+ * Figure 8 at (c): `a` has led term 2 and brought its entry to `b` only, `e` has led term 3 and has
+ * an entry of its own. Now `a` leads term 4 and has brought the entry of term 2 to `c`, while its
+ * own of term 4 has reached nobody.
  */
 function afterC(): ProtocolCluster {
   const logs = { a: [1, 2], b: [1, 2], c: [1], d: [1], e: [1, 3] };

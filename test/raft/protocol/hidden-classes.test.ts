@@ -8,7 +8,10 @@ import { beat, broadcastMany, led, three } from './scenes.ts';
 setFlagsFromString('--allow-natives-syntax');
 const haveSameClass = new Function('a', 'b', 'return %HaveSameMap(a, b)') as (a: object, b: object) => boolean;
 
-/** Functions of the protocol are compiled for each class of objects that they see, and with many classes they are several times slower. */
+/**
+ * Functions of the protocol are compiled for each class of objects that they see, and with many
+ * classes they are several times slower.
+ */
 describe('the hidden classes of V8', () => {
   it('are the same for entries that a leader made and for those that another node read', () => {
     const cluster = led(three);

@@ -16,8 +16,8 @@ interface Delivered extends DeliveredText {
 }
 
 /**
- * What snapshots contain, and what members and sessions come of requests, over everything that has ever happened in a cluster. All other rules are
- * those of `ProtocolMonitor`.
+ * What snapshots contain, and what members and sessions come of requests, over everything that has
+ * ever happened in a cluster. All other rules are those of `ProtocolMonitor`.
  */
 export class Invariants {
   /** How many snapshots of others were installed, or found at a restart. */

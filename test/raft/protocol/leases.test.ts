@@ -6,7 +6,10 @@ import { ProtocolCluster } from './cluster.ts';
 import { beat, five, three } from './scenes.ts';
 import { cautious } from './setup.ts';
 
-/** `a` leads and holds a lease from now on: time is advanced first, because a freshly started node does not vote. */
+/**
+ * `a` leads and holds a lease from now on: time is advanced first, because a freshly started node
+ * does not vote.
+ */
 function leasing(names: readonly NodeId[] = three, leaseMs = 60): ProtocolCluster {
   const cluster = new ProtocolCluster(names, { config: { ...cautious, leaseMs } });
   cluster.nowMs = 1000;
@@ -86,7 +89,10 @@ describe('reads under a lease (dissertation, section 6.4.1)', () => {
   });
 });
 
-/** Time passes, messages are lost, nodes restart and transfer leadership; no timer fires before it is due by its node's clock. */
+/**
+ * Time passes, messages are lost, nodes restart and transfer leadership; no timer fires before it
+ * is due by its node's clock.
+ */
 const actions = fc.constantFrom(
   'wait',
   'wait',
@@ -107,7 +113,10 @@ const incarnations = fc.array(fc.record({ deed: actions, pick: fc.nat(1000) }), 
   size: 'max',
 });
 
-/** The clocks of the others go `drift` times as fast as that of `a`. The reads that were served are counted. */
+/**
+ * The clocks of the others go `drift` times as fast as that of `a`. The reads that were served are
+ * counted.
+ */
 function live(
   incarnation: typeof incarnations extends fc.Arbitrary<infer T> ? T : never,
   drift: number,
@@ -175,7 +184,10 @@ function fireDue(cluster: ProtocolCluster): void {
 }
 
 describe('leases and clocks', () => {
-  /** Election timeouts are 100 ms at least: a lease of 60 tolerates a clock that goes 1.6 times as fast as another. */
+  /**
+   * Election timeouts are 100 ms at least: a lease of 60 tolerates a clock that goes 1.6 times as
+   * fast as another.
+   */
   it.runIf(isLong)('serve no stale read while the clocks drift less than the lease allows', () => {
     let served = 0;
     fc.assert(

@@ -107,8 +107,9 @@ describe('a new leader', () => {
   });
 
   /**
-   * Section 4.2.2 of the dissertation: `a`, leaving, is the only one of the old majority that has the joint configuration's
-   * successor; without its vote nobody has both majorities, and nobody else has a log that it would vote for.
+   * Section 4.2.2 of the dissertation: `a`, leaving, is the only one of the old majority that has
+   * the joint configuration's successor; without its vote nobody has both majorities, and nobody
+   * else has a log that it would vote for.
    */
   it('may be a node that the latest configuration in its own log removes', () => {
     const cluster = led(['a', 'b'], { joining: ['d'] });

@@ -105,7 +105,8 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
 
   it('at a new leader do not wait for an entry that may never be committed', () => {
     const cluster = led(three);
-    // Ten messages reach b only, who then leads term 2; c follows it, and lacks the entry before its first.
+    // Ten messages reach b only, who then leads term 2; c follows it, and lacks the entry before
+    // its first.
     for (let id = 1; id <= 10; id++) {
       cluster.broadcast('a', id);
     }

@@ -33,7 +33,9 @@ export function beat(cluster: ProtocolCluster, leader: NodeId, apart: readonly N
   cluster.settle(apart);
 }
 
-/** Delivers the oldest message of this kind between these two, wherever it stands in the network. */
+/**
+ * Delivers the oldest message of this kind between these two, wherever it stands in the network.
+ */
 export function deliverOne(cluster: ProtocolCluster, kind: Message['kind'], from: NodeId, to: NodeId): void {
   const index = cluster.network.findIndex(isOne(kind, from, to));
   if (index === -1) {

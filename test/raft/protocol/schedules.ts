@@ -179,7 +179,10 @@ export class Player {
     heal: () => this.cluster.heal(),
   };
 
-  /** Everything works again: within some elections there is a leader, all members agree, and no request is left unanswered. */
+  /**
+   * Everything works again: within some elections there is a leader, all members agree, and no
+   * request is left unanswered.
+   */
   assertLiveness(): void {
     const { cluster } = this;
     cluster.heal();
@@ -226,7 +229,10 @@ export class Player {
     throw new Error('there is no leader');
   }
 
-  /** A node that was left out of the cluster may time out for ever, if nodes vote while they hear from a leader. */
+  /**
+   * A node that was left out of the cluster may time out for ever, if nodes vote while they hear
+   * from a leader.
+   */
   #stopDisruptiveNodes(): void {
     const { cluster } = this;
     if (this.#config.checkQuorum) {

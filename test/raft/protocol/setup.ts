@@ -7,7 +7,10 @@ export interface ClusterOptions {
   readonly config?: Partial<ProtocolConfig>;
   /** These start without knowing any member. */
   readonly joining?: readonly NodeId[];
-  /** The log of a member as it starts, by the terms of its entries: they are messages like `3.2`, the third, of term 2. */
+  /**
+   * The log of a member as it starts, by the terms of its entries: they are messages like `3.2`,
+   * the third, of term 2.
+   */
   readonly logs?: Readonly<Record<NodeId, readonly number[]>>;
   readonly step?: Step;
   readonly seed?: number;

@@ -18,7 +18,10 @@ import { entriesOf } from '../protocol/setup.ts';
 /** Entries of the initial log carry only their index and term, see `messageOf` in setup.ts. */
 const placeholder = /^\d+\.\d+$/;
 
-/** An entry is shown as its term and its content, if any: `1` is a no-op of term 1, `2:x` the message x of term 2. */
+/**
+ * An entry is shown as its term and its content, if any: `1` is a no-op of term 1, `2:x` the
+ * message x of term 2.
+ */
 function formatEntry(entry: Entry): string {
   switch (entry.kind) {
     case 'log-id':
@@ -40,7 +43,10 @@ function formatEntry(entry: Entry): string {
   }
 }
 
-/** Voters by their names; `(d)` is a learner, `+d` is incoming, `-d` is outgoing, and `~d` is being demoted. */
+/**
+ * Voters by their names; `(d)` is a learner, `+d` is incoming, `-d` is outgoing, and `~d` is being
+ * demoted.
+ */
 function formatConfiguration(configuration: Configuration): string {
   const marks: Record<MemberRole, readonly [string, string]> = {
     voter: ['', ''],
@@ -52,7 +58,10 @@ function formatConfiguration(configuration: Configuration): string {
   return configuration.map(({ id, role }) => marks[role].join(id)).join(' ');
 }
 
-/** The log, with a bar after what the node knows to be committed; what a snapshot covers is a number in brackets. */
+/**
+ * The log, with a bar after what the node knows to be committed; what a snapshot covers is a number
+ * in brackets.
+ */
 function formatLog(state: State): string {
   const { logStart, commitIndex } = state;
   const args = entriesOf(state).map(formatEntry);

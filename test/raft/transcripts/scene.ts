@@ -52,7 +52,10 @@ export class Scene {
       this.#submit(`broadcast ${text}`, (cluster, id) => cluster.broadcast(name, id, text)),
     read: ([name = '']) => this.#submit(`read at ${name}`, (cluster, id) => cluster.read(name, id)),
     'open-session': ([name = '']) => this.#request(name, 'open session', { type: 'open-session' }),
-    /** `send a 2 1 0 x`: the message x, which is number 1 of session 2, whose client knows the responses up to 0. */
+    /**
+     * `send a 2 1 0 x`: the message x, which is number 1 of session 2, whose client knows the
+     * responses up to 0.
+     */
     send: ([name = '', session, sequence, acknowledged, text = '']) => {
       const stamp = { session: Number(session), sequence: Number(sequence), acknowledged: Number(acknowledged) };
       return this.#submit(`send ${text}`, (cluster, id) => cluster.broadcast(name, id, text, stamp));
@@ -198,7 +201,9 @@ function syncAll(cluster: ProtocolCluster): void {
   }
 }
 
-/** All messages of a kind between these arrive, until there are no more; the rest stays where it is. */
+/**
+ * All messages of a kind between these arrive, until there are no more; the rest stays where it is.
+ */
 function exchange(cluster: ProtocolCluster, names: readonly NodeId[], isMeant: (envelope: Envelope) => boolean): void {
   for (let i = 0; i < 10_000; i++) {
     for (const name of names) {

@@ -1,8 +1,9 @@
 import { Scene } from './scene.ts';
 
 /**
- * A transcript is a trace of a cluster in plain text. Lines that begin with `>` are commands; the output of each follows
- * it. Lines that begin with `#` are for the reader. The commands are those of scene.ts.
+ * A transcript is a trace of a cluster in plain text. Lines that begin with `>` are commands; the
+ * output of each follows it. Lines that begin with `#` are for the reader. The commands are those
+ * of scene.ts.
  */
 export function play(transcript: string): string {
   const scene = new Scene();

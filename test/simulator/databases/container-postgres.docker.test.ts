@@ -32,7 +32,8 @@ const counts = (options: PostgresOptions): SystemDefinition => ({
 describe.runIf(isFull && needsPostgres() && (await needsDocker()))('a server in a container', () => {
   const images = { postgres: '', base: '' };
 
-  // A registry may be out of reach, so the image is the one that Docker runs build from Debian's packages.
+  // A registry may be out of reach, so the image is the one that Docker runs build from Debian's
+  // packages.
   beforeAll(async () => {
     const { docker } = await connectEngine();
     const system = { name: 'counts-db', port: 5432, image: { packages: ['postgresql'] }, clients: {} };

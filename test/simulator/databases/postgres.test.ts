@@ -37,7 +37,10 @@ it('keeps session state per client', async () => {
   expect(await runWithPostgres(clients)).toEqual(lines);
 });
 
-/** Each case has the expected error text, and the requests of clients a, b and a again, sent 200 ms apart. */
+/**
+ * Each case has the expected error text, and the requests of clients a, b and a again, sent 200 ms
+ * apart.
+ */
 const refused = [
   ['an open transaction', 'begin; select 1', 'select 1'],
   ['pg_sleep()', 'do $$ begin perform pg_sleep(0.01); exception when others then null; end $$'],

@@ -24,7 +24,10 @@ function cacheWorld(settings: Readonly<Record<string, string>> = {}) {
     };
     return redis(settings).simulate?.({ ...ports, ...rest, exit } as unknown as SimulatedMachine);
   };
-  /** Sends commands over a new connection, and returns what came back within the given time, in lines. */
+  /**
+   * Sends commands over a new connection, and returns what came back within the given time, in
+   * lines.
+   */
   const sendCommands = async (durationMs: number, ...commands: readonly string[]) => {
     let replies = '';
     const nothing = () => undefined;

@@ -9,8 +9,9 @@ import { Program } from '../../../src/simulator/nodejs/program.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
 
 /**
- * Small programs that run on Node itself and in a simulation, and must print the same output. Each exported function is one. Those of most files run one
- * after the other in one real process, but some need a separate process.
+ * Small programs that run on Node itself and in a simulation, and must print the same output. Each
+ * exported function is one. Those of most files run one after the other in one real process, but
+ * some need a separate process.
  */
 const folder = join(import.meta.dirname, 'programs');
 const sharedProcessFiles = [
@@ -45,7 +46,10 @@ function linesByPart(output: string): Said {
   return Object.fromEntries(lines);
 }
 
-/** Runs programs in a real process. Resolves to the output of each, and to the status of the process. */
+/**
+ * Runs programs in a real process. Resolves to the output of each, and to the status of the
+ * process.
+ */
 function runOnNode(file: string, names: readonly string[]): Promise<{ outputs: string[]; status: number }> {
   return new Promise((resolve) => {
     execFile(process.execPath, [join(folder, 'run.mjs'), file, ...names], { timeout: 60_000 }, (error, output) => {

@@ -4,7 +4,9 @@ import { runInProcess } from '../../cli/command-line.ts';
 import { isLong } from '../../support/long.ts';
 import { moduleOf, serverOf, withService } from '../../support/tiny-service.ts';
 
-/** Runs a service that executes `startup` from its second line on, and `request` for each request. */
+/**
+ * Runs a service that executes `startup` from its second line on, and `request` for each request.
+ */
 function runService(startup: string, request = '', files = {}, flags: readonly string[] = []) {
   const server = serverOf(`const cp = require('child_process');\n${startup}\nfunction extra(n) { ${request} }`);
   return withService({ 'server.cjs': server, ...files }, (args) => runInProcess([...args, ...flags]));

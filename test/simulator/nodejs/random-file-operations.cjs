@@ -3,8 +3,9 @@ const { join } = require('node:path');
 const { promisify } = require('node:util');
 
 /**
- * Performs random file operations and returns their results. Runs on a real disk and on a simulated one. `operations` has for each its form
- * (`sync`, `callback` or `promise`), its name and its arguments. Paths among these begin with `@`, descriptors are objects with a number.
+ * Performs random file operations and returns their results. Runs on a real disk and on a simulated
+ * one. `operations` has for each its form (`sync`, `callback` or `promise`), its name and its
+ * arguments. Paths among these begin with `@`, descriptors are objects with a number.
  */
 module.exports = async function runFileOperations(fs, base, operations) {
   /** A descriptor that no file has. */

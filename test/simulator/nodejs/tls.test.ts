@@ -20,7 +20,9 @@ const ca = ${JSON.stringify(authority)};
 const wait = (delayMs) => new Promise((resolve) => setTimeout(resolve, delayMs));
 `;
 
-/** Runs a server and a client twice. Returns what they print, without its times, if it is the same. */
+/**
+ * Runs a server and a client twice. Returns what they print, without its times, if it is the same.
+ */
 async function runPair(server: string, client: string): Promise<string[]> {
   return withProgramFiles({ 'server.js': start + server, 'client.js': start + client }, async (folder) => {
     const programs = { server: join(folder, 'server.js'), client: join(folder, 'client.js') };

@@ -3,7 +3,10 @@ import { expect, it } from 'vitest';
 import { FileCallExplainer } from '../../../src/simulator/tracing/file-explainer.ts';
 import { runSimulated, type SimRunOptions, withProgramFiles } from '../../support/sim-programs.ts';
 
-/** Returns the explanation of a program's file operations. Each step begins with its priority, and the anomaly is about `k7`. */
+/**
+ * Returns the explanation of a program's file operations. Each step begins with its priority, and
+ * the anomaly is about `k7`.
+ */
 async function explainFileCalls(code: string, run: SimRunOptions = {}): Promise<readonly string[]> {
   const explainer = new FileCallExplainer((text) => text.includes('k7'), []);
   const steps: string[] = [];

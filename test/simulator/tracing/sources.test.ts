@@ -6,7 +6,10 @@ import type { Operation } from '../../../src/history/operation.ts';
 import type { TracedMessage } from '../../../src/simulator/tracing/traffic.ts';
 import { runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
 
-/** Runs the files `n1.*` and `n2.*` with tracing. Returns their output and the messages that n1 sent. */
+/**
+ * Runs the files `n1.*` and `n2.*` with tracing. Returns their output and the messages that n1
+ * sent.
+ */
 function runTraced(files: Readonly<Record<string, string>>) {
   return withProgramFiles(files, async (folder) => {
     symlinkSync(join(import.meta.dirname, '../../../node_modules'), join(folder, 'node_modules'));

@@ -27,7 +27,9 @@ async function chatter(seed: number, options: MemoryNetworkOptions = steady) {
     degrade: (condition: LinkCondition, fault = 'fault') => network.degrade(fault, 'a', 'b', condition),
     restore: (fault = 'fault') => network.restore(fault, 'a', 'b'),
     traffic: () => network.traffic('a', 'b'),
-    /** Sends the next `count` numbers, `everyMs` milliseconds apart, each padded to a minimum size. */
+    /**
+     * Sends the next `count` numbers, `everyMs` milliseconds apart, each padded to a minimum size.
+     */
     say: async (count: number, everyMs: number, byteCount = 0): Promise<void> => {
       for (let i = 0; i < count; i++) {
         const word = `<${++sentCount}${'.'.repeat(Math.max(0, byteCount - 2 - `${sentCount}`.length))}>`;

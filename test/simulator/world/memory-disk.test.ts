@@ -20,7 +20,10 @@ describe('a power loss', () => {
           const { open, write, sync, syncDirectory, powerLoss, read } = machine(seed);
           const file = await open('log');
           await syncDirectory();
-          /** The values that each position may have after a power loss: the last synced one and all later ones. */
+          /**
+           * The values that each position may have after a power loss: the last synced one and all
+           * later ones.
+           */
           const possible: number[][] = [];
           for (const [number, { at, length, sync: synced }] of writes.entries()) {
             await write(file, at, filled(length, number + 1));

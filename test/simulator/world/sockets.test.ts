@@ -97,7 +97,10 @@ const actions: fc.Arbitrary<Action> = fc.oneof(
   { weight: 3, arbitrary: fc.constantFrom(...calls).map((kind) => ({ kind })) },
 );
 
-/** The events that a program at one end should see if each action has its full effect before the next one. */
+/**
+ * The events that a program at one end should see if each action has its full effect before the
+ * next one.
+ */
 class Expected {
   readonly log: string[] = [];
   peer!: Expected;
@@ -401,7 +404,10 @@ describe('a socket', () => {
   });
 });
 
-/** A connection between two programs whose server starts out paused. The logs record the events at each end. */
+/**
+ * A connection between two programs whose server starts out paused. The logs record the events at
+ * each end.
+ */
 interface SocketPair {
   readonly client: Program;
   readonly server: Program;

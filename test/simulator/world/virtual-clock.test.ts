@@ -106,7 +106,8 @@ describe('a virtual process', () => {
       own.setTimer(delayMs, () => fired.push(`${delayMs} at ${own.nowNs() / MS}`));
     }
     clock.schedule(15 * MS, () => process.pause());
-    // The process resumes first at 40 ms, so its deferred events run before the timer that is due then.
+    // The process resumes first at 40 ms, so its deferred events run before the timer that is due
+    // then.
     clock.schedule(35 * MS, () => process.resume());
     await clock.run();
     expect(fired).toEqual(['10 at 10', '20 at 35', '30 at 35', '40 at 40']);

@@ -1,8 +1,8 @@
 import { buildGraph, type Graph, targetOf } from './graph.ts';
 
 /**
- * Labels each node with its strongly connected component (Tarjan 1972). The implementation is iterative because large components would overflow the
- * call stack.
+ * Labels each node with its strongly connected component (Tarjan 1972). The implementation is
+ * iterative because large components would overflow the call stack.
  */
 export function findComponents({ starts, edges }: Graph): Int32Array {
   const count = starts.length - 1;

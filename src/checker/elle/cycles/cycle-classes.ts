@@ -1,14 +1,18 @@
 import { edgeKinds } from './graph.ts';
 
 /**
- * The scopes of a cycle search. In the `data` scope, cycles consist only of dependencies between reads and writes. The other scopes also allow
- * process order (`process`) or real-time order (`realtime`).
+ * The scopes of a cycle search. In the `data` scope, cycles consist only of dependencies between
+ * reads and writes. The other scopes also allow process order (`process`) or real-time order
+ * (`realtime`).
  */
 export const scopes = ['data', 'process', 'realtime'] as const;
 
 export type Scope = (typeof scopes)[number];
 
-/** A class of cycles in the transaction graph, such as G1c. Every cycle in the class contains at least one edge of kind `anchor`. */
+/**
+ * A class of cycles in the transaction graph, such as G1c. Every cycle in the class contains at
+ * least one edge of kind `anchor`.
+ */
 export interface CycleClass {
   readonly name: string;
   readonly anchor: number;
@@ -19,15 +23,18 @@ export interface CycleClass {
   /** A bit mask of the edge kinds that may immediately precede an rw edge in the cycle. */
   readonly beforeRw: number;
   /**
-   * Whether the cycle may pass only through transactions that write something. One read-only transaction is allowed: the source of the edge that
-   * defines this kind of cycle (`anchor`).
+   * Whether the cycle may pass only through transactions that write something. One read-only
+   * transaction is allowed: the source of the edge that defines this kind of cycle (`anchor`).
    */
   readonly updatesOnly: boolean;
-  /** Whether the cycle's nodes are individual operations rather than transactions (see `unfolded.ts`). */
+  /**
+   * Whether the cycle's nodes are individual operations rather than transactions (see
+   * `unfolded.ts`).
+   */
   readonly isOperationLevel: boolean;
   /**
-   * The name of a broader class that contains all cycles of this class, or null if there is none. This class is skipped when the broader one is
-   * searched.
+   * The name of a broader class that contains all cycles of this class, or null if there is none.
+   * This class is skipped when the broader one is searched.
    */
   readonly superset: string | null;
 }
@@ -45,8 +52,9 @@ const operationLevel = { ...base, anchor: edgeKinds.rw, isOperationLevel: true, 
 /**
  * All cycle classes, most severe first.
  *
- * The classes built from `operationLevel` look at individual operations. In each, transaction A misses one write by transaction B, although it depends on
- * another of B's writes. The allowed edges say how it depends on that write:
+ * The classes built from `operationLevel` look at individual operations. In each, transaction A
+ * misses one write by transaction B, although it depends on another of B's writes. The allowed
+ * edges say how it depends on that write:
  *
  * - `wr`: A read it before the miss.
  * - `ww`: A overwrote it before the miss.
@@ -68,7 +76,10 @@ export const cycleClasses: readonly CycleClass[] = [
   { ...base, name: 'G2-item', anchor: edgeKinds.rw, allowed: ww | wr | rw, needsTwoRw: true },
 ];
 
-/** For each scope, a bit mask of the edge kinds that its cycles may use in addition to ww, wr and rw. */
+/**
+ * For each scope, a bit mask of the edge kinds that its cycles may use in addition to ww, wr and
+ * rw.
+ */
 export const scopeEdges: Readonly<Record<Scope, number>> = {
   data: 0,
   process: 1 << edgeKinds.process,
@@ -76,8 +87,8 @@ export const scopeEdges: Readonly<Record<Scope, number>> = {
 };
 
 /**
- * For each scope, the edge kind that a cycle must contain to belong to it, as a bit mask. For example, a `realtime` cycle needs at least one
- * real-time edge. The `data` scope requires none.
+ * For each scope, the edge kind that a cycle must contain to belong to it, as a bit mask. For
+ * example, a `realtime` cycle needs at least one real-time edge. The `data` scope requires none.
  */
 export const requiredEdge: Readonly<Record<Scope, number>> = {
   data: 0,

@@ -4,15 +4,16 @@ import type { CycleStep } from './cycle-search.ts';
 import { type Edge, type EdgeKindName, edgeKinds, type Graph, kindNames, shortestPath } from './graph.ts';
 
 /**
- * An edge between two transactions that no single read shows directly. It is deduced from the fact that a key must have held the value `before`
- * earlier than the value `after`. Both are state numbers (see `Accesses`).
+ * An edge between two transactions that no single read shows directly. It is deduced from the fact
+ * that a key must have held the value `before` earlier than the value `after`. Both are state
+ * numbers (see `Accesses`).
  */
 export interface InferredEdge extends Edge {
   readonly before: number;
   readonly after: number;
   /**
-   * The transaction whose read forces this edge. It is `none` if the edge is instead forced by snapshot isolation's rule that two writers of a key
-   * must not overlap.
+   * The transaction whose read forces this edge. It is `none` if the edge is instead forced by
+   * snapshot isolation's rule that two writers of a key must not overlap.
    */
   readonly reader: number;
 }
@@ -25,20 +26,22 @@ export interface CycleEdge extends CycleStep {
 
 export interface Inference extends InferredEdge {
   /**
-   * A path of dependent transactions that proves that `before` was written earlier than `after`. It starts at the writer of `before`. If `reader`
-   * read `after`, the path ends at `reader`. Otherwise it ends at the writer of `after`.
+   * A path of dependent transactions that proves that `before` was written earlier than `after`. It
+   * starts at the writer of `before`. If `reader` read `after`, the path ends at `reader`.
+   * Otherwise it ends at the writer of `after`.
    *
-   * Null if there is no such path, and the order is known only because the opposite order always leads to a cycle.
+   * Null if there is no such path, and the order is known only because the opposite order always
+   * leads to a cycle.
    */
   readonly proof: readonly number[] | null;
 }
 
 /**
- * Converts a cycle in the event graph, where a transaction may have separate read and write nodes, into a cycle of transactions. Each inferred edge
- * gets a proof.
+ * Converts a cycle in the event graph, where a transaction may have separate read and write nodes,
+ * into a cycle of transactions. Each inferred edge gets a proof.
  *
- * `inferred` lists the inferred edges in the order in which they were found. `graphBefore(i)` must return the graph as it was before edge `i` was added,
- * so that the proofs are not circular.
+ * `inferred` lists the inferred edges in the order in which they were found. `graphBefore(i)` must
+ * return the graph as it was before edge `i` was added, so that the proofs are not circular.
  */
 export function toCycleEdges(
   events: EventGraph,
@@ -52,8 +55,8 @@ export function toCycleEdges(
     return edge === undefined ? null : { ...edge, proof: findProof(events, edge, graphBefore(i)) };
   };
   const transactionAt = (node: number): number => transactionOf(events, node);
-  // An edge between two transactions may be routed through auxiliary nodes. Rotate the cycle to start at a transaction, so that no such edge is cut
-  // in two.
+  // An edge between two transactions may be routed through auxiliary nodes. Rotate the cycle to
+  // start at a transaction, so that no such edge is cut in two.
   const start = cycle.findIndex(({ from, kind }) => transactionAt(from) !== none && kind !== edgeKinds.via);
   const cycleEdges: CycleEdge[] = [];
   let pending: Omit<CycleEdge, 'to'> | null = null;

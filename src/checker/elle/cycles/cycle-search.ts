@@ -18,22 +18,31 @@ import {
 } from './graph.ts';
 import { checkReachability, topologicalOrder } from './reachability.ts';
 
-/** One edge of a cycle. `from` and `to` are global transaction numbers, not the local numbers used within a strongly connected component. */
+/**
+ * One edge of a cycle. `from` and `to` are global transaction numbers, not the local numbers used
+ * within a strongly connected component.
+ */
 export interface CycleStep {
   readonly from: number;
   readonly to: number;
   readonly kind: EdgeKindName;
 }
 
-/** The result of a search: a cycle, `absent` if there is none, or `undecided` if the search would have taken too long. */
+/**
+ * The result of a search: a cycle, `absent` if there is none, or `undecided` if the search would
+ * have taken too long.
+ */
 export type CycleSearchResult = readonly CycleStep[] | 'absent' | 'undecided';
 
-/** The maximum number of edges a search traverses while trying to shorten a cycle it has already found. */
+/**
+ * The maximum number of edges a search traverses while trying to shorten a cycle it has already
+ * found.
+ */
 const maxShortenSteps = 2e7;
 
 /**
- * The maximum number of edges a search traverses to find its first cycle. The limit counts edges rather than time so that the verdict depends only on
- * the history.
+ * The maximum number of edges a search traverses to find its first cycle. The limit counts edges
+ * rather than time so that the verdict depends only on the history.
  */
 const maxSearchSteps = 1e9;
 
@@ -41,7 +50,8 @@ const maxSearchSteps = 1e9;
  * Bit flags that summarize the path followed so far:
  * - `allowsRwNext`: the cycle class allows an rw edge next.
  * - `hasSecondRw`: the path contains an rw edge other than the edge it started with.
- * - `hasScopeEdge`: the path contains the process-order or real-time edge that a `-process` or `-realtime` cycle requires.
+ * - `hasScopeEdge`: the path contains the process-order or real-time edge that a `-process` or
+ *   `-realtime` cycle requires.
  */
 const allowsRwNext = 1;
 const hasSecondRw = 2;
@@ -52,9 +62,10 @@ const via = 1 << edgeKinds.via;
 const rw = 1 << edgeKinds.rw;
 
 /**
- * Searches one component of the graph for the shortest cycle of a class. Every such cycle contains an *anchor*, an edge of a specific kind. A
- * breadth-first search starts from each candidate anchor and visits (node, state) pairs, where the state comes from a small automaton that describes
- * the class. Each pair is visited at most once, so the cost is not exponential.
+ * Searches one component of the graph for the shortest cycle of a class. Every such cycle contains
+ * an *anchor*, an edge of a specific kind. A breadth-first search starts from each candidate anchor
+ * and visits (node, state) pairs, where the state comes from a small automaton that describes the
+ * class. Each pair is visited at most once, so the cost is not exponential.
  */
 export class CycleSearch {
   readonly #subgraph: Subgraph;
@@ -66,13 +77,14 @@ export class CycleSearch {
   /** For each (node, state) pair, the kind of edge by which the search reached it. */
   readonly #kinds: Uint8Array;
   /**
-   * Marks the goals of the current breadth-first search, which are the nodes with an edge that would close the cycle. A node is a goal if its entry
-   * equals the current search number, so the array never needs clearing.
+   * Marks the goals of the current breadth-first search, which are the nodes with an edge that
+   * would close the cycle. A node is a goal if its entry equals the current search number, so the
+   * array never needs clearing.
    */
   readonly #tails: Int32Array;
   /**
-   * Each node's position in a topological order. The search skips nodes that come after all of its goals, because they cannot lead back to close the
-   * cycle. Null if this pruning is disabled.
+   * Each node's position in a topological order. The search skips nodes that come after all of its
+   * goals, because they cannot lead back to close the cycle. Null if this pruning is disabled.
    */
   #order: Int32Array | null = null;
   #search = 0;
@@ -117,8 +129,9 @@ export class CycleSearch {
   }
 
   /**
-   * Finds the edges from which to start searching: those of the kind that the cycle class requires, and whose target has an allowed path back to
-   * their source. Returns a map from each target to its sources, or null if this takes too long.
+   * Finds the edges from which to start searching: those of the kind that the cycle class requires,
+   * and whose target has an allowed path back to their source. Returns a map from each target to
+   * its sources, or null if this takes too long.
    */
   #anchorsOf(cycleClass: CycleClass, allowed: number): Map<number, number[]> | null {
     const { graph } = this.#subgraph;
@@ -145,7 +158,10 @@ export class CycleSearch {
     return anchors;
   }
 
-  /** For each edge from which a cycle search could start, determines whether allowed edges lead from its target back to its source. */
+  /**
+   * For each edge from which a cycle search could start, determines whether allowed edges lead from
+   * its target back to its source.
+   */
   #findClosable(
     { beforeRw, updatesOnly }: CycleClass,
     allowed: number,
@@ -183,7 +199,8 @@ export class CycleSearch {
   }
 
   /**
-   * Returns the shortest cycle that starts with an edge from one of `tails` to `head`. Returns null if there is none with at most `maxLength` edges.
+   * Returns the shortest cycle that starts with an edge from one of `tails` to `head`. Returns null
+   * if there is none with at most `maxLength` edges.
    */
   #searchFrom(
     head: number,
@@ -208,8 +225,9 @@ export class CycleSearch {
     const start = head * stateCount + ((beforeRw & (1 << anchor)) === 0 ? 0 : allowsRwNext);
     this.#visits[start] = this.#search;
     this.#parents[start] = -1;
-    // The search frontier. `reached` holds transactions, and `helpers` holds the auxiliary nodes through which some edges are routed. Auxiliary nodes
-    // are expanded first because they do not add to the path length.
+    // The search frontier. `reached` holds transactions, and `helpers` holds the auxiliary nodes
+    // through which some edges are routed. Auxiliary nodes are expanded first because they do not
+    // add to the path length.
     let [helpers, reached]: [number[], number[]] = head < transactions ? [[], [start]] : [[start], []];
     for (let length = 1; length <= maxLength && helpers.length + reached.length > 0; length++) {
       const [nextHelpers, nextReached]: [number[], number[]] = [[], []];
@@ -243,8 +261,8 @@ export class CycleSearch {
           this.#parents[next] = pair;
           this.#kinds[next] = kind;
           if (this.#tails[target] === this.#search && (state & goalState) === goalState) {
-            // Skip the cycle if its last edge makes it too long. An edge that leaves an auxiliary node adds no length, because it only continues an
-            // edge that was already counted.
+            // Skip the cycle if its last edge makes it too long. An edge that leaves an auxiliary
+            // node adds no length, because it only continues an edge that was already counted.
             if (!isAuxiliary && length + 1 > maxLength) {
               continue;
             }
@@ -267,8 +285,9 @@ export class CycleSearch {
   }
 
   /**
-   * Reconstructs a cycle from the breadth-first search's parent links. Its first edge has the kind `anchor`, and it ends at the (node, state) pair
-   * `last`. Returns null if the cycle visits a transaction twice.
+   * Reconstructs a cycle from the breadth-first search's parent links. Its first edge has the kind
+   * `anchor`, and it ends at the (node, state) pair `last`. Returns null if the cycle visits a
+   * transaction twice.
    */
   #trace(last: number, anchor: number): readonly CycleStep[] | null {
     const { nodes, transactions } = this.#subgraph;
@@ -282,7 +301,8 @@ export class CycleSearch {
     let from = tail;
     let kind = anchor;
     path.forEach((hop, i) => {
-      // A path through helper nodes counts as a single edge and takes its kind from the path's first edge.
+      // A path through helper nodes counts as a single edge and takes its kind from the path's
+      // first edge.
       if (i > 0 && !isAuxiliaryEdge(hop.kind)) {
         kind = hop.kind;
       }
@@ -298,7 +318,10 @@ export class CycleSearch {
   }
 }
 
-/** Returns the search state after following an edge, or -1 if the cycle class does not allow the edge. */
+/**
+ * Returns the search state after following an edge, or -1 if the cycle class does not allow the
+ * edge.
+ */
 function nextState(state: number, kind: number, beforeRw: number, scopeMask: number): number {
   if (isAuxiliaryEdge(kind)) {
     return state;
@@ -315,11 +338,12 @@ function nextState(state: number, kind: number, beforeRw: number, scopeMask: num
 }
 
 /**
- * Builds a graph that enforces the cycle class's rule about which edges may precede an rw edge. Each node `n` has two copies. Copy `2n + 1` is
- * entered by edges that may precede an rw edge, and only this copy has outgoing rw edges. All other edges enter copy `2n`.
+ * Builds a graph that enforces the cycle class's rule about which edges may precede an rw edge.
+ * Each node `n` has two copies. Copy `2n + 1` is entered by edges that may precede an rw edge, and
+ * only this copy has outgoing rw edges. All other edges enter copy `2n`.
  *
- * Every cycle in this graph therefore obeys the rule. It may pass through both copies of a node, but then it contains a shorter cycle that also obeys
- * the rule.
+ * Every cycle in this graph therefore obeys the rule. It may pass through both copies of a node,
+ * but then it contains a shorter cycle that also obeys the rule.
  */
 function productGraph(graph: Graph, allowed: number, beforeRw: number): Graph {
   const builder = new GraphBuilder(2 * (graph.starts.length - 1), 2 * graph.edges.length);

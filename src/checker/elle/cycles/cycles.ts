@@ -25,24 +25,31 @@ export interface Cycles {
   readonly undecided: ReadonlySet<string>;
   /** The number of edges derived from reads and writes, as opposed to time order. */
   readonly dependencies: number;
-  /** The number of strongly connected components with more than one transaction, and the number of transactions in the largest one. */
+  /**
+   * The number of strongly connected components with more than one transaction, and the number of
+   * transactions in the largest one.
+   */
   readonly components: number;
   readonly largest: number;
 }
 
 type CycleQuery = Pick<ResolvedOptions, 'scopes' | 'forbidden' | 'targets'> & Partial<Pick<ResolvedOptions, 'budget'>>;
 
-/** Returns the result for a history that is known to be acyclic because a valid transaction order has been found. */
+/**
+ * Returns the result for a history that is known to be acyclic because a valid transaction order
+ * has been found.
+ */
 export function noCycles(dependencies: number): Cycles {
   return { found: [], undecided: new Set(), dependencies, components: 0, largest: 0 };
 }
 
 /**
- * Finds a shortest cycle of each kind in each strongly connected component of the dependency graph. A kind is skipped if a more severe cycle in the
- * component already implies it.
+ * Finds a shortest cycle of each kind in each strongly connected component of the dependency graph.
+ * A kind is skipped if a more severe cycle in the component already implies it.
  *
- * G0, G1c, G-single, G-nonadjacent and G2-item are always searched for. Their special cases, such as long-fork, are searched for only if the request
- * covers the special case but not the general one.
+ * G0, G1c, G-single, G-nonadjacent and G2-item are always searched for. Their special cases, such
+ * as long-fork, are searched for only if the request covers the special case but not the general
+ * one.
  */
 export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const { transactions } = analysis;
@@ -63,7 +70,10 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const found: Cycle[] = [];
   const undecided = new Set<string>();
 
-  /** Finds the cycles in a component. `order` is the assumed order of unobserved writes, or null if none is assumed. */
+  /**
+   * Finds the cycles in a component. `order` is the assumed order of unobserved writes, or null if
+   * none is assumed.
+   */
   const cyclesIn = (subgraph: Subgraph, order: UnreadOrder | null): Cycle[] => {
     const txnSearch = new CycleSearch(subgraph, isUpdate, budget);
     let operationSearch: CycleSearch | null = null;
@@ -105,8 +115,8 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
     largest = Math.max(largest, subgraph.transactions);
     const cycles = cyclesIn(subgraph, null);
     found.push(...cycles);
-    // Writes that no read observed have an unknown order. Try their possible orders only if no relevant cycle has been found yet and the requested
-    // models depend on that order.
+    // Writes that no read observed have an unknown order. Try their possible orders only if no
+    // relevant cycle has been found yet and the requested models depend on that order.
     if (cycles.some(isTargetKind) || !orderMatters(targets)) {
       continue;
     }
@@ -114,8 +124,9 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
     if (writers.length === 0) {
       continue;
     }
-    // A transaction that read a key's latest version normally has its write ordered first among the unobserved writes. Drop that constraint if lost
-    // updates are permitted, because another write may then fall between its read and its write.
+    // A transaction that read a key's latest version normally has its write ordered first among the
+    // unobserved writes. Drop that constraint if lost updates are permitted, because another write
+    // may then fall between its read and its write.
     const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
     const attempt = tryOrders(subgraph, unread, (ordered, order) => cyclesIn(ordered, order).filter(isTargetKind));
     if (attempt.outcome === 'impossible') {
@@ -135,8 +146,9 @@ function shouldSearch({ name, superset }: CycleClass, scope: Scope, targets: Rea
 }
 
 /**
- * Whether the possible orders of writes that no read observed must be tried. This is necessary only for the anomalies listed here. For all others,
- * any order consistent with the dependencies gives the same verdict.
+ * Whether the possible orders of writes that no read observed must be tried. This is necessary only
+ * for the anomalies listed here. For all others, any order consistent with the dependencies gives
+ * the same verdict.
  */
 function orderMatters(targets: ReadonlySet<string>): boolean {
   return ['G-cursor', 'G-monotonic', 'G-single', 'write-conflict'].some((kind) => targets.has(kind));
@@ -154,14 +166,17 @@ export function markWriters({ count, owners, writes }: Transactions): Uint8Array
 }
 
 /**
- * Whether the request forbids cycles with rw edges but allows the more severe cycles without them. No consistency model does this, but a user can
- * request individual anomalies.
+ * Whether the request forbids cycles with rw edges but allows the more severe cycles without them.
+ * No consistency model does this, but a user can request individual anomalies.
  */
 function forbidsOnlyRwCycles(forbidden: ReadonlySet<string>): boolean {
   return forbidden.has('G-single') && !forbidden.has('G1c');
 }
 
-/** The maximum number of edges explained in a cycle's summary sentence. The `details` field lists all edges. */
+/**
+ * The maximum number of edges explained in a cycle's summary sentence. The `details` field lists
+ * all edges.
+ */
 const maxExplainedEdges = 6;
 
 /** Describes a cycle with the observations that prove each of its edges. */
@@ -192,8 +207,9 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
 }
 
 /**
- * Whether a cycle merely repeats a plain dependency cycle: it has process-order or real-time edges, but each of them runs parallel to an rw edge.
- * Such a cycle is reported only if it rules out additional models.
+ * Whether a cycle merely repeats a plain dependency cycle: it has process-order or real-time edges,
+ * but each of them runs parallel to an rw edge. Such a cycle is reported only if it rules out
+ * additional models.
  */
 export function isRedundant(analysis: Analysis, { steps }: Cycle): boolean {
   const timeEdges = steps.filter(({ kind }) => kind === 'process' || kind === 'realtime');
@@ -209,6 +225,7 @@ function explainStep(analysis: Analysis, { from, to, kind }: CycleStep): string 
   if (reason !== null) {
     return reason;
   }
-  // An edge that no observation explains comes from an assumed write order. Every other order was also tried, and each one produces a cycle.
+  // An edge that no observation explains comes from an assumed write order. Every other order was
+  // also tried, and each one produces a cycle.
   return `${name(to)} wrote a key after ${name(from)}; no read shows their order, but every order creates a cycle`;
 }

@@ -9,9 +9,11 @@ import { none } from '../registers/versions.ts';
  * - `process`: the same process completed the earlier transaction before starting the later one.
  * - `realtime`: the earlier transaction completed before the later one began.
  *
- * To keep the graph small, edges may be routed through *helper nodes*, which are not transactions. For example, linking m transactions to n others
- * through one helper node takes m + n edges instead of m * n. The edge into the first helper node has the real kind, the following edges have kind
- * `via`, and the whole path counts as one edge. `back` and `onward` are like `via`, but only some searches may follow them (see `unfolded.ts`).
+ * To keep the graph small, edges may be routed through *helper nodes*, which are not transactions.
+ * For example, linking m transactions to n others through one helper node takes m + n edges instead
+ * of m * n. The edge into the first helper node has the real kind, the following edges have kind
+ * `via`, and the whole path counts as one edge. `back` and `onward` are like `via`, but only some
+ * searches may follow them (see `unfolded.ts`).
  */
 export const edgeKinds = { ww: 0, wr: 1, rw: 2, process: 3, realtime: 4, via: 5, back: 6, onward: 7 } as const;
 
@@ -19,7 +21,10 @@ export type EdgeKindName = Exclude<keyof typeof edgeKinds, 'via' | 'back' | 'onw
 
 export const kindNames: readonly EdgeKindName[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
 
-/** A directed graph. The outgoing edges of node `n` occupy the range [`starts[n]`, `starts[n + 1]`) of `edges`. */
+/**
+ * A directed graph. The outgoing edges of node `n` occupy the range [`starts[n]`, `starts[n + 1]`)
+ * of `edges`.
+ */
 export interface Graph {
   readonly starts: Int32Array;
   /** The target and kind of each edge, packed by `packEdge`. */
@@ -38,7 +43,10 @@ export function edgeKindOf(edge: number): number {
   return edge & 7;
 }
 
-/** Builds a graph edge by edge. Nodes 0 to `transactions - 1` are the transactions, and any auxiliary nodes are numbered after them. */
+/**
+ * Builds a graph edge by edge. Nodes 0 to `transactions - 1` are the transactions, and any
+ * auxiliary nodes are numbered after them.
+ */
 export class GraphBuilder {
   readonly #sources: IntList;
   readonly #edges: IntList;
@@ -65,9 +73,11 @@ export class GraphBuilder {
   }
 
   /**
-   * Adds an rw edge from each reader to every writer other than itself. Direct edges would be quadratic in number, so they are routed through helper
-   * nodes. For each position i in `writers`, one helper node reaches all writers up to i, and another reaches all writers from i on. A reader that is
-   * itself the writer at position i needs only two edges: to "up to i - 1" and to "from i + 1 on".
+   * Adds an rw edge from each reader to every writer other than itself. Direct edges would be
+   * quadratic in number, so they are routed through helper nodes. For each position i in `writers`,
+   * one helper node reaches all writers up to i, and another reaches all writers from i on. A
+   * reader that is itself the writer at position i needs only two edges: to "up to i - 1" and to
+   * "from i + 1 on".
    */
   addAntiDependencies(readers: readonly number[], writers: readonly number[]): void {
     if (readers.length < 2 || writers.length < 2) {
@@ -96,7 +106,10 @@ export class GraphBuilder {
     }
   }
 
-  /** Adds a chain of helper nodes, one for each transaction. Each helper node leads to its transaction and to all transactions before it. */
+  /**
+   * Adds a chain of helper nodes, one for each transaction. Each helper node leads to its
+   * transaction and to all transactions before it.
+   */
   #chain(transactions: readonly number[]): number[] {
     const nodes: number[] = [];
     for (const transaction of transactions) {
@@ -116,7 +129,10 @@ export class GraphBuilder {
   }
 }
 
-/** Whether edges of this kind begin at an auxiliary node of the dependency graph rather than at a transaction. */
+/**
+ * Whether edges of this kind begin at an auxiliary node of the dependency graph rather than at a
+ * transaction.
+ */
 export function isAuxiliaryEdge(kind: number): boolean {
   return kind >= edgeKinds.via;
 }
@@ -136,7 +152,10 @@ export function reverseGraph(graph: Graph): Graph {
   return builder.build();
 }
 
-/** Builds a graph from a list of sources and a list of packed edges. Edges with the same source keep their order. */
+/**
+ * Builds a graph from a list of sources and a list of packed edges. Edges with the same source keep
+ * their order.
+ */
 export function buildGraph(nodes: number, sources: Int32Array, edges: Int32Array): Graph {
   const starts = new Int32Array(nodes + 1);
   for (const source of sources) {
@@ -156,7 +175,10 @@ export function buildGraph(nodes: number, sources: Int32Array, edges: Int32Array
   return { starts, edges: sorted };
 }
 
-/** A strongly connected component as a standalone graph. Its nodes are renumbered, with transactions first. */
+/**
+ * A strongly connected component as a standalone graph. Its nodes are renumbered, with transactions
+ * first.
+ */
 export interface Subgraph {
   readonly graph: Graph;
   readonly transactions: number;
@@ -167,10 +189,11 @@ export interface Subgraph {
 const dataEdgeMask = (1 << edgeKinds.ww) | (1 << edgeKinds.wr);
 
 /**
- * Returns a function that extracts a strongly connected component from a graph, given the component's nodes. Duplicate edges are dropped.
+ * Returns a function that extracts a strongly connected component from a graph, given the
+ * component's nodes. Duplicate edges are dropped.
  *
- * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepAll` is set. Any cycle through it also exists through the ww or wr
- * edge, where it is a more severe anomaly.
+ * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepAll` is set. Any
+ * cycle through it also exists through the ww or wr edge, where it is a more severe anomaly.
  */
 export function subgraphExtractor(
   { starts, edges }: Graph,

@@ -2,18 +2,20 @@ import { findComponents } from './components.ts';
 import { buildGraph, type Graph, reverseGraph, targetOf } from './graph.ts';
 
 /**
- * Returns each node's position in a topological order of the graph's strongly connected components. Nodes in the same component share a position, and
- * every edge between components leads to a higher position. Nodes with nearby numbers stay close together if the edges allow it.
+ * Returns each node's position in a topological order of the graph's strongly connected components.
+ * Nodes in the same component share a position, and every edge between components leads to a higher
+ * position. Nodes with nearby numbers stay close together if the edges allow it.
  */
 export function topologicalOrder(graph: Graph): Int32Array {
   return findComponents(reverseGraph(graph));
 }
 
 /**
- * For each i, determines whether there is a path from `sources[i]` to `targets[i]`. Gives up and returns null if `isOverBudget` returns true.
+ * For each i, determines whether there is a path from `sources[i]` to `targets[i]`. Gives up and
+ * returns null if `isOverBudget` returns true.
  *
- * Each pass handles 32 sources at once, by propagating a bit mask with one bit per source in topological order. A pass covers only the range from its
- * first source to its last target.
+ * Each pass handles 32 sources at once, by propagating a bit mask with one bit per source in
+ * topological order. A pass covers only the range from its first source to its last target.
  */
 export function checkReachability(
   graph: Graph,

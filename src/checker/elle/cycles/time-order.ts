@@ -5,8 +5,9 @@ import { outcomes, type Transactions } from '../transactions.ts';
 import { edgeKinds, type GraphBuilder } from './graph.ts';
 
 /**
- * Adds a realtime edge from each committed transaction to every transaction invoked after it completed. A transaction without an invocation may have
- * begun at any time, and a transaction with an unknown outcome never ends.
+ * Adds a realtime edge from each committed transaction to every transaction invoked after it
+ * completed. A transaction without an invocation may have begun at any time, and a transaction with
+ * an unknown outcome never ends.
  */
 export function addRealtimeOrder(transactions: Transactions, graph: GraphBuilder): void {
   const timeline = new Timeline(graph, edgeKinds.realtime);
@@ -23,8 +24,9 @@ export function addRealtimeOrder(transactions: Transactions, graph: GraphBuilder
 }
 
 /**
- * Adds real-time edges between transactions of the same process or the same node, in the order in which they were originally recorded. When a history
- * has been reordered to allow for clock skew, that original order is still reliable within one process or node.
+ * Adds real-time edges between transactions of the same process or the same node, in the order in
+ * which they were originally recorded. When a history has been reordered to allow for clock skew,
+ * that original order is still reliable within one process or node.
  */
 function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void {
   const timelines = new Map<string, Timeline>();
@@ -42,8 +44,8 @@ function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void 
 }
 
 /**
- * Returns the history's positions in the order in which the events were originally recorded. Returns null unless the history was reordered to allow
- * for clock skew.
+ * Returns the history's positions in the order in which the events were originally recorded.
+ * Returns null unless the history was reordered to allow for clock skew.
  */
 export function recordedOrder({ txnAt, recorded }: Transactions): readonly number[] | null {
   if (recorded.length === 0) {
@@ -53,12 +55,16 @@ export function recordedOrder({ txnAt, recorded }: Transactions): readonly numbe
   return [...txnAt.keys()].sort((a, b) => recordedPosition(a) - recordedPosition(b));
 }
 
-/** Adds a process edge from each committed transaction to every later transaction of the same process. */
+/**
+ * Adds a process edge from each committed transaction to every later transaction of the same
+ * process.
+ */
 export function addProcessOrder(transactions: Transactions, graph: GraphBuilder): void {
   const timelines = transactions.processNames.map(() => new Timeline(graph, edgeKinds.process));
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isInvocation) => {
     const timeline = timelines[transactions.processes[transaction]!]!;
-    // A completion without an invocation also marks the beginning of its transaction, because a process runs one transaction at a time.
+    // A completion without an invocation also marks the beginning of its transaction, because a
+    // process runs one transaction at a time.
     if (isInvocation || transactions.invocations[transaction] === none) {
       timeline.begin(transaction);
     }
@@ -69,9 +75,10 @@ export function addProcessOrder(transactions: Transactions, graph: GraphBuilder)
 }
 
 /**
- * Adds edges so that each transaction reaches all transactions that began after it completed. Direct edges would be quadratic in number, so auxiliary
- * nodes represent points in time. A transaction links to the point at which it completed. Each point links to the next point, and to the transactions
- * that began before that next point.
+ * Adds edges so that each transaction reaches all transactions that began after it completed.
+ * Direct edges would be quadratic in number, so auxiliary nodes represent points in time. A
+ * transaction links to the point at which it completed. Each point links to the next point, and to
+ * the transactions that began before that next point.
  */
 class Timeline {
   readonly #graph: GraphBuilder;
@@ -106,8 +113,9 @@ class Timeline {
 }
 
 /**
- * Calls `visit` for the invocation of each transaction that may have taken effect, and for the completion of each committed transaction. `order`
- * lists the history positions in the order to visit them, or is null to use history order.
+ * Calls `visit` for the invocation of each transaction that may have taken effect, and for the
+ * completion of each committed transaction. `order` lists the history positions in the order to
+ * visit them, or is null to use history order.
  */
 function forEachEvent(
   transactions: Transactions,

@@ -5,7 +5,8 @@ import { intermediateWrites, type Transactions } from '../transactions.ts';
 import { findLongerRead, formatRead, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
 
 /**
- * Reports the list anomalies that need no cycle search. Makes three passes: over the reads, over the transactions, and over each key's append order.
+ * Reports the list anomalies that need no cycle search. Makes three passes: over the reads, over
+ * the transactions, and over each key's append order.
  */
 export function reportListAnomalies(order: ListOrder, report: ReportAnomaly): void {
   const scan = new ListScan(order, report);
@@ -19,12 +20,16 @@ class ListScan {
   readonly #transactions: Transactions;
   readonly #report: ReportAnomaly;
   /**
-   * For each stored list (chain), the position of its first invalid element, or `none`. `#abortedAt` is for elements that only a failed transaction
-   * appended, and `#garbageAt` for elements that nobody appended.
+   * For each stored list (chain), the position of its first invalid element, or `none`.
+   * `#abortedAt` is for elements that only a failed transaction appended, and `#garbageAt` for
+   * elements that nobody appended.
    */
   readonly #abortedAt: Int32Array;
   readonly #garbageAt: Int32Array;
-  /** For each micro-operation, 1 if it is an append and the same transaction later appends to the same key. */
+  /**
+   * For each micro-operation, 1 if it is an append and the same transaction later appends to the
+   * same key.
+   */
   readonly #intermediate: Uint8Array;
   /** For each key, the current transaction's latest micro-operation on that key. */
   readonly #latest: Int32Array;
@@ -40,7 +45,10 @@ class ListScan {
     this.#latest = new Int32Array(versions.keyCount).fill(none);
   }
 
-  /** Checks each read, and reports duplicate-elements, G1a, garbage-read, G1b and incompatible-order. */
+  /**
+   * Checks each read, and reports duplicate-elements, G1a, garbage-read, G1b and
+   * incompatible-order.
+   */
   checkReads(): void {
     const { lists, shared } = this.#order;
     const { owners, writes, keys, operands, versions } = this.#transactions;
@@ -80,8 +88,8 @@ class ListScan {
   }
 
   /**
-   * Checks each transaction and reports missed-own-write, internal, future-read, G-cursor and lost-update. The first three are reported only once per
-   * transaction.
+   * Checks each transaction and reports missed-own-write, internal, future-read, G-cursor and
+   * lost-update. The first three are reported only once per transaction.
    */
   checkTransactions(): void {
     const { outcomes, starts, writes, keys } = this.#transactions;
@@ -124,7 +132,10 @@ class ListScan {
     }
   }
 
-  /** Checks each key's append order and reports dirty-update, in which a committed transaction's element follows a failed transaction's element. */
+  /**
+   * Checks each key's append order and reports dirty-update, in which a committed transaction's
+   * element follows a failed transaction's element.
+   */
   checkOrders(): void {
     const { lists, longestChains } = this.#order;
     const { versions } = this.#transactions;
@@ -206,9 +217,10 @@ class ListScan {
   }
 
   /**
-   * Returns whether a read is consistent with its own transaction's earlier reads and appends (Cerone's INT axiom). A read that lacks one of those
-   * appends is always reported, as missed-own-write. Any other inconsistency is reported as internal, but only if it is the transaction's first
-   * (`isFirst`).
+   * Returns whether a read is consistent with its own transaction's earlier reads and appends
+   * (Cerone's INT axiom). A read that lacks one of those appends is always reported, as
+   * missed-own-write. Any other inconsistency is reported as internal, but only if it is the
+   * transaction's first (`isFirst`).
    */
   #checkInternal(mop: number, previous: Int32Array, isFirst: boolean): boolean {
     const { lists } = this.#order;
@@ -294,8 +306,9 @@ class ListScan {
   }
 
   /**
-   * Returns a number that identifies the key and the list that a read returned, so two reads get the same number if they saw the same state. It is
-   * also an index into `successors`. Returns `none` if the read cannot be placed in the key's append order.
+   * Returns a number that identifies the key and the list that a read returned, so two reads get
+   * the same number if they saw the same state. It is also an index into `successors`. Returns
+   * `none` if the read cannot be placed in the key's append order.
    */
   #slotOf(mop: number): number {
     const { lists, shared, offsets } = this.#order;
@@ -308,7 +321,10 @@ class ListScan {
     return offsets[key]! + lists.length(read);
   }
 
-  /** Reports G-cursor if another transaction appended to a key between this transaction's read of the key and its append. */
+  /**
+   * Reports G-cursor if another transaction appended to a key between this transaction's read of
+   * the key and its append.
+   */
   #checkUpdate(read: number, write: number): void {
     const { positions, successors, lists } = this.#order;
     const { owners, operands, versions } = this.#transactions;
@@ -350,8 +366,8 @@ class ListScan {
   }
 
   /**
-   * Reports an anomaly in the read `mop`. `describe` returns a description of the problem, the element that proves it, and the other transactions
-   * involved.
+   * Reports an anomaly in the read `mop`. `describe` returns a description of the problem, the
+   * element that proves it, and the other transactions involved.
    */
   #reportRead(
     kind: string,

@@ -20,8 +20,9 @@ import { ReadLists } from './lists.ts';
 import { reportReversedAppends } from './reversed-appends.ts';
 
 /**
- * Analyses a history of lists in which each element is appended only once. A read reveals the order of all appends before it, so a key's longest read
- * determines its version order (Kingsbury and Alvaro 2020). Appends that no read observes are ordered last.
+ * Analyses a history of lists in which each element is appended only once. A read reveals the order
+ * of all appends before it, so a key's longest read determines its version order (Kingsbury and
+ * Alvaro 2020). Appends that no read observes are ordered last.
  */
 export function analyzeLists(history: Iterable<Operation>): Analysis {
   let lists!: ReadLists;
@@ -234,7 +235,9 @@ class ListAnalysis implements Analysis {
   }
 }
 
-/** Explains why some keys could not be checked: several transactions wrote the same element to them. */
+/**
+ * Explains why some keys could not be checked: several transactions wrote the same element to them.
+ */
 export function describeAmbiguities(transactions: Transactions, verb: 'appended' | 'written'): string[] {
   const { versions, owners } = transactions;
   return [...versions.ambiguous].map(([key, version]) => {
@@ -246,7 +249,10 @@ export function describeAmbiguities(transactions: Transactions, verb: 'appended'
   });
 }
 
-/** Adds the ww edges: from each version's writer to the next version's writer, and from the last writer to the writers of unobserved appends. */
+/**
+ * Adds the ww edges: from each version's writer to the next version's writer, and from the last
+ * writer to the writers of unobserved appends.
+ */
 function addWwEdges({ transactions, lists, longestChains, positions, unread }: ListOrder, graph: GraphBuilder): void {
   longestChains.forEach((longest, key) => {
     if (longest === none || isAmbiguous(transactions.versions, key)) {
@@ -272,7 +278,10 @@ function addWwEdges({ transactions, lists, longestChains, positions, unread }: L
   });
 }
 
-/** Adds the edges implied by reads: wr edges from writers to their readers, and rw edges from each reader to the writer of the next version. */
+/**
+ * Adds the edges implied by reads: wr edges from writers to their readers, and rw edges from each
+ * reader to the writer of the next version.
+ */
 function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
   const { transactions, lists, shared, offsets, successors, unread } = order;
   const { owners, writes, keys, operands, versions } = transactions;
@@ -285,7 +294,8 @@ function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
     }
     const reader = owners[mop]!;
     const read = operands[mop]!;
-    // The read depends on the last element that another transaction appended. Any elements at the end that the reader appended itself are skipped.
+    // The read depends on the last element that another transaction appended. Any elements at the
+    // end that the reader appended itself are skipped.
     const version = lastExternalVersion(order, read, reader);
     if (version !== none) {
       graph.add(writerOf(transactions, version), reader, edgeKinds.wr);

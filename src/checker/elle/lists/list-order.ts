@@ -9,22 +9,29 @@ export interface ListOrder {
   readonly transactions: Transactions;
   readonly lists: ReadLists;
   /**
-   * For each key, the ID of the longest list that was read from it, or `none`. That list defines the key's append order. A stored list is called a
-   * chain (see `ReadLists`).
+   * For each key, the ID of the longest list that was read from it, or `none`. That list defines
+   * the key's append order. A stored list is called a chain (see `ReadLists`).
    */
   readonly longestChains: Int32Array;
-  /** For each stored read result, the length of the prefix it shares with the longest list read from the same key. */
+  /**
+   * For each stored read result, the length of the prefix it shares with the longest list read from
+   * the same key.
+   */
   readonly shared: Int32Array;
   /** For each appended element, its position in the longest list read from its key, or `none`. */
   readonly positions: Int32Array;
   /** For each key, the index in `successors` at which its entries start. */
   readonly offsets: Int32Array;
   /**
-   * For a read of `key` that returned `n` elements, entry `offsets[key] + n` is the transaction that appended the next element, which is the first
-   * one the read missed. It is `none` if no later element was ever read. Appends by failed transactions are skipped.
+   * For a read of `key` that returned `n` elements, entry `offsets[key] + n` is the transaction
+   * that appended the next element, which is the first one the read missed. It is `none` if no
+   * later element was ever read. Appends by failed transactions are skipped.
    */
   readonly successors: Int32Array;
-  /** For each key, the transactions with appends that no read observed. These appends are ordered after all others. */
+  /**
+   * For each key, the transactions with appends that no read observed. These appends are ordered
+   * after all others.
+   */
   readonly unread: ReadonlyMap<number, ReadonlySet<number>>;
 }
 
@@ -87,8 +94,8 @@ function findUnreadWriters(transactions: Transactions, lists: ReadLists): Map<nu
 }
 
 /**
- * Whether a read returned a prefix of the longest list read from its key. If not, the two reads contradict each other, and this one cannot be placed
- * in the key's append order.
+ * Whether a read returned a prefix of the longest list read from its key. If not, the two reads
+ * contradict each other, and this one cannot be placed in the key's append order.
  */
 export function isCompatible(lists: ReadLists, shared: Int32Array, read: number): boolean {
   const chain = lists.chain(read);
@@ -96,8 +103,8 @@ export function isCompatible(lists: ReadLists, shared: Int32Array, read: number)
 }
 
 /**
- * Returns the last version in a read that was written by a transaction other than `reader`, or `none` if there is no such version. Versions from
- * failed or unknown writers are skipped.
+ * Returns the last version in a read that was written by a transaction other than `reader`, or
+ * `none` if there is no such version. Versions from failed or unknown writers are skipped.
  */
 export function lastExternalVersion({ transactions, lists }: ListOrder, read: number, reader: number): number {
   const chain = lists.chain(read);
@@ -114,7 +121,10 @@ export function lastExternalVersion({ transactions, lists }: ListOrder, read: nu
   return none;
 }
 
-/** Returns the first read of `key` that returned more than `length` elements of the key's longest list, as a micro-operation index. */
+/**
+ * Returns the first read of `key` that returned more than `length` elements of the key's longest
+ * list, as a micro-operation index.
+ */
 export function findLongerRead({ transactions, lists, longestChains }: ListOrder, key: number, length: number): number {
   const { operands, writes, keys } = transactions;
   return operands.findIndex((read, mop) => {
@@ -128,7 +138,10 @@ export function formatRead({ transactions: { keys, operands, versions }, lists }
   return `${versions.formatKey(keys[mop]!)} = ${formatElements(lists.elements(operands[mop]!))}`;
 }
 
-/** Whether several transactions may have written the same value to a key. Reads of such a key prove nothing. */
+/**
+ * Whether several transactions may have written the same value to a key. Reads of such a key prove
+ * nothing.
+ */
 export function isAmbiguous(versions: Versions, key: number): boolean {
   return versions.ambiguous.size > 0 && versions.ambiguous.has(key);
 }

@@ -2,7 +2,10 @@ import { IntList } from '../../int-list.ts';
 import { none, toValue, type Value, type Versions } from '../registers/versions.ts';
 import { InvalidValueError } from '../transactions.ts';
 
-/** A stored list that represents one read of a key, and also all reads of that key that returned a prefix of it. */
+/**
+ * A stored list that represents one read of a key, and also all reads of that key that returned a
+ * prefix of it.
+ */
 interface Chain {
   readonly elements: Value[];
   readonly versions: number[];
@@ -11,18 +14,20 @@ interface Chain {
 }
 
 /**
- * The maximum number of a key's stored lists that a new read is compared against. A key has several only if its reads contradict each other, which is
- * already an anomaly. Without the limit, such a history would take quadratic time.
+ * The maximum number of a key's stored lists that a new read is compared against. A key has several
+ * only if its reads contradict each other, which is already an anomaly. Without the limit, such a
+ * history would take quadratic time.
  */
 const maxComparedChains = 8;
 
 /**
- * Stores the lists that reads returned, without repeating common prefixes. In a correct history, all reads of a key are prefixes of the longest one.
- * So only that list is stored, as a *chain*, and each read is a reference to the chain plus a length. For example, the reads [1], [1 2] and [1 2 3]
- * share the chain [1 2 3].
+ * Stores the lists that reads returned, without repeating common prefixes. In a correct history,
+ * all reads of a key are prefixes of the longest one. So only that list is stored, as a *chain*,
+ * and each read is a reference to the chain plus a length. For example, the reads [1], [1 2] and [1
+ * 2 3] share the chain [1 2 3].
  *
- * A read that fits no existing chain, such as [1 3], starts a new one. A key's longest chain (the first, in case of a tie) is taken as its append
- * order.
+ * A read that fits no existing chain, such as [1 3], starts a new one. A key's longest chain (the
+ * first, in case of a tie) is taken as its append order.
  */
 export class ReadLists {
   readonly #versions: Versions;
@@ -41,7 +46,10 @@ export class ReadLists {
     this.#versions = versions;
   }
 
-  /** Adds a read and returns its number. Throws an InvalidValueError if the result is neither a list nor null. */
+  /**
+   * Adds a read and returns its number. Throws an InvalidValueError if the result is neither a list
+   * nor null.
+   */
   addRead(key: number, read: unknown): number {
     const list = read ?? [];
     if (!Array.isArray(list)) {
@@ -57,7 +65,10 @@ export class ReadLists {
     return this.#lengths.at(read);
   }
 
-  /** Returns the ID of the stored list of which a read's result is a prefix, or `none` if the read returned an empty list. */
+  /**
+   * Returns the ID of the stored list of which a read's result is a prefix, or `none` if the read
+   * returned an empty list.
+   */
   chain(read: number): number {
     return this.#chainOf.at(read);
   }
@@ -159,8 +170,8 @@ export class ReadLists {
   }
 
   /**
-   * Whether a stored list contains an element. The linear search is skipped if only one list is stored for the key, because any element that was read
-   * must then be in it.
+   * Whether a stored list contains an element. The linear search is skipped if only one list is
+   * stored for the key, because any element that was read must then be in it.
    */
   #contains(key: number, chain: Chain, version: number): boolean {
     return this.isSeen(version) && (this.chainsOf(key).length < 2 || chain.versions.includes(version));

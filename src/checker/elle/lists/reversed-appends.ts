@@ -4,18 +4,24 @@ import { outcomes } from '../transactions.ts';
 import { findLongerRead, formatRead, isAmbiguous, type ListOrder } from './list-order.ts';
 
 /**
- * Finds cyclic-versions, in which a transaction appended two elements to a key but a read shows them in reverse order or shows only the second. It is
- * reported once per transaction. If another transaction's element lies between the two, the anomaly is also a G0.
+ * Finds cyclic-versions, in which a transaction appended two elements to a key but a read shows
+ * them in reverse order or shows only the second. It is reported once per transaction. If another
+ * transaction's element lies between the two, the anomaly is also a G0.
  */
 export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): void {
   const { transactions, positions, lists } = order;
   const { starts, writes, keys, operands, versions } = transactions;
-  /** Returns a version's position in its key's longest list. Unobserved appends come after all others. */
+  /**
+   * Returns a version's position in its key's longest list. Unobserved appends come after all
+   * others.
+   */
   const positionOf = (version: number): number => {
     const position = positions[version]!;
     return position === none ? Number.POSITIVE_INFINITY : position;
   };
-  /** For each key, the current transaction's previous append, if its position in the list is known. */
+  /**
+   * For each key, the current transaction's previous append, if its position in the list is known.
+   */
   const latest = new Int32Array(versions.keyCount).fill(none);
   for (let transaction = 0; transaction < transactions.count; transaction++) {
     if (transactions.outcomes[transaction] === outcomes.fail) {

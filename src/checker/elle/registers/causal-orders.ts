@@ -6,20 +6,23 @@ import { WriteOrders } from './read-axioms.ts';
 import { none } from './versions.ts';
 
 /**
- * The maximum number of chains (sequences of causally ordered transactions) handled in one pass over the graph. This bounds memory use, since a pass
- * needs one integer per node for each chain.
+ * The maximum number of chains (sequences of causally ordered transactions) handled in one pass
+ * over the graph. This bounds memory use, since a pass needs one integer per node for each chain.
  */
 const maxChainsPerPass = 64;
 
 /**
- * Infers which writes must precede which others under causal consistency (Biswas and Enea 2019). Transaction B *knows* transaction A if a path of
- * reads-from and session-order edges leads from A to B. If B knows that A wrote a key but reads a different write of that key, A's write must be the
- * earlier one.
+ * Infers which writes must precede which others under causal consistency (Biswas and Enea 2019).
+ * Transaction B *knows* transaction A if a path of reads-from and session-order edges leads from A
+ * to B. If B knows that A wrote a key but reads a different write of that key, A's write must be
+ * the earlier one.
  *
- * The transactions are first split into `k` causally ordered chains, such as sessions. The cost is then `n * k` steps for `n` graph nodes (AWDIT,
- * Møldrup and Pavlogiannis 2025). Returns null if the budget runs out.
+ * The transactions are first split into `k` causally ordered chains, such as sessions. The cost is
+ * then `n * k` steps for `n` graph nodes (AWDIT, Møldrup and Pavlogiannis 2025). Returns null if
+ * the budget runs out.
  *
- * `sorted` lists all nodes in topological order. `sessions` maps each transaction to its predecessor in the same session, or `none`.
+ * `sorted` lists all nodes in topological order. `sessions` maps each transaction to its
+ * predecessor in the same session, or `none`.
  */
 export function causalOrders(
   accesses: Accesses,
@@ -46,21 +49,29 @@ export function causalOrders(
 }
 
 /**
- * A partition of the transactions into chains. Within a chain, each transaction either comes next in the previous one's session or read from it. It
- * therefore causally depends on all earlier transactions in its chain.
+ * A partition of the transactions into chains. Within a chain, each transaction either comes next
+ * in the previous one's session or read from it. It therefore causally depends on all earlier
+ * transactions in its chain.
  */
 interface Chains {
   readonly count: number;
-  /** `chains` maps each transaction to its chain, and `positions` to its one-based position in that chain. */
+  /**
+   * `chains` maps each transaction to its chain, and `positions` to its one-based position in that
+   * chain.
+   */
   readonly chains: Int32Array;
   readonly positions: Int32Array;
-  /** The transactions in each causal chain (a sequence in which each transaction depends on the previous one), in order. */
+  /**
+   * The transactions in each causal chain (a sequence in which each transaction depends on the
+   * previous one), in order.
+   */
   readonly members: Graph;
 }
 
 /**
- * Partitions the transactions into chains. A transaction extends the chain of its session predecessor. If that chain has already been extended, it
- * extends the chain of a transaction it read from, or else starts a new chain.
+ * Partitions the transactions into chains. A transaction extends the chain of its session
+ * predecessor. If that chain has already been extended, it extends the chain of a transaction it
+ * read from, or else starts a new chain.
  */
 function buildChains({ readStarts, reads, writers }: Accesses, sorted: Int32Array, sessions: Int32Array): Chains {
   const transactions = readStarts.length - 1;
@@ -92,8 +103,8 @@ function buildChains({ readStarts, reads, writers }: Accesses, sorted: Int32Arra
 }
 
 /**
- * Computes a vector clock for each node. Its entry for a chain is the position of the chain's latest transaction in the node's causal past, or 0 if
- * there is none.
+ * Computes a vector clock for each node. Its entry for a chain is the position of the chain's
+ * latest transaction in the node's causal past, or 0 if there is none.
  */
 function computeVectorClocks(
   clocks: Int32Array,
@@ -121,8 +132,9 @@ function computeVectorClocks(
 }
 
 /**
- * Infers the order of writes from the vector clocks. For each read of a key and each chain, finds the chain's latest write to that key in the
- * reader's causal past. If the read returned a different write, the one found must precede it.
+ * Infers the order of writes from the vector clocks. For each read of a key and each chain, finds
+ * the chain's latest write to that key in the reader's causal past. If the read returned a
+ * different write, the one found must precede it.
  */
 function inferWriteOrders(
   clocks: Int32Array,
@@ -143,12 +155,14 @@ function inferWriteOrders(
       const key = keys[state]!;
       for (let row = rows.starts[key]!; row < rows.starts[key + 1]!; row = ends[row]!) {
         const chain = chains.chains[writers[rows.edges[row]!]!]!;
-        // Exclude the reading transaction from its own causal past, because its writes follow its reads.
+        // Exclude the reading transaction from its own causal past, because its writes follow its
+        // reads.
         const selfOffset = chains.chains[reader] === chain ? 1 : 0;
         const last = clocks[reader * width + chain - first]! - selfOffset;
         const writerClock = state < initial ? clocks[writer * width + chain - first]! : 0;
-        // Skip this causal chain of transactions if the writer of the value that was read had already seen as much of it as the reader. The chain's
-        // writes are then already ordered before that value.
+        // Skip this causal chain of transactions if the writer of the value that was read had
+        // already seen as much of it as the reader. The chain's writes are then already ordered
+        // before that value.
         if (last <= writerClock) {
           continue;
         }
@@ -164,7 +178,10 @@ function inferWriteOrders(
   }
 }
 
-/** Returns a key's latest version written at or before position `last` in a causal chain of transactions, or `none` if there is none. */
+/**
+ * Returns a key's latest version written at or before position `last` in a causal chain of
+ * transactions, or `none` if there is none.
+ */
 function latestUpTo(
   last: number,
   start: number,
@@ -187,8 +204,8 @@ function latestUpTo(
 }
 
 /**
- * Takes a table of writes sorted by key and then by chain. For each entry, returns the index just past the last entry with the same key and chain, so
- * that callers can skip to the next group.
+ * Takes a table of writes sorted by key and then by chain. For each entry, returns the index just
+ * past the last entry with the same key and chain, so that callers can skip to the next group.
  */
 function groupEnds({ starts, edges }: Graph, { chains }: Chains, { writers }: Accesses): Int32Array {
   const ends = new Int32Array(edges.length);
@@ -202,7 +219,10 @@ function groupEnds({ starts, edges }: Graph, { chains }: Chains, { writers }: Ac
   return ends;
 }
 
-/** For each key, returns the versions written by a range of causal chains of transactions, sorted by chain and then by position in the chain. */
+/**
+ * For each key, returns the versions written by a range of causal chains of transactions, sorted by
+ * chain and then by position in the chain.
+ */
 function writesByChain({ members }: Chains, first: number, width: number, accesses: Accesses): Graph {
   const { writeStarts, writes, keys, keyCount } = accesses;
   const sources = new IntList();

@@ -3,30 +3,35 @@ import { type Edge, edgeKindOf, type Graph, packEdge, targetOf, withEdges } from
 import { none } from './versions.ts';
 
 /**
- * A set of guesses made by the order search. A guess is an edge that the search added although the opposite ordering was also possible. Each is
- * identified by its index among the added edges, and the list is ascending.
+ * A set of guesses made by the order search. A guess is an edge that the search added although the
+ * opposite ordering was also possible. Each is identified by its index among the added edges, and
+ * the list is ascending.
  */
 export type Choices = readonly number[];
 
 /**
- * Maintains a topological order of a graph as edges are added and removed (Marchetti-Spaccamela, Nanni and Rohnert 1996). An added edge is either a
- * guess by the search or forced by other edges. For each one, this class records the guesses it depends on, so that the search knows which guess to
- * undo after a contradiction.
+ * Maintains a topological order of a graph as edges are added and removed (Marchetti-Spaccamela,
+ * Nanni and Rohnert 1996). An added edge is either a guess by the search or forced by other edges.
+ * For each one, this class records the guesses it depends on, so that the search knows which guess
+ * to undo after a contradiction.
  */
 export class EventOrder {
   readonly #graph: Graph;
   readonly #nodes: Int32Array;
   readonly #positions: Int32Array;
   /**
-   * Each node's added edges, as a linked list. `#last` holds the most recently added edge from each node, and `#previous` links each edge to the
-   * previous one from the same node.
+   * Each node's added edges, as a linked list. `#last` holds the most recently added edge from each
+   * node, and `#previous` links each edge to the previous one from the same node.
    */
   readonly #last: Int32Array;
   readonly #previous = new IntList();
   readonly #sources = new IntList();
   readonly #edges = new IntList();
   readonly #choices: Choices[] = [];
-  /** For each node: the number of the last search that visited it, its parent in that search, and the added edge from the parent, if any. */
+  /**
+   * For each node: the number of the last search that visited it, its parent in that search, and
+   * the added edge from the parent, if any.
+   */
   readonly #visits: Int32Array;
   readonly #parents: Int32Array;
   readonly #parentEdges: Int32Array;
@@ -54,7 +59,10 @@ export class EventOrder {
     return this.#nodes;
   }
 
-  /** Returns the first position in the order that has changed since the last call, or Infinity if nothing has changed. */
+  /**
+   * Returns the first position in the order that has changed since the last call, or Infinity if
+   * nothing has changed.
+   */
   takeFirstMoved(): number {
     const first = this.#firstMoved;
     this.#firstMoved = Number.POSITIVE_INFINITY;
@@ -80,8 +88,9 @@ export class EventOrder {
   }
 
   /**
-   * Returns null if the edge `from` -> `to` can be added without creating a cycle. Otherwise returns the guesses on which the existing path from `to`
-   * to `from` depends. An empty list means that the edge is impossible whatever is guessed.
+   * Returns null if the edge `from` -> `to` can be added without creating a cycle. Otherwise
+   * returns the guesses on which the existing path from `to` to `from` depends. An empty list means
+   * that the edge is impossible whatever is guessed.
    */
   findConflict(from: number, to: number): Choices | null {
     if (!this.#isReachable(to, from)) {
@@ -100,8 +109,8 @@ export class EventOrder {
   }
 
   /**
-   * Adds an edge, which must not create a cycle (check with `findConflict`). `causes` lists the earlier guesses that force this edge, or is null if
-   * the edge is itself a guess.
+   * Adds an edge, which must not create a cycle (check with `findConflict`). `causes` lists the
+   * earlier guesses that force this edge, or is null if the edge is itself a guess.
    */
   add(from: number, to: number, kind: number, causes: Choices | null): void {
     if (!this.isBefore(from, to)) {
@@ -128,8 +137,8 @@ export class EventOrder {
   }
 
   /**
-   * Returns the original graph plus those added edges that are certain, meaning that they depend on no guess. Only the first `added` edges are
-   * considered.
+   * Returns the original graph plus those added edges that are certain, meaning that they depend on
+   * no guess. Only the first `added` edges are considered.
    */
   graphWith(added: number): Graph {
     const edges: Edge[] = [];
@@ -143,7 +152,10 @@ export class EventOrder {
     return withEdges(this.#graph, edges);
   }
 
-  /** Whether there is a path from `from` to `to`. The search visits only nodes that lie between the two in the current order. */
+  /**
+   * Whether there is a path from `from` to `to`. The search visits only nodes that lie between the
+   * two in the current order.
+   */
   #isReachable(from: number, to: number): boolean {
     const last = this.#positions[to]!;
     if (this.#positions[from]! > last) {
@@ -181,8 +193,9 @@ export class EventOrder {
   }
 
   /**
-   * Repairs the order for a new edge that points backward, from position `last` to position `first`. Within that range, the nodes reachable from the
-   * edge's target move behind all others. The preceding reachability search has marked them.
+   * Repairs the order for a new edge that points backward, from position `last` to position
+   * `first`. Within that range, the nodes reachable from the edge's target move behind all others.
+   * The preceding reachability search has marked them.
    */
   #moveVisited(first: number, last: number): void {
     const moved: number[] = [];

@@ -4,15 +4,18 @@ import { edgeKinds, forEachEdge, type Graph, GraphBuilder } from '../cycles/grap
 /**
  * The rule that a transaction order must obey:
  * - `serial`: each transaction reads and writes at a single instant.
- * - `snapshot`: each transaction reads at one instant and writes at a later one, and no other transaction writes the same keys in between (Berenson
- *   et al. 1995). Snapshots may be arbitrarily old.
- * - `prefix`: like `snapshot`, but other transactions may write the same keys in between (Burckhardt et al. 2015).
+ * - `snapshot`: each transaction reads at one instant and writes at a later one, and no other
+ *   transaction writes the same keys in between (Berenson et al. 1995). Snapshots may be
+ *   arbitrarily old.
+ * - `prefix`: like `snapshot`, but other transactions may write the same keys in between
+ *   (Burckhardt et al. 2015).
  */
 export type OrderRule = 'serial' | 'snapshot' | 'prefix';
 
 /**
- * A graph of the events that a search must put in order. Each transaction has two events: the instant at which it reads and the instant at which it
- * writes. Under the `serial` rule, both are the same node. The auxiliary nodes of the transaction graph are carried over.
+ * A graph of the events that a search must put in order. Each transaction has two events: the
+ * instant at which it reads and the instant at which it writes. Under the `serial` rule, both are
+ * the same node. The auxiliary nodes of the transaction graph are carried over.
  */
 export interface EventGraph {
   readonly rule: OrderRule;
@@ -25,8 +28,8 @@ export interface EventGraph {
 }
 
 /**
- * Builds the event graph for all transactions. `known` is a graph whose first nodes are the transactions, and whose edges each point to a transaction
- * that must come later.
+ * Builds the event graph for all transactions. `known` is a graph whose first nodes are the
+ * transactions, and whose edges each point to a transaction that must come later.
  */
 export function buildEventGraph(rule: OrderRule, accesses: Accesses, transactions: number, known: Graph): EventGraph {
   if (rule === 'serial') {

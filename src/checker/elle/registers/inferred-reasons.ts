@@ -5,12 +5,15 @@ import { edgeKinds } from '../cycles/graph.ts';
 import type { Transactions } from '../transactions.ts';
 import { none } from './versions.ts';
 
-/** The maximum number of intermediate transactions named in a sentence. Any others are only counted. */
+/**
+ * The maximum number of intermediate transactions named in a sentence. Any others are only counted.
+ */
 const maxListed = 3;
 
 /**
- * Returns a clause for an anomaly report that explains why transaction `from` must precede `to`, when that order was inferred rather than observed.
- * `explainWr(a, b)` must describe how `b` read a value written by `a`, or return null if it did not.
+ * Returns a clause for an anomaly report that explains why transaction `from` must precede `to`,
+ * when that order was inferred rather than observed. `explainWr(a, b)` must describe how `b` read a
+ * value written by `a`, or return null if it did not.
  */
 export function explainInference(
   transactions: Transactions,
@@ -37,7 +40,10 @@ export function explainInference(
   return `${first} wrote ${key} = ${earlier} before ${second} wrote ${later}${evidence} (${cause})`;
 }
 
-/** Explains why the last transaction in `proof` follows the first, either directly or through the intermediate transactions. */
+/**
+ * Explains why the last transaction in `proof` follows the first, either directly or through the
+ * intermediate transactions.
+ */
 function explainPath(
   transactions: Transactions,
   proof: readonly number[],

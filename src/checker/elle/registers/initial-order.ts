@@ -2,8 +2,8 @@ import { type Graph, targetOf } from '../cycles/graph.ts';
 import type { EventGraph } from './events.ts';
 
 /**
- * Returns an initial guess at the event order: writes follow the order in which their transactions ended (`ends`), as far as the edges allow. Returns
- * null if the edges form a cycle.
+ * Returns an initial guess at the event order: writes follow the order in which their transactions
+ * ended (`ends`), as far as the edges allow. Returns null if the edges form a cycle.
  */
 export function initialOrder({ graph, transactions, writeOffset }: EventGraph, ends: Int32Array): Int32Array | null {
   const positions = new Int32Array(graph.starts.length - 1).fill(0x7fff_ffff);
@@ -12,8 +12,9 @@ export function initialOrder({ graph, transactions, writeOffset }: EventGraph, e
 }
 
 /**
- * Returns a topological order that follows the preferred positions in `positions` as closely as possible. A node moves earlier than its preferred
- * position if it must precede a node that prefers an earlier one. Returns null if the edges form a cycle.
+ * Returns a topological order that follows the preferred positions in `positions` as closely as
+ * possible. A node moves earlier than its preferred position if it must precede a node that prefers
+ * an earlier one. Returns null if the edges form a cycle.
  */
 export function closestOrder(graph: Graph, positions: Int32Array): Int32Array | null {
   const sorted = topologicalSort(graph);
@@ -21,8 +22,8 @@ export function closestOrder(graph: Graph, positions: Int32Array): Int32Array | 
     return null;
   }
   const priorities = earliestOfSuccessors(graph, sorted, positions);
-  // Sort by the adjusted preferred position, and break ties by topological rank. No node's adjusted position is later than that of its successors, so
-  // the result is still a topological order.
+  // Sort by the adjusted preferred position, and break ties by topological rank. No node's adjusted
+  // position is later than that of its successors, so the result is still a topological order.
   const count = sorted.length;
   const keys = Float64Array.from(sorted, (node, rank) => priorities[node]! * count + rank).sort();
   return Int32Array.from(keys, (key) => sorted[key % count]!);
@@ -56,7 +57,10 @@ export function topologicalSort({ starts, edges }: Graph): Int32Array | null {
   return length === count ? sorted : null;
 }
 
-/** For each node, returns the minimum of `positions` over the node and all nodes that must follow it. Overwrites `positions`. */
+/**
+ * For each node, returns the minimum of `positions` over the node and all nodes that must follow
+ * it. Overwrites `positions`.
+ */
 function earliestOfSuccessors({ starts, edges }: Graph, sorted: Int32Array, positions: Int32Array): Int32Array {
   for (let i = sorted.length - 1; i >= 0; i--) {
     const node = sorted[i]!;

@@ -8,55 +8,68 @@ import { none } from './versions.ts';
 export type OrderDecision =
   | { readonly kind: 'holds' }
   /**
-   * No order is possible. `cycle` is the proof. It is null if the dependencies already formed a cycle before the search added anything, because the
-   * separate cycle search reports that.
+   * No order is possible. `cycle` is the proof. It is null if the dependencies already formed a
+   * cycle before the search added anything, because the separate cycle search reports that.
    */
   | { readonly kind: 'violated'; readonly cycle: readonly CycleEdge[] | null }
   | { readonly kind: 'undecided'; readonly reason: 'time' | 'steps' };
 
 /**
- * Limits for a search. `steps` caps the number of edges traversed plus events moved. A typical machine performs about 50 million steps per second.
+ * Limits for a search. `steps` caps the number of edges traversed plus events moved. A typical
+ * machine performs about 50 million steps per second.
  */
 export interface SearchBudget {
   readonly steps: number;
   deadlineReached(): boolean;
 }
 
-/** Two alternative orderings of transactions, as graph edges. The search for a valid order must add one of them. */
+/**
+ * Two alternative orderings of transactions, as graph edges. The search for a valid order must add
+ * one of them.
+ */
 interface EdgeChoice {
   readonly first: InferredEdge;
   readonly second: InferredEdge;
 }
 
 /**
- * Searches for an order of the transactions' read and write events in which every read returns the value recorded in the history. It starts from an
- * approximate order, replays it, and repairs each mismatch.
+ * Searches for an order of the transactions' read and write events in which every read returns the
+ * value recorded in the history. It starts from an approximate order, replays it, and repairs each
+ * mismatch.
  *
- * Suppose that read R returned the value of write W, but the replay has another write X between them. Then X must come either before W or after R,
- * and the search adds one of these two edges. If one would create a cycle, the other is forced. Otherwise the search guesses. After a contradiction,
- * it reverses the latest guess that contributed to it (conflict-directed backjumping, Prosser 1993).
+ * Suppose that read R returned the value of write W, but the replay has another write X between
+ * them. Then X must come either before W or after R, and the search adds one of these two edges. If
+ * one would create a cycle, the other is forced. Otherwise the search guesses. After a
+ * contradiction, it reverses the latest guess that contributed to it (conflict-directed
+ * backjumping, Prosser 1993).
  *
- * The search is exhaustive, so a `violated` result is a proof. Any order found has been verified read by read.
+ * The search is exhaustive, so a `violated` result is a proof. Any order found has been verified
+ * read by read.
  */
 export class OrderSearch {
   readonly #events: EventGraph;
   readonly #order: EventOrder | null;
   /**
-   * `#addedEdges` lists the edges that the search has added. If an edge was a guess, the same index of `#alternatives` holds the alternative to try
-   * when backtracking. If it was forced, that entry is null.
+   * `#addedEdges` lists the edges that the search has added. If an edge was a guess, the same index
+   * of `#alternatives` holds the alternative to try when backtracking. If it was forced, that entry
+   * is null.
    */
   readonly #addedEdges: InferredEdge[] = [];
   readonly #alternatives: (InferredEdge | null)[] = [];
 
-  /** `first` is a topological order of all nodes, or null if there is none. It is modified in place. */
+  /**
+   * `first` is a topological order of all nodes, or null if there is none. It is modified in place.
+   */
   constructor(events: EventGraph, first: Int32Array | null) {
     this.#events = events;
     this.#order = first === null ? null : new EventOrder(events.graph, first);
   }
 
   /**
-   * Exports the current order so that a search for another isolation level can start from it. The argument is that search's event graph, which covers
-   * the same transactions but may number its nodes differently. Returns a position for each of its nodes, or null if this search has no order.
+   * Exports the current order so that a search for another isolation level can start from it. The
+   * argument is that search's event graph, which covers the same transactions but may number its
+   * nodes differently. Returns a position for each of its nodes, or null if this search has no
+   * order.
    */
   positionsFor({ transactions, writeOffset, graph }: EventGraph): Int32Array | null {
     if (this.#order === null) {
@@ -102,8 +115,8 @@ export class OrderSearch {
   }
 
   /**
-   * Adds one of two alternative edges to the graph and returns null. If both would create a cycle, adds nothing and returns the earlier guesses that
-   * are responsible.
+   * Adds one of two alternative edges to the graph and returns null. If both would create a cycle,
+   * adds nothing and returns the earlier guesses that are responsible.
    */
   #resolve(order: EventOrder, { first, second }: EdgeChoice): Choices | null {
     const firstConflict = order.findConflict(first.from, first.to);
@@ -116,7 +129,8 @@ export class OrderSearch {
     } else if (secondConflict !== null) {
       this.#add(order, first, secondConflict, null);
     } else {
-      // Neither ordering creates a cycle, so choose the one that changes the current topological order less.
+      // Neither ordering creates a cycle, so choose the one that changes the current topological
+      // order less.
       const isFirstNearer = order.distance(first.to, first.from) < order.distance(second.to, second.from);
       const [chosen, other] = isFirstNearer ? [first, second] : [second, first];
       this.#add(order, chosen, null, other);
@@ -125,8 +139,8 @@ export class OrderSearch {
   }
 
   /**
-   * Backtracks after a contradiction. `conflict` lists the guesses that caused it. Removes the latest of them and all edges added since, then adds
-   * that guess's alternative.
+   * Backtracks after a contradiction. `conflict` lists the guesses that caused it. Removes the
+   * latest of them and all edges added since, then adds that guess's alternative.
    */
   #backjump(order: EventOrder, conflict: Choices): void {
     const last = conflict.at(-1)!;
@@ -148,8 +162,9 @@ export class OrderSearch {
     const beginOf = (transaction: number): number => (rule === 'prefix' ? transaction + writeOffset : transaction);
     const first: InferredEdge = {
       from: otherWriter + writeOffset,
-      // This edge puts the interfering write before the write that was read. If the read returned the initial value, nothing can precede it, so make
-      // the edge a self-loop, which is always rejected as a cycle.
+      // This edge puts the interfering write before the write that was read. If the read returned
+      // the initial value, nothing can precede it, so make the edge a self-loop, which is always
+      // rejected as a cycle.
       to: writer === none ? otherWriter + writeOffset : beginOf(writer),
       kind: edgeKinds.ww,
       before: other,
@@ -164,8 +179,8 @@ export class OrderSearch {
   }
 
   /**
-   * Returns the cycle to report when both alternative edges are impossible regardless of any guess. It consists of the second alternative and a path
-   * of forced edges back to that edge's source.
+   * Returns the cycle to report when both alternative edges are impossible regardless of any guess.
+   * It consists of the second alternative and a path of forced edges back to that edge's source.
    */
   #cycle(order: EventOrder, { second }: EdgeChoice): readonly CycleEdge[] | null {
     const path = shortestPath(order.graphWith(order.addedCount), second.to, second.from);
@@ -183,9 +198,10 @@ function mergeChoices(left: Choices, right: Choices): Choices {
 
 /**
  * A mismatch found while replaying the current order. There are two kinds:
- * - A wrong read: transaction `reader` read `state` in the history, but the key holds `other` in the replay.
- * - Overlapping writers, which snapshot isolation forbids: the writer of `state` began before the writer of `other` had finished. `reader` is then
- *   `none`.
+ * - A wrong read: transaction `reader` read `state` in the history, but the key holds `other` in
+ *   the replay.
+ * - Overlapping writers, which snapshot isolation forbids: the writer of `state` began before the
+ *   writer of `other` had finished. `reader` is then `none`.
  */
 interface ReplayMismatch {
   readonly reader: number;
@@ -193,13 +209,19 @@ interface ReplayMismatch {
   readonly other: number;
 }
 
-/** Executes the events in order, stopping when a read returns something other than what the history recorded. */
+/**
+ * Executes the events in order, stopping when a read returns something other than what the history
+ * recorded.
+ */
 export class Replay {
   readonly #events: EventGraph;
   readonly #order: EventOrder;
   /** Each key's state after the events executed so far. */
   readonly #current: Int32Array;
-  /** The undo log. `#overwritten` lists the overwritten states in order, and `#counts` records its length before each event. */
+  /**
+   * The undo log. `#overwritten` lists the overwritten states in order, and `#counts` records its
+   * length before each event.
+   */
   readonly #overwritten = new IntList();
   readonly #counts: Int32Array;
   #position = 0;
@@ -212,7 +234,10 @@ export class Replay {
     this.#counts = new Int32Array(order.nodes.length);
   }
 
-  /** Executes events up to the next conflict and returns that conflict, or null if it reaches the end. */
+  /**
+   * Executes events up to the next conflict and returns that conflict, or null if it reaches the
+   * end.
+   */
   next(): ReplayMismatch | null {
     const { nodes } = this.#order;
     const { transactions, writeOffset } = this.#events;

@@ -4,8 +4,9 @@ import type { Accesses } from '../accesses.ts';
 import { none } from './versions.ts';
 
 /**
- * Consistency models that can be checked without a search (Biswas and Enea 2019). Each defines which transactions a reader *knows*, meaning that it
- * must see their writes. If the reader reads x from A and knows B, which also wrote x, then B's write must precede A's. The model holds if these
+ * Consistency models that can be checked without a search (Biswas and Enea 2019). Each defines
+ * which transactions a reader *knows*, meaning that it must see their writes. If the reader reads x
+ * from A and knows B, which also wrote x, then B's write must precede A's. The model holds if these
  * orderings, together with reads-from and session order, form no cycle.
  *
  * - `monotonic`: the reader knows the transactions that it has read from so far.
@@ -15,8 +16,8 @@ import { none } from './versions.ts';
 export type DirectAxiom = 'monotonic' | 'atomic';
 
 /**
- * A list of orderings between two states of a key. Each entry holds the earlier state, the later state, and the transaction whose read proves the
- * ordering.
+ * A list of orderings between two states of a key. Each entry holds the earlier state, the later
+ * state, and the transaction whose read proves the ordering.
  */
 export class WriteOrders {
   readonly before = new IntList();
@@ -31,15 +32,16 @@ export class WriteOrders {
 }
 
 /**
- * Returns the write orders that monotonic atomic view or read atomic requires. Runs in linear time unless transactions read many keys from writers
- * that wrote many keys; the worst case is O(n^1.5) for n operations.
+ * Returns the write orders that monotonic atomic view or read atomic requires. Runs in linear time
+ * unless transactions read many keys from writers that wrote many keys; the worst case is O(n^1.5)
+ * for n operations.
  */
 export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrders {
   const { readStarts, reads, writeStarts, writes, writers, keys, keyCount } = accesses;
   const orders = new WriteOrders();
   /**
-   * The current reader's reads, as one linked list per key. `lastRead` holds the last read of each key, or `none`, and `previous` links each read to
-   * the preceding read of the same key.
+   * The current reader's reads, as one linked list per key. `lastRead` holds the last read of each
+   * key, or `none`, and `previous` links each read to the preceding read of the same key.
    */
   const lastRead = new Int32Array(keyCount).fill(none);
   const previous = new Int32Array(reads.length).fill(none);
@@ -56,8 +58,10 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrder
       lastRead[key] = i;
     }
     /**
-     * The reader has read from the transaction that wrote `version`. If it read a different value of that version's key, record that `version`
-     * precedes that value. Under `monotonic`, this applies only from read `since` onward, which is the reader's first read from that transaction.
+     * The reader has read from the transaction that wrote `version`. If it read a different value
+     * of that version's key, record that `version` precedes that value. Under `monotonic`, this
+     * applies only from read `since` onward, which is the reader's first read from that
+     * transaction.
      */
     const compare = (version: number, since: number): void => {
       for (let i = lastRead[keys[version]!]!; i !== none; i = previous[i]!) {
@@ -101,7 +105,10 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrder
   return orders;
 }
 
-/** Returns the version that a transaction wrote to a key, or `none`. The transaction's writes occupy the range [first, last). */
+/**
+ * Returns the version that a transaction wrote to a key, or `none`. The transaction's writes occupy
+ * the range [first, last).
+ */
 function versionOf({ writes, keys }: Accesses, first: number, last: number, key: number): number {
   const position = binarySearch(first, last, (i) => keys[writes[i]!]! >= key);
   const version = position < last ? writes[position]! : none;

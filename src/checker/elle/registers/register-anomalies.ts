@@ -4,8 +4,9 @@ import type { Transactions } from '../transactions.ts';
 import { none } from './versions.ts';
 
 /**
- * Reports anomalies within a single read (G1a, garbage-read, G1b) or a single transaction (missed-own-write, internal, future-read, lost-update).
- * `isAmbiguous` returns true for a key if several transactions may have written the same value to it.
+ * Reports anomalies within a single read (G1a, garbage-read, G1b) or a single transaction
+ * (missed-own-write, internal, future-read, lost-update). `isAmbiguous` returns true for a key if
+ * several transactions may have written the same value to it.
  */
 export function reportRegisterAnomalies(
   transactions: Transactions,

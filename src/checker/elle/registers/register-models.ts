@@ -3,9 +3,10 @@ import { withScope } from '../cycles/cycle-classes.ts';
 import type { IsolationLevel } from '../levels.ts';
 
 /**
- * How to check that a requested model holds or a requested anomaly is absent, in terms of the isolation levels that the checker can decide. The check
- * passes if level `holdsIf` holds, and fails if level `failsIf` is violated. Usually both are the same level. If they differ, or `failsIf` is null,
- * the check may be undecided.
+ * How to check that a requested model holds or a requested anomaly is absent, in terms of the
+ * isolation levels that the checker can decide. The check passes if level `holdsIf` holds, and
+ * fails if level `failsIf` is violated. Usually both are the same level. If they differ, or
+ * `failsIf` is null, the check may be undecided.
  */
 export interface LevelBounds {
   readonly holdsIf: IsolationLevel;
@@ -15,8 +16,9 @@ export interface LevelBounds {
 type Rule = IsolationLevel['rule'];
 
 /**
- * Maps each model or anomaly to the isolation level that decides it. A pair gives a stronger level that confirms it and a weaker level whose
- * violation refutes it. `known` means that no level is needed, because the known version order is enough.
+ * Maps each model or anomaly to the isolation level that decides it. A pair gives a stronger level
+ * that confirms it and a weaker level whose violation refutes it. `known` means that no level is
+ * needed, because the known version order is enough.
  */
 const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, failsIf: Rule | null]>> = {
   'read-uncommitted': 'known',
@@ -61,8 +63,9 @@ const sessionModels = ['PRAM', 'writes-follow-reads', 'monotonic-reads', 'monoto
 const causalSessions: IsolationLevel = { rule: 'causal', scope: 'process' };
 
 /**
- * How to check the session guarantees and related models, which have no `-process` or `-realtime` variants. Most are checked through a stronger
- * level, so they can be confirmed here but not refuted.
+ * How to check the session guarantees and related models, which have no `-process` or `-realtime`
+ * variants. Most are checked through a stronger level, so they can be confirmed here but not
+ * refuted.
  */
 const sessionBounds: Readonly<Record<string, LevelBounds>> = {
   causal: { holdsIf: causalSessions, failsIf: causalSessions },
@@ -73,7 +76,10 @@ const sessionBounds: Readonly<Record<string, LevelBounds>> = {
   linearizable: { holdsIf: { rule: 'serial', scope: 'realtime' }, failsIf: null },
 };
 
-/** Returns the levels that decide a model or anomaly, or null if the known version order decides it without a search. */
+/**
+ * Returns the levels that decide a model or anomaly, or null if the known version order decides it
+ * without a search.
+ */
 export function levelBoundsFor(name: string): LevelBounds | null {
   const bounds = sessionBounds[name];
   if (bounds !== undefined) {
@@ -92,8 +98,8 @@ export function levelBoundsFor(name: string): LevelBounds | null {
 }
 
 /**
- * Maps each level to the anomaly to report when it is violated. This is the least severe anomaly that the level forbids, because the violation proves
- * nothing worse.
+ * Maps each level to the anomaly to report when it is violated. This is the least severe anomaly
+ * that the level forbids, because the violation proves nothing worse.
  */
 const weakestAnomalies: Readonly<Record<Rule, string>> = {
   committed: 'G1c',

@@ -3,20 +3,24 @@ import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts
 import type { Transactions } from '../transactions.ts';
 import { none } from './versions.ts';
 
-/** One process's last read and last write of one key. Each is `none` if there has been no such access. */
+/**
+ * One process's last read and last write of one key. Each is `none` if there has been no such
+ * access.
+ */
 interface Session {
   read: number;
   written: number;
   /**
-   * The versions that the process read before it read a different one. Reading any of them again is a non-monotonic read. Each maps to the process's
-   * last read of it.
+   * The versions that the process read before it read a different one. Reading any of them again is
+   * a non-monotonic read. Each maps to the process's last read of it.
    */
   readonly superseded: Map<number, number>;
 }
 
 /**
- * Checks per-key session guarantees (Terry et al. 1994). Reports only violations that a single process's reads prove regardless of write order:
- * rereading a version after reading a different one (non-monotonic-reads), or reading the initial state after the process's own write
+ * Checks per-key session guarantees (Terry et al. 1994). Reports only violations that a single
+ * process's reads prove regardless of write order: rereading a version after reading a different
+ * one (non-monotonic-reads), or reading the initial state after the process's own write
  * (missing-your-writes).
  */
 export function reportRegisterSessions(
@@ -59,7 +63,8 @@ export function reportRegisterSessions(
 function checkRead(transactions: Transactions, session: Session, mop: number, report: ReportAnomaly): void {
   const { operands, keys, writes, versions } = transactions;
   const version = operands[mop]!;
-  // Skip a read of a value that was never written or was written only by a failed transaction. It is reported as a different anomaly.
+  // Skip a read of a value that was never written or was written only by a failed transaction. It
+  // is reported as a different anomaly.
   if (version !== none && versions.writers.at(version) === none) {
     return;
   }

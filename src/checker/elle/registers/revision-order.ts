@@ -12,7 +12,10 @@ interface RevisionReport {
   readonly revision: Revision;
 }
 
-/** Two contradictory statements by the database about a key: two versions for the same value, or the same version for two values. */
+/**
+ * Two contradictory statements by the database about a key: two versions for the same value, or the
+ * same version for two values.
+ */
 export interface Mismatch {
   readonly first: RevisionReport;
   readonly second: RevisionReport;
@@ -65,8 +68,9 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
 }
 
 /**
- * Returns all version numbers that the database reported, with those for writes before those for reads. If it reported one number for a whole
- * transaction, that number applies to the transaction's last write to each key.
+ * Returns all version numbers that the database reported, with those for writes before those for
+ * reads. If it reported one number for a whole transaction, that number applies to the
+ * transaction's last write to each key.
  */
 function collectReports({ revisions, starts, writes, keys, operands }: Transactions): RevisionReport[] {
   const reports: RevisionReport[] = [];

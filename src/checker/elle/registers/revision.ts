@@ -1,4 +1,7 @@
-/** A version that the database assigned to a write: either a revision or a timestamp, which may have a fractional part. */
+/**
+ * A version that the database assigned to a write: either a revision or a timestamp, which may have
+ * a fractional part.
+ */
 export interface Revision {
   readonly text: string;
   readonly integer: bigint;
@@ -6,8 +9,8 @@ export interface Revision {
 }
 
 /**
- * Parses a version reported by the database. Returns null unless it is a non-negative number. Long versions can be passed as strings, because a
- * JavaScript number would lose precision.
+ * Parses a version reported by the database. Returns null unless it is a non-negative number. Long
+ * versions can be passed as strings, because a JavaScript number would lose precision.
  */
 export function parseRevision(raw: unknown): Revision | null {
   if (typeof raw === 'object') {

@@ -23,10 +23,12 @@ import { none, toValue, type Value, type Versions } from './versions.ts';
 type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
 
 /**
- * Analyses a history of registers in which each value is written only once per key. Unlike a list read, a register read reveals nothing about the
- * order of earlier writes. All that is known is that the initial value comes first, plus any version numbers that the database reports.
+ * Analyses a history of registers in which each value is written only once per key. Unlike a list
+ * read, a register read reveals nothing about the order of earlier writes. All that is known is
+ * that the initial value comes first, plus any version numbers that the database reports.
  *
- * `initialValue` is the initial value of every key, or an object that maps each key to its initial value. Nil always counts as an initial value too.
+ * `initialValue` is the initial value of every key, or an object that maps each key to its initial
+ * value. Nil always counts as an initial value too.
  */
 export function analyzeRegisters(history: Iterable<Operation>, initialValue: unknown): Analysis {
   const transactions = readTransactions(history, registerOpParser);
@@ -37,7 +39,10 @@ export function analyzeRegisters(history: Iterable<Operation>, initialValue: unk
   return new RegisterAnalysis(transactions, initial);
 }
 
-/** Returns the micro-operation format of register transactions. A read is encoded as the version it observed, or as `none` for the initial state. */
+/**
+ * Returns the micro-operation format of register transactions. A read is encoded as the version it
+ * observed, or as `none` for the initial state.
+ */
 function registerOpParser(versions: Versions): OperandParser {
   return {
     write: 'w',
@@ -45,7 +50,10 @@ function registerOpParser(versions: Versions): OperandParser {
   };
 }
 
-/** Returns each key's initial value, or an empty array if no initial values were given. Nil always counts as an initial value too. */
+/**
+ * Returns each key's initial value, or an empty array if no initial values were given. Nil always
+ * counts as an initial value too.
+ */
 function initialValues(initial: unknown, { keyValues }: Versions): readonly (Value | undefined)[] {
   if (initial === undefined || initial === null) {
     return [];
@@ -57,8 +65,8 @@ function initialValues(initial: unknown, { keyValues }: Versions): readonly (Val
 }
 
 /**
- * Treats reads of a key's configured initial value like reads of nil, that is, as seeing no write. A read is left unchanged if a transaction also
- * wrote that value.
+ * Treats reads of a key's configured initial value like reads of nil, that is, as seeing no write.
+ * A read is left unchanged if a transaction also wrote that value.
  */
 function markInitialReads({ operands, writes, versions }: Transactions, initial: readonly (Value | undefined)[]): void {
   for (let mop = 0; mop < operands.length; mop++) {
@@ -76,8 +84,8 @@ function markInitialReads({ operands, writes, versions }: Transactions, initial:
 }
 
 /**
- * Step limits for the transaction order search. A quick search gets `quickStepsPerOp` per read or write. A full search gets `maxSteps` in total (about 20
- * s).
+ * Step limits for the transaction order search. A quick search gets `quickStepsPerOp` per read or
+ * write. A full search gets `maxSteps` in total (about 20 s).
  */
 const quickStepsPerOp = 50;
 const maxSteps = 5e8;
@@ -88,12 +96,20 @@ class RegisterAnalysis implements Analysis {
   readonly #order: VersionOrder;
   readonly #mismatches: readonly Mismatch[];
   readonly #intermediate: Uint8Array;
-  /** For each key whose initial value was also written by a transaction, the version with that value. */
+  /**
+   * For each key whose initial value was also written by a transaction, the version with that
+   * value.
+   */
   readonly #rewritten = new Map<number, number>();
-  /** For each key, 1 if several transactions may have written the same value to it, in which case its reads prove nothing. */
+  /**
+   * For each key, 1 if several transactions may have written the same value to it, in which case
+   * its reads prove nothing.
+   */
   readonly #ambiguous: Uint8Array;
   #levels: IsolationChecker | null = null;
-  /** Each key's version order, assuming that a write replaces the version that its transaction read. */
+  /**
+   * Each key's version order, assuming that a write replaces the version that its transaction read.
+   */
   #replacements: VersionOrder | null = null;
   /** The cycle whose edges `explainEdge` is currently explaining. */
   #cycle: readonly CycleEdge[] = [];
@@ -137,8 +153,9 @@ class RegisterAnalysis implements Analysis {
   }
 
   /**
-   * Returns a predicate that is false for a lost version, meaning that every final read returned a provably older one. The initial value is older
-   * than all versions. Version A is older than B if the database's version numbers say so, or if transactions that each read the key and then wrote
+   * Returns a predicate that is false for a lost version, meaning that every final read returned a
+   * provably older one. The initial value is older than all versions. Version A is older than B if
+   * the database's version numbers say so, or if transactions that each read the key and then wrote
    * it lead from A to B.
    */
   survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
@@ -162,7 +179,8 @@ class RegisterAnalysis implements Analysis {
     const { owners, writes, operands, keys, versions } = this.transactions;
     const readers = new Map<number, Set<number>>();
     /**
-     * Returns a unique number for what a read returned: the version itself or, for the initial value (`none`), a per-key number above all versions.
+     * Returns a unique number for what a read returned: the version itself or, for the initial
+     * value (`none`), a per-key number above all versions.
      */
     const slotOf = (version: number, key: number): number => (version === none ? versions.count + key : version);
     for (let mop = 0; mop < owners.length; mop++) {
@@ -179,7 +197,8 @@ class RegisterAnalysis implements Analysis {
       if (writer !== none) {
         graph.add(writer, reader, edgeKinds.wr);
       }
-      // Collect only reads that can be the source of an rw edge: reads of the initial state, and reads of keys with a known version order.
+      // Collect only reads that can be the source of an rw edge: reads of the initial state, and
+      // reads of keys with a known version order.
       if (version !== none && !this.#order.has(key)) {
         continue;
       }
@@ -204,8 +223,8 @@ class RegisterAnalysis implements Analysis {
   }
 
   /**
-   * Decides the requested models by searching for a transaction order. A key is excluded if several transactions may have written the same value to
-   * it.
+   * Decides the requested models by searching for a transaction order. A key is excluded if several
+   * transactions may have written the same value to it.
    */
   searchOrder({ names, budget }: ResolvedOptions, isQuickSearch: boolean): OrderVerdict {
     this.#levels ??= new IsolationChecker(
@@ -271,7 +290,10 @@ class RegisterAnalysis implements Analysis {
     return { versionOrderEdges: edges };
   }
 
-  /** Maps each version to its known direct successors. Versions with no known predecessor follow the initial state. */
+  /**
+   * Maps each version to its known direct successors. Versions with no known predecessor follow the
+   * initial state.
+   */
   #successorsOf(key: number): Map<number, number[]> {
     const edges = this.#order.get(key) ?? [];
     const successors = new Map<number, number[]>();
@@ -286,7 +308,9 @@ class RegisterAnalysis implements Analysis {
     return successors.set(none, first);
   }
 
-  /** Returns the transaction that installed this version with its final write to the key, or `none`. */
+  /**
+   * Returns the transaction that installed this version with its final write to the key, or `none`.
+   */
   #installerOf(version: number): number {
     const mop = this.transactions.versions.writers.at(version);
     return mop === none || this.#intermediate[mop] === 1 ? none : writerOf(this.transactions, version);

@@ -7,8 +7,8 @@ import type { UnreadOrder } from './unread-order.ts';
 import { none } from './versions.ts';
 
 /**
- * An operation on a key. For a write, `position` is its position in the list (`unreadPosition` if no read observed it). For a read, `position` is the
- * number of elements returned.
+ * An operation on a key. For a write, `position` is its position in the list (`unreadPosition` if
+ * no read observed it). For a read, `position` is the number of elements returned.
  */
 interface KeyOperation {
   readonly node: number;
@@ -25,15 +25,17 @@ interface KeyOperations {
 }
 
 /**
- * Expands a strongly connected component so that each read and append is a node of its own, in addition to the transaction nodes (following Adya
- * 1999, section 4.2). A cycle can then show which operation saw or missed a write, which matters for weak isolation levels. The edges are:
+ * Expands a strongly connected component so that each read and append is a node of its own, in
+ * addition to the transaction nodes (following Adya 1999, section 4.2). A cycle can then show which
+ * operation saw or missed a write, which matters for weak isolation levels. The edges are:
  *
  * - `wr`: from a transaction to each read that observed its append.
  * - `ww`: from a transaction to each later append to the same key.
  * - `rw`: from a read to each transaction whose append it missed.
  * - `via`: from an operation to the next one in its transaction.
  * - `back`: from an operation to the previous one in its transaction.
- * - `onward`: from an operation to its own transaction's node, so that a path can continue to other transactions.
+ * - `onward`: from an operation to its own transaction's node, so that a path can continue to other
+ *   transactions.
  *
  * `unread` is the order to assume for appends that no read observed, if any.
  */
@@ -89,7 +91,8 @@ function* operationsOf(
       }
     } else if (writerOf(transactions, operand) === transaction) {
       const position = positions[operand]!;
-      // Skip an element that appears only in reads that contradict the key's longest list. Its position in the append order is unknown.
+      // Skip an element that appears only in reads that contradict the key's longest list. Its
+      // position in the append order is unknown.
       if (position !== none) {
         yield { key, isWrite: true, position };
       } else if (!lists.isSeen(operand)) {
@@ -101,8 +104,9 @@ function* operationsOf(
 }
 
 /**
- * Adds the wr, ww and rw edges for one key. Direct edges would be quadratic in number, so each kind is routed through its own chain of auxiliary
- * nodes, with one node per write in list order. One edge to or from a chain is then enough for each operation:
+ * Adds the wr, ww and rw edges for one key. Direct edges would be quadratic in number, so each kind
+ * is routed through its own chain of auxiliary nodes, with one node per write in list order. One
+ * edge to or from a chain is then enough for each operation:
  *
  * - wr: a read that observes a write also observes all earlier ones.
  * - ww: a write follows all earlier ones.
@@ -126,8 +130,8 @@ function addKeyEdges(graph: GraphBuilder, { writes, reads }: KeyOperations, addN
     graph.add(before.missed, after.missed, edgeKinds.via);
   }
   /**
-   * Finds the last write before list position `position` that does not belong to `transaction`. Returns that write's auxiliary nodes, or undefined if
-   * there is no such write.
+   * Finds the last write before list position `position` that does not belong to `transaction`.
+   * Returns that write's auxiliary nodes, or undefined if there is no such write.
    */
   const lastBefore = (position: number, transaction: number) => {
     let i = countBefore(writes, position) - 1;
@@ -160,8 +164,8 @@ function countBefore(writes: readonly KeyOperation[], position: number): number 
 }
 
 /**
- * Adds the real-time and process order edges. Each edge points to the later transaction's first operation, and therefore applies to all its
- * operations.
+ * Adds the real-time and process order edges. Each edge points to the later transaction's first
+ * operation, and therefore applies to all its operations.
  */
 function addTimeEdges(graph: GraphBuilder, { graph: folded, transactions }: Subgraph, firstOps: Int32Array): void {
   forEachEdge(folded, (from, to, kind) => {

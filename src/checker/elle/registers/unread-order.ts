@@ -7,7 +7,10 @@ export type UnreadOrder = ReadonlyMap<number, readonly number[]>;
 export interface UnreadWriters {
   readonly key: number;
   readonly writers: readonly number[];
-  /** The transaction that read the key's latest version before writing the key, or `none`. If lost updates are forbidden, its write comes first. */
+  /**
+   * The transaction that read the key's latest version before writing the key, or `none`. If lost
+   * updates are forbidden, its write comes first.
+   */
   readonly updater: number;
 }
 
@@ -18,15 +21,16 @@ export interface OrderAttempt<Violation> {
 }
 
 /**
- * Limits on how many write orders are tried. Each attempt costs the component's edge count, and the total is capped at `maxEdges`. At least
- * `minOrders` orders are tried, however large the component is.
+ * Limits on how many write orders are tried. Each attempt costs the component's edge count, and the
+ * total is capped at `maxEdges`. At least `minOrders` orders are tried, however large the component
+ * is.
  */
 const maxEdges = 2e7;
 const minOrders = 2;
 
 /**
- * Tries every order of the unobserved writes until one produces no violations. Starts with the order in which the transactions completed, which is
- * usually the right one.
+ * Tries every order of the unobserved writes until one produces no violations. Starts with the
+ * order in which the transactions completed, which is usually the right one.
  */
 export function tryOrders<Violation>(
   subgraph: Subgraph,
@@ -74,8 +78,9 @@ function* permutations(items: readonly number[]): Generator<readonly number[]> {
 }
 
 /**
- * Returns the component with ww edges for an assumed order of the writes that no read observed. Each writer gets an edge to the next. A writer that
- * must come first, because it had read the key's latest version, also gets an edge to all the others.
+ * Returns the component with ww edges for an assumed order of the writes that no read observed.
+ * Each writer gets an edge to the next. A writer that must come first, because it had read the
+ * key's latest version, also gets an edge to all the others.
  */
 function withOrder(subgraph: Subgraph, unread: readonly UnreadWriters[], order: UnreadOrder): Subgraph {
   const locals = new Map(Array.from(subgraph.nodes.subarray(0, subgraph.transactions), (node, local) => [node, local]));

@@ -13,8 +13,9 @@ export interface VersionEdge {
 }
 
 /**
- * Returns each key's known version order as a list of edges. Edges come from versions reported by the database, and from transactions that read one
- * version and then wrote the next. The second kind is omitted for a key if it would create a cycle.
+ * Returns each key's known version order as a list of edges. Edges come from versions reported by
+ * the database, and from transactions that read one version and then wrote the next. The second
+ * kind is omitted for a key if it would create a cycle.
  */
 export function knownVersionOrder(
   transactions: Transactions,
@@ -31,8 +32,8 @@ export function knownVersionOrder(
 }
 
 /**
- * Returns each key's update edges. Every transaction that read a key before writing it contributes an edge from the version it read to the version it
- * wrote.
+ * Returns each key's update edges. Every transaction that read a key before writing it contributes
+ * an edge from the version it read to the version it wrote.
  */
 function updateEdges({ outcomes: results, starts, writes, keys, operands }: Transactions): Map<number, VersionEdge[]> {
   const edges = new Map<number, VersionEdge[]>();
@@ -62,7 +63,10 @@ function updateEdges({ outcomes: results, starts, writes, keys, operands }: Tran
   return edges;
 }
 
-/** Returns a predicate that tests whether a version follows every version in `versions`, according to `edges`. All follow the initial one. */
+/**
+ * Returns a predicate that tests whether a version follows every version in `versions`, according
+ * to `edges`. All follow the initial one.
+ */
 export function followsAll<Version>(
   versions: ReadonlySet<Version>,
   initial: Version,
@@ -88,7 +92,8 @@ export function followsAll<Version>(
 }
 
 /**
- * Returns the cycles formed by the edges, one per strongly connected group of versions. An edge into the initial version counts as a cycle by itself.
+ * Returns the cycles formed by the edges, one per strongly connected group of versions. An edge
+ * into the initial version counts as a cycle by itself.
  */
 export function findVersionCycles<Step extends { readonly from: unknown; readonly to: unknown }>(
   edges: readonly Step[],

@@ -5,8 +5,9 @@ import { stringify, swapNumericType, truncateMiddle } from '../../linearizabilit
 export const none = -1;
 
 /**
- * Assigns numbers to keys and their versions (list elements or register values). Numbers are zero-based and assigned in order of appearance. Each
- * value is written to a key only once, so a value identifies its version.
+ * Assigns numbers to keys and their versions (list elements or register values). Numbers are
+ * zero-based and assigned in order of appearance. Each value is written to a key only once, so a
+ * value identifies its version.
  */
 export class Versions {
   readonly #keyIds = new Map<Value, number>();
@@ -16,16 +17,23 @@ export class Versions {
   /** Each version's value. */
   readonly values: Value[] = [];
   readonly keys = new IntList();
-  /** For each version, the micro-operation that wrote it, or `none`. Writes by failed transactions are excluded. */
+  /**
+   * For each version, the micro-operation that wrote it, or `none`. Writes by failed transactions
+   * are excluded.
+   */
   readonly writers = new IntList();
   /** For each version, the micro-operation that wrote it in a failed transaction, or `none`. */
   readonly failedWriters = new IntList();
   /**
-   * Tracks values that were written to the same key more than once, not counting failed transactions. Maps the version to the micro-operation of its
-   * second write. A read of such a value does not reveal which write it saw.
+   * Tracks values that were written to the same key more than once, not counting failed
+   * transactions. Maps the version to the micro-operation of its second write. A read of such a
+   * value does not reveal which write it saw.
    */
   readonly duplicateWrites = new Map<number, number>();
-  /** The keys to which some value was written more than once, so that their reads cannot be checked. Maps each to the first such version. */
+  /**
+   * The keys to which some value was written more than once, so that their reads cannot be checked.
+   * Maps each to the first such version.
+   */
   readonly ambiguous = new Map<number, number>();
 
   keyOf(raw: unknown): number {
@@ -68,8 +76,8 @@ export class Versions {
   }
 
   /**
-   * Records a write of a version. If both a failed and a non-failed transaction wrote the same value, the version is attributed to the non-failed
-   * one.
+   * Records a write of a version. If both a failed and a non-failed transaction wrote the same
+   * value, the version is attributed to the non-failed one.
    */
   recordWrite(version: number, microOperation: number, failed: boolean): void {
     if (failed) {
@@ -99,8 +107,9 @@ export class Versions {
   }
 
   /**
-   * Returns a hint for the report when a read returned a value that nobody wrote. If the same value was written with a different type (`1` versus
-   * `"1"`), the hint says so. Otherwise it suggests declaring an initial value with the command-line flags in `options`.
+   * Returns a hint for the report when a read returned a value that nobody wrote. If the same value
+   * was written with a different type (`1` versus `"1"`), the hint says so. Otherwise it suggests
+   * declaring an initial value with the command-line flags in `options`.
    */
   originHint(version: number, options: string): string {
     const other = swapNumericType(this.values[version]);
@@ -123,11 +132,15 @@ export class Versions {
 }
 
 /**
- * A key or value from the history, in a form that a Map compares by content. Anything else, such as an array or object, is serialized to a string.
+ * A key or value from the history, in a form that a Map compares by content. Anything else, such as
+ * an array or object, is serialized to a string.
  */
 export type Value = string | number | bigint | boolean;
 
-/** The prefix of serialized arrays, objects and other such values. It keeps the array `[1]` distinct from the string `"[1]"`. */
+/**
+ * The prefix of serialized arrays, objects and other such values. It keeps the array `[1]` distinct
+ * from the string `"[1]"`.
+ */
 const jsonPrefix = '\0';
 
 export function toValue(raw: unknown): Value {
@@ -156,7 +169,10 @@ export function formatValue(value: Value): string {
 /** The maximum number of list elements shown in a sentence. */
 const maxListedElements = 8;
 
-/** Formats a list for use in a sentence, such as `[1 2 3]`. For a long list, only the tail is shown, since it matters most. */
+/**
+ * Formats a list for use in a sentence, such as `[1 2 3]`. For a long list, only the tail is shown,
+ * since it matters most.
+ */
 export function formatElements(elements: readonly Value[]): string {
   const last = elements.slice(-maxListedElements).map(formatValue).join(' ');
   return elements.length > maxListedElements ? `[... ${last}]` : `[${last}]`;

@@ -13,11 +13,17 @@ import { compareValues, stringify, truncateMiddle } from '../values.ts';
 /** A linked list of values; null if empty. */
 type LinkedList = { readonly value: string; readonly rest: LinkedList } | null;
 
-/** The order in which a container returns its values. Queues, stacks and priority queues differ only in this order. */
+/**
+ * The order in which a container returns its values. Queues, stacks and priority queues differ only
+ * in this order.
+ */
 interface RemovalPolicy<State> {
   readonly empty: State;
   insert(state: State, value: string): State;
-  /** Returns the next value to be removed and the remaining state, or null if the container is empty. */
+  /**
+   * Returns the next value to be removed and the remaining state, or null if the container is
+   * empty.
+   */
   next(state: State): { readonly value: string; readonly rest: State } | null;
   /** Returns all values in removal order. */
   list(state: State): string[];
@@ -61,7 +67,10 @@ export const stack: SequentialModel<LinkedList, ContainerAction> = {
   }),
 };
 
-/** A leftist heap, used as a persistent priority queue whose versions share most of their nodes. Null if empty. */
+/**
+ * A leftist heap, used as a persistent priority queue whose versions share most of their nodes.
+ * Null if empty.
+ */
 type Heap = { readonly value: string; readonly rank: number; readonly left: Heap; readonly right: Heap } | null;
 
 /** A priority queue: the smallest value comes out first. Numbers sort before strings. */
@@ -113,13 +122,15 @@ function containerAction(pair: Pair, semantics: Semantics, insertName: string): 
       return null;
     }
     const value = requireValue(invocation);
-    // Some clients return `false` for an insertion if the container is full. Such an insertion has no effect.
+    // Some clients return `false` for an insertion if the container is full. Such an insertion has
+    // no effect.
     if (outcome === 'ok' && completion?.value === false && invocation.value !== false) {
       return null;
     }
     return { f: 'insert', value };
   }
-  // A removal that failed because the container was empty counts as an observation of the empty state.
+  // A removal that failed because the container was empty counts as an observation of the empty
+  // state.
   if (outcome === 'fail') {
     const wasEmpty = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
     return wasEmpty ? { f: 'empty' } : null;
@@ -182,7 +193,10 @@ function reversed(chain: LinkedList): LinkedList {
   return result;
 }
 
-/** Merges two heaps iteratively by walking down their right spines and then rebuilding on the way back up. */
+/**
+ * Merges two heaps iteratively by walking down their right spines and then rebuilding on the way
+ * back up.
+ */
 function mergeHeaps(a: Heap, b: Heap): Heap {
   const spine: NonNullable<Heap>[] = [];
   let smaller = a;

@@ -17,16 +17,16 @@ const opNames = {
 } as const;
 
 /**
- * A store that holds one value per key and supports deletion. An empty string is treated as a missing key, because many clients return one for
- * missing keys.
+ * A store that holds one value per key and supports deletion. An empty string is treated as a
+ * missing key, because many clients return one for missing keys.
  */
 export const keyValue: SequentialModel<string, RegisterAction> = {
   ...casRegister,
   name: 'key-value',
   summary: 'a value per key: get, put (or set), delete (or del), cas [from, to]; initially absent',
   functions: Object.values(opNames).flat(),
-  // A read of nil means that the key has no value. This holds even for Knossos histories, because Knossos treats nil as an unknown result only in its
-  // register models.
+  // A read of nil means that the key has no value. This holds even for Knossos histories, because
+  // Knossos treats nil as an unknown result only in its register models.
   semantics: { nilRead: 'absent' },
   initial: (semantics) => casRegister.initial({ ...semantics, initial: emptyToNull(semantics.initial) }),
   action,

@@ -7,10 +7,16 @@ type KeyValueAction =
   /** `differs` is a failed cas that found a string other than `from`. */
   | { readonly f: 'cas' | 'differs'; readonly from: string; readonly text: string };
 
-/** A key's value. `=text` means exactly `text`. `~text` means any value that ends in `text`, and is used when the prefix is unknown. */
+/**
+ * A key's value. `=text` means exactly `text`. `~text` means any value that ends in `text`, and is
+ * used when the prefix is unknown.
+ */
 type KeyValueState = `=${string}` | `~${string}`;
 
-/** A store that holds one string per key and supports get, put, append and cas. Strings are initially empty. */
+/**
+ * A store that holds one string per key and supports get, put, append and cas. Strings are
+ * initially empty.
+ */
 export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
   name: 'kv-append',
   aliases: ['key-value'],
@@ -23,7 +29,8 @@ export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
   actionKey: (action) => (isCas(action) ? JSON.stringify(action) : `${action.f} ${action.text}`),
   effect: ({ f }) => effects[f],
   withoutResult: (action) => (effects[action.f] === 'observe' ? null : action),
-  // Appends only extend the string, so the current string must be a prefix of whatever a later get returns.
+  // Appends only extend the string, so the current string must be a prefix of whatever a later get
+  // returns.
   canReach: (state, { f, text }) => f !== 'get' || !state.startsWith('=') || text.startsWith(state.slice(1)),
   anyState: '~',
   describeState: (state) =>

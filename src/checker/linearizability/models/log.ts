@@ -11,7 +11,10 @@ import {
 import { decideLog } from '../unique/log.ts';
 import { stringify, truncateMiddle } from '../values.ts';
 
-/** The values in a log, each prefixed with a comma. `=list` means exactly these values. `~list` means any log that ends in these values. */
+/**
+ * The values in a log, each prefixed with a comma. `=list` means exactly these values. `~list`
+ * means any log that ends in these values.
+ */
 type LogState = `=${string}` | `~${string}`;
 
 /** A log in which `append` adds one value and `read` returns all values in order. */
@@ -29,7 +32,8 @@ export const log: SequentialModel<LogState, LogAction> = {
   actionKey: (action) => (action.f === 'append' ? `append ${action.value}` : `read ${action.text}`),
   effect: ({ f }) => (f === 'read' ? 'observe' : 'blind'),
   withoutResult: (action) => (action.f === 'read' ? null : action),
-  // Appends only extend the log, so the current log must be a prefix of whatever a later read returns.
+  // Appends only extend the log, so the current log must be a prefix of whatever a later read
+  // returns.
   canReach: (state, action) => action.f !== 'read' || !state.startsWith('=') || action.text.startsWith(state.slice(1)),
   anyState: '~',
   decide: decideLog,

@@ -3,7 +3,10 @@ import type { Pair } from '../../../history/operation.ts';
 import { InvalidOpError, type Semantics, type SequentialModel } from '../model.ts';
 import { stringify, truncateMiddle } from '../values.ts';
 
-/** A transaction's reads and writes, in order. Register names and values are strings produced by `stringify`. */
+/**
+ * A transaction's reads and writes, in order. Register names and values are strings produced by
+ * `stringify`.
+ */
 export type MultiRegisterAction = readonly {
   readonly f: 'read' | 'write';
   readonly register: string;
@@ -11,15 +14,18 @@ export type MultiRegisterAction = readonly {
 }[];
 
 /**
- * The values of all registers. `known` maps register names to values. Any register not in that map has the value `defaultValue`, which is null if the
- * value is unknown.
+ * The values of all registers. `known` maps register names to values. Any register not in that map
+ * has the value `defaultValue`, which is null if the value is unknown.
  */
 interface MultiRegisterState {
   readonly defaultValue: string | null;
   readonly known: ReadonlyMap<string, string>;
 }
 
-/** Several registers that a transaction reads and writes atomically, such as `[["read","x",1],["write","y",2]]`. */
+/**
+ * Several registers that a transaction reads and writes atomically, such as
+ * `[["read","x",1],["write","y",2]]`.
+ */
 export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAction> = {
   name: 'multi-register',
   summary: 'several registers: txn reads and writes them atomically; each initially 0',
@@ -28,8 +34,8 @@ export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAct
     if (!isRecord(initial)) {
       return { defaultValue: stringify(initial), known: new Map() };
     }
-    // JavaScript object keys are always strings, but register names in a history are usually numbers. A key that consists only of digits is therefore
-    // treated as a number.
+    // JavaScript object keys are always strings, but register names in a history are usually
+    // numbers. A key that consists only of digits is therefore treated as a number.
     const stored = Object.entries(initial).map(
       ([name, value]) => [/^\d+$/.test(name) ? name : stringify(name), stringify(value)] as const,
     );

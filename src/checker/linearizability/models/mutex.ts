@@ -5,7 +5,9 @@ import { stringify } from '../values.ts';
 
 type MutexState = 'free' | 'held' | 'free or held';
 
-/** An operation on a lock. `refused` is an attempt to acquire the lock while another client held it. */
+/**
+ * An operation on a lock. `refused` is an attempt to acquire the lock while another client held it.
+ */
 type MutexAction = 'acquire' | 'release' | 'refused';
 
 /** A lock with at most one holder at a time. Any client may release it. */
@@ -22,7 +24,8 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
   },
   stateKey: (state) => state,
   actionKey: (action) => action,
-  // A refused acquire changes nothing, but is classified as an update so that explanations do not call it a stale read.
+  // A refused acquire changes nothing, but is classified as an update so that explanations do not
+  // call it a stale read.
   effect: () => 'update',
   withoutResult: (action) => (action === 'refused' ? null : action),
   transition,
@@ -37,12 +40,15 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
 };
 
 /**
- * Decides which acquires were refused, and which refusals prove that the lock was held. Two behaviors of correct lock services must be allowed for:
- * - Some clients return null for a refused acquire. Null counts as a refusal only if the history shows that successful acquires return a status, such
- *   as `OK`. Echoing the owner's name is not a status.
- * - A refusal that overlaps another acquire does not prove that the lock was held, so it is ignored. Two clients waiting in a queue may each see the
- *   other ahead of it and give up. An acquire with an unknown outcome overlaps everything after it, because it may still be waiting or may hold the
- *   lock until its lease expires.
+ * Decides which acquires were refused, and which refusals prove that the lock was held. Two
+ * behaviors of correct lock services must be allowed for:
+ * - Some clients return null for a refused acquire. Null counts as a refusal only if the history
+ *   shows that successful acquires return a status, such as `OK`. Echoing the owner's name is not a
+ *   status.
+ * - A refusal that overlaps another acquire does not prove that the lock was held, so it is
+ *   ignored. Two clients waiting in a queue may each see the other ahead of it and give up. An
+ *   acquire with an unknown outcome overlaps everything after it, because it may still be waiting
+ *   or may hold the lock until its lease expires.
  */
 function classifyRefusals(pairs: readonly Pair[]): readonly Pair[] {
   const nilMeansRefused = pairs.some(returnsStatus);

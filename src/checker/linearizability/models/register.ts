@@ -15,8 +15,9 @@ import {
 import { decideRegister } from '../unique/register.ts';
 import { stringify, truncateMiddle } from '../values.ts';
 
-// Two special register states. `anyState` means that the value is unknown. `unobserved` stands in for all values that are written but never read or
-// compared. Neither string can collide with the encoding of a real value.
+// Two special register states. `anyState` means that the value is unknown. `unobserved` stands in
+// for all values that are written but never read or compared. Neither string can collide with the
+// encoding of a real value.
 const anyState = '';
 const unobserved = 'unobserved';
 
@@ -118,9 +119,10 @@ function transition(action: RegisterAction): { readonly from: string | null; rea
 }
 
 /**
- * Simplifies a history by replacing all values that are never read or compared with one placeholder. A write or cas with an unknown outcome is
- * dropped if it would only store such a value. Nothing is dropped in this way if any cas failed on a mismatch, because the stored value could be what
- * explains the mismatch.
+ * Simplifies a history by replacing all values that are never read or compared with one
+ * placeholder. A write or cas with an unknown outcome is dropped if it would only store such a
+ * value. Nothing is dropped in this way if any cas failed on a mismatch, because the stored value
+ * could be what explains the mismatch.
  */
 function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduction<string, RegisterAction> | null {
   const actions: (RegisterAction | null)[] = [];

@@ -13,8 +13,8 @@ import { decideSet } from '../unique/set.ts';
 import { stringify, truncateMiddle } from '../values.ts';
 
 /**
- * The state of a set. `known` maps an element's string form to whether the element is in the set. `others` says whether all remaining elements are
- * absent or unknown.
+ * The state of a set. `known` maps an element's string form to whether the element is in the set.
+ * `others` says whether all remaining elements are absent or unknown.
  */
 interface SetState {
   readonly others: 'absent' | 'unknown';
@@ -75,8 +75,8 @@ function setAction(pair: Pair, semantics: Semantics): SetAction | null {
 }
 
 /**
- * Returns a function that maps each operation to its element, so that elements can be checked separately. Returns null if any operation reads the
- * whole set.
+ * Returns a function that maps each operation to its element, so that elements can be checked
+ * separately. Returns null if any operation reads the whole set.
  */
 function partition(pairs: readonly Pair[]): ((pair: Pair) => string) | null {
   if (pairs.some(({ invocation }) => invocation.f === 'read')) {
@@ -179,7 +179,10 @@ function describe(action: SetAction): ActionText {
   return { name: f, outcome: `${verb} ${label}${suffix}`, brief: `${f} of ${label}${suffix}` };
 }
 
-/** Returns a read's elements in sorted order. Duplicates are kept because they indicate a bug: a correct set never returns them. */
+/**
+ * Returns a read's elements in sorted order. Duplicates are kept because they indicate a bug: a
+ * correct set never returns them.
+ */
 function parseElements(value: unknown, label: string): readonly string[] {
   return requireArray(value, label).map(stringify).sort();
 }

@@ -5,36 +5,46 @@ import { lowestSetBit } from './slots.ts';
 import { none } from './transitions.ts';
 
 /**
- * A special value in the list of calls that the search can try next. It stands for applying no call, and instead assuming that the next call to
- * complete had no effect.
+ * A special value in the list of calls that the search can try next. It stands for applying no
+ * call, and instead assuming that the next call to complete had no effect.
  */
 export const skipCall = -1;
 
 /**
- * Selects the calls that the search tries to apply next, each paired with the state it would produce. Calls are tried in order of completion. If the
- * next call to complete can be assumed to have had no effect, that choice is tried first.
+ * Selects the calls that the search tries to apply next, each paired with the state it would
+ * produce. Calls are tried in order of completion. If the next call to complete can be assumed to
+ * have had no effect, that choice is tried first.
  *
- * Many orders can explain the same history. It is enough to find one in which few writes are visible and each takes effect as late as possible. The
- * following calls are therefore skipped:
- * - Interchangeable calls, such as two writes of the same value. Only the one that completes first is tried.
- * - An optional call (one that need not take effect) that changes nothing, or that makes a required call impossible.
- * - An overwrite or optional call whose resulting state no open call can observe, because it can wait. The next call to complete cannot wait. Nor can
- *   an overwrite if the next call to complete is a write that it may have to hide.
- * - An overwrite B directly after an overwrite A that nothing observed, if B was invoked early enough to go before A.
+ * Many orders can explain the same history. It is enough to find one in which few writes are
+ * visible and each takes effect as late as possible. The following calls are therefore skipped:
+ * - Interchangeable calls, such as two writes of the same value. Only the one that completes first
+ *   is tried.
+ * - An optional call (one that need not take effect) that changes nothing, or that makes a required
+ *   call impossible.
+ * - An overwrite or optional call whose resulting state no open call can observe, because it can
+ *   wait. The next call to complete cannot wait. Nor can an overwrite if the next call to complete
+ *   is a write that it may have to hide.
+ * - An overwrite B directly after an overwrite A that nothing observed, if B was invoked early
+ *   enough to go before A.
  *
  * This code does not allocate, because the search spends most of its time here.
  */
 export class Candidates {
   readonly #config: SearchConfiguration;
   readonly #lookahead: Lookahead;
-  /** The choices that the search has yet to try, as (call, resulting state) pairs. The choices for the most recent search step are on top. */
+  /**
+   * The choices that the search has yet to try, as (call, resulting state) pairs. The choices for
+   * the most recent search step are on top.
+   */
   readonly stack = new IntList(1 << 8);
   /** The open calls, sorted by completion time. */
   readonly #open: Int32Array;
   #openCount = 0;
   /**
-   * Used to skip calls with identical actions while collecting candidates. Both arrays are indexed by action. `#seenInRound` holds the number of the
-   * last collection round that saw the action. `#seenAs` is 2 if that round saw it in a required call, and 1 if it saw it only in optional calls.
+   * Used to skip calls with identical actions while collecting candidates. Both arrays are indexed
+   * by action. `#seenInRound` holds the number of the last collection round that saw the action.
+   * `#seenAs` is 2 if that round saw it in a required call, and 1 if it saw it only in optional
+   * calls.
    */
   readonly #seenInRound: Int32Array;
   readonly #seenAs: Int32Array;
@@ -50,7 +60,10 @@ export class Candidates {
     this.#seenAs = new Int32Array(actions);
   }
 
-  /** Pushes the calls that could be linearized next onto the stack, with the first one to try on top. */
+  /**
+   * Pushes the calls that could be linearized next onto the stack, with the first one to try on
+   * top.
+   */
   push(unseenSince: number): void {
     const config = this.#config;
     const start = this.stack.length;
@@ -148,8 +161,8 @@ export class Candidates {
   }
 
   /**
-   * Whether any open call other than `except` can observe this state. A call can observe a state if it is legal in that state and does more than
-   * overwrite it.
+   * Whether any open call other than `except` can observe this state. A call can observe a state if
+   * it is legal in that state and does more than overwrite it.
    */
   #isObservable(state: number, except: number): boolean {
     const { overwrites, transitions, action } = this.#config;

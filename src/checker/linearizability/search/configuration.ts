@@ -7,12 +7,14 @@ import { advanced, callOf, entryKindOf, madeOptional, skipped, Trail, usedOption
 import { Transitions } from './transitions.ts';
 
 /**
- * The current position of a search: the completions passed so far, the object's state, and the open calls. A call is open if it has been invoked but
- * not yet placed in the order. An open call is either required to take effect (`required`) or optional (`optional`). Every change is recorded in an
- * undo log, the trail, so that the search can backtrack.
+ * The current position of a search: the completions passed so far, the object's state, and the open
+ * calls. A call is open if it has been invoked but not yet placed in the order. An open call is
+ * either required to take effect (`required`) or optional (`optional`). Every change is recorded in
+ * an undo log, the trail, so that the search can backtrack.
  *
- * A *blind* call is a write that is legal in every state. When a call overwrites the state, all open blind calls become optional, because each can be
- * assumed to have happened just before the overwrite. This saves the search from guessing the order of writes that were never read.
+ * A *blind* call is a write that is legal in every state. When a call overwrites the state, all
+ * open blind calls become optional, because each can be assumed to have happened just before the
+ * overwrite. This saves the search from guessing the order of writes that were never read.
  */
 export class SearchConfiguration {
   readonly transitions: Transitions;
@@ -21,8 +23,10 @@ export class SearchConfiguration {
   /** For each call, 1 if it definitely took effect. */
   readonly #isRequired: Int32Array;
   /**
-   * Four arrays indexed by call. `action` holds the number that identifies the call's action. The others hold 1 for true and 0 for false: `observes`
-   * if the call never changes the state, `overwrites` if it replaces the state entirely, and `isBlind` if it is a write that is legal in every state.
+   * Four arrays indexed by call. `action` holds the number that identifies the call's action. The
+   * others hold 1 for true and 0 for false: `observes` if the call never changes the state,
+   * `overwrites` if it replaces the state entirely, and `isBlind` if it is a write that is legal in
+   * every state.
    */
   readonly action: Int32Array;
   readonly observes: Int32Array;
@@ -73,8 +77,8 @@ export class SearchConfiguration {
   }
 
   /**
-   * Starts the search by opening the calls invoked before the first completion. This is not done in the constructor because it runs the model, which
-   * may exceed the budget.
+   * Starts the search by opening the calls invoked before the first completion. This is not done in
+   * the constructor because it runs the model, which may exceed the budget.
    */
   start(): void {
     if (!this.atEnd) {
@@ -94,7 +98,10 @@ export class SearchConfiguration {
     return this.transitions.bytes + this.#trail.bytes;
   }
 
-  /** Returns the open call in this slot. A slot is the call's bit position in the `required` and `optional` sets. */
+  /**
+   * Returns the open call in this slot. A slot is the call's bit position in the `required` and
+   * `optional` sets.
+   */
   callInSlot(slot: number): number {
     return this.#callInSlot[slot]!;
   }
@@ -112,8 +119,8 @@ export class SearchConfiguration {
   }
 
   /**
-   * Whether an open call that must still take effect is a write that is legal in every state. An overwrite could hide such a write, which would make
-   * it optional.
+   * Whether an open call that must still take effect is a write that is legal in every state. An
+   * overwrite could hide such a write, which would make it optional.
    */
   get awaitsOverwrite(): boolean {
     for (let word = 0; word < this.required.length; word++) {
@@ -126,7 +133,10 @@ export class SearchConfiguration {
     return false;
   }
 
-  /** Whether a call would replace a state that other calls still need and that no later call can restore. */
+  /**
+   * Whether a call would replace a state that other calls still need and that no later call can
+   * restore.
+   */
   isDeadEnd(call: number, next: number): boolean {
     if (this.#stateDemand === null || next === this.state) {
       return false;
@@ -143,8 +153,9 @@ export class SearchConfiguration {
   }
 
   /**
-   * Applies every open read that is legal in the current state, since nothing is gained by deferring it. Then advances to the next completion whose
-   * call has not yet taken effect. Returns whether any read was applied.
+   * Applies every open read that is legal in the current state, since nothing is gained by
+   * deferring it. Then advances to the next completion whose call has not yet taken effect. Returns
+   * whether any read was applied.
    */
   applyReads(): boolean {
     let observed = this.#observe();
@@ -162,8 +173,8 @@ export class SearchConfiguration {
   }
 
   /**
-   * Whether the next call to complete can be treated as having no effect. It must be optional, and no required call may depend on its resulting
-   * state.
+   * Whether the next call to complete can be treated as having no effect. It must be optional, and
+   * no required call may depend on its resulting state.
    */
   get canSkip(): boolean {
     const call = this.timeline.returns[this.position]!;
@@ -173,7 +184,10 @@ export class SearchConfiguration {
     return this.#stateDemand?.canSkip(call, this.state) ?? true;
   }
 
-  /** Treats the next call to complete as having no effect, and advances past its completion. Returns whether any read was applied. */
+  /**
+   * Treats the next call to complete as having no effect, and advances past its completion. Returns
+   * whether any read was applied.
+   */
   skip(): boolean {
     const call = this.timeline.returns[this.position]!;
     removeSlot(this.optional, this.timeline.slot[call]!);
@@ -183,7 +197,10 @@ export class SearchConfiguration {
     return this.applyReads() || observed;
   }
 
-  /** Backtracks by undoing changes until the undo log has the given length. The object's state is not in that log, so the caller must restore it. */
+  /**
+   * Backtracks by undoing changes until the undo log has the given length. The object's state is
+   * not in that log, so the caller must restore it.
+   */
   undoTo(trailLength: number): void {
     while (this.#trail.length > trailLength) {
       const entry = this.#trail.pop();
@@ -196,7 +213,8 @@ export class SearchConfiguration {
   }
 
   /**
-   * Returns the calls in the order in which they took effect. Calls whose effect was immediately overwritten are placed just before the overwrite.
+   * Returns the calls in the order in which they took effect. Calls whose effect was immediately
+   * overwritten are placed just before the overwrite.
    */
   order(): Int32Array {
     return this.#trail.order(this.calls.length);
@@ -248,8 +266,8 @@ export class SearchConfiguration {
   }
 
   /**
-   * Opens the calls invoked before the next completion, starting at call number `first`. Returns whether any of them was a read that is legal in the
-   * current state.
+   * Opens the calls invoked before the next completion, starting at call number `first`. Returns
+   * whether any of them was a read that is legal in the current state.
    */
   #open(first: number): boolean {
     const { opened, slot } = this.timeline;

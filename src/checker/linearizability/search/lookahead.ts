@@ -2,20 +2,25 @@ import type { Call } from '../model.ts';
 import type { SearchConfiguration } from './configuration.ts';
 
 /**
- * Lets the search backtrack early for models whose state only grows until it is overwritten, such as logs. It looks ahead to reads that must happen
- * before anything can overwrite or shrink the state. For example, if such a read returned [1, 2], then appending 2 to an empty log is a dead end,
- * because [2] can never grow into [1, 2].
+ * Lets the search backtrack early for models whose state only grows until it is overwritten, such
+ * as logs. It looks ahead to reads that must happen before anything can overwrite or shrink the
+ * state. For example, if such a read returned [1, 2], then appending 2 to an empty log is a dead
+ * end, because [2] can never grow into [1, 2].
  */
 export class Lookahead {
   readonly #config: SearchConfiguration;
   readonly #canReach: ((state: unknown, action: unknown) => boolean) | undefined;
   /**
-   * Lookup tables indexed by call number. `#nextOverwriting[i]` is the first call at or after `i` that may overwrite or shrink the state.
-   * `#nextObserving[i]` is the first required read at or after `i`.
+   * Lookup tables indexed by call number. `#nextOverwriting[i]` is the first call at or after `i`
+   * that may overwrite or shrink the state. `#nextObserving[i]` is the first required read at or
+   * after `i`.
    */
   readonly #nextOverwriting: Int32Array;
   readonly #nextObserving: Int32Array;
-  /** The pending call that may remove data from the object, if there is exactly one such call; otherwise -1. */
+  /**
+   * The pending call that may remove data from the object, if there is exactly one such call;
+   * otherwise -1.
+   */
   #soleShrinkingCall = -1;
   /** The required reads that must happen before the state can shrink. */
   readonly #upcomingReads: Call[] = [];
@@ -33,14 +38,17 @@ export class Lookahead {
     }
   }
 
-  /** Whether lookahead is possible. The model must define `canReach`, which says whether a state can still grow into the one that a read returned. */
+  /**
+   * Whether lookahead is possible. The model must define `canReach`, which says whether a state can
+   * still grow into the one that a read returned.
+   */
   get isEnabled(): boolean {
     return this.#canReach !== undefined;
   }
 
   /**
-   * Finds the upcoming reads that `isDeadEnd` tests against. Must be called again whenever the search moves. The first `count` entries of `open` are
-   * the open calls.
+   * Finds the upcoming reads that `isDeadEnd` tests against. Must be called again whenever the
+   * search moves. The first `count` entries of `open` are the open calls.
    */
   update(open: Int32Array, count: number): void {
     const config = this.#config;
@@ -60,7 +68,10 @@ export class Lookahead {
     this.#findUpcomingReads(open, count);
   }
 
-  /** Whether applying a call that results in the state `next` would make some required read impossible. */
+  /**
+   * Whether applying a call that results in the state `next` would make some required read
+   * impossible.
+   */
   isDeadEnd(call: number, next: number): boolean {
     if (this.#soleShrinkingCall !== -1 && this.#soleShrinkingCall !== call) {
       return false;
@@ -70,7 +81,8 @@ export class Lookahead {
   }
 
   /**
-   * Collects the required reads that must complete before anything can overwrite the state. Considers the open reads and the next read to be invoked.
+   * Collects the required reads that must complete before anything can overwrite the state.
+   * Considers the open reads and the next read to be invoked.
    */
   #findUpcomingReads(open: Int32Array, count: number): void {
     const config = this.#config;

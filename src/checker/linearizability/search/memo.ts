@@ -4,19 +4,21 @@ const chunkEntries = 1 << 8;
 const headWords = 3;
 
 /**
- * Records the configurations that a search has visited, so that it does not explore them again. A configuration consists of the position in the
- * history, the object's state, the open calls that must take effect, and the open calls that may.
+ * Records the configurations that a search has visited, so that it does not explore them again. A
+ * configuration consists of the position in the history, the object's state, the open calls that
+ * must take effect, and the open calls that may.
  *
- * Configuration A *covers* B if they are the same except that A has additional optional calls. A then offers every choice that B does, so if A leads
- * to no solution, B can be skipped.
+ * Configuration A *covers* B if they are the same except that A has additional optional calls. A
+ * then offers every choice that B does, so if A leads to no solution, B can be skipped.
  */
 export class Memo {
   readonly #setWords: number;
   readonly #entryWords: number;
   readonly #chunks: Int32Array[] = [];
   /**
-   * A hash table of configurations. Configurations that differ only in their optional calls share a bucket and form a linked list. A bucket holds the
-   * number of the list's first configuration plus 1, or 0 if it is empty.
+   * A hash table of configurations. Configurations that differ only in their optional calls share a
+   * bucket and form a linked list. A bucket holds the number of the list's first configuration plus
+   * 1, or 0 if it is empty.
    */
   #table = new Int32Array(1 << 8);
   #entries = 0;
@@ -33,7 +35,8 @@ export class Memo {
   }
 
   /**
-   * Adds a configuration, unless the same one was already visited with the same optional calls or a superset of them. Returns whether it was added.
+   * Adds a configuration, unless the same one was already visited with the same optional calls or a
+   * superset of them. Returns whether it was added.
    */
   add(position: number, state: number, required: Int32Array, optional: Int32Array): boolean {
     const mask = this.#table.length - 1;

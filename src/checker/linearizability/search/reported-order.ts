@@ -3,10 +3,16 @@ import type { ObjectCalls } from '../calls.ts';
 import type { Call, SequentialModel } from '../model.ts';
 import type { Witness } from '../witness.ts';
 
-/** The maximum number of steps shown when an order is reported. The last steps are kept, because they matter most. */
+/**
+ * The maximum number of steps shown when an order is reported. The last steps are kept, because
+ * they matter most.
+ */
 const maxSteps = 12;
 
-/** The longest order of operations that the model allows, as shown in the report. Operations are identified by their history index. */
+/**
+ * The longest order of operations that the model allows, as shown in the report. Operations are
+ * identified by their history index.
+ */
 export interface ReportedOrder {
   /** Number of earlier steps that are not listed. */
   readonly earlier: number;
@@ -14,8 +20,8 @@ export interface ReportedOrder {
   /** The operations that must come next but are illegal in the last state. */
   readonly stuck: readonly number[];
   /**
-   * The cause of a stale read. `source` is the operation that wrote the returned value, and `newer` is the operation that overwrote it. Each is null
-   * if unknown.
+   * The cause of a stale read. `source` is the operation that wrote the returned value, and `newer`
+   * is the operation that overwrote it. Each is null if unknown.
    */
   readonly source: number | null;
   readonly newer: number | null;
@@ -23,7 +29,10 @@ export interface ReportedOrder {
   readonly others: number;
 }
 
-/** Returns the longest order that the model allows, formatted for the report, or null if no order is known. */
+/**
+ * Returns the longest order that the model allows, formatted for the report, or null if no order is
+ * known.
+ */
 export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplaced }: Witness): ReportedOrder | null {
   const order = orders?.find(({ blocked }) => blocked.includes(unplaced)) ?? orders?.[0];
   if (orders === null || order === undefined) {
@@ -37,8 +46,9 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
   const finalState = model.describeState(steps.at(-1)?.state ?? initial);
   const lastWriter = steps.find(({ state }) => model.describeState(state) === finalState)?.call ?? none;
   const newer = source === none ? none : (findWriters(part, lastWriter).at(-1) ?? lastWriter);
-  // The order may start mid-history from an unknown state, and so omit the writes that make the read stale. In that case, prepend them: the write of
-  // the value that was read, and the write that replaced it.
+  // The order may start mid-history from an unknown state, and so omit the writes that make the
+  // read stale. In that case, prepend them: the write of the value that was read, and the write
+  // that replaced it.
   const isNew = (call: number): boolean => call !== none && !steps.some((step) => step.call === call);
   const before = initial === model.anyState ? [source, newer].filter(isNew) : [];
   if (respectsRealTime(full.calls, [...before, ...steps.map(({ call }) => call)])) {
@@ -62,7 +72,10 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
 /** A sentinel for "no call". */
 export const none = -1;
 
-/** Returns the calls that may have written the state observed by `reader`, or an empty list if `reader` is not a read. */
+/**
+ * Returns the calls that may have written the state observed by `reader`, or an empty list if
+ * `reader` is not a read.
+ */
 export function findWriters({ problem: { model, calls } }: ObjectCalls, reader: number): readonly number[] {
   const read = calls[reader];
   const observed = read && observedStateKey(model, read.action);
@@ -92,7 +105,10 @@ function respectsRealTime(calls: readonly Call[], order: readonly number[]): boo
   });
 }
 
-/** Returns the number that identifies an operation in reports: its completion index, or its invocation index if it never completed. */
+/**
+ * Returns the number that identifies an operation in reports: its completion index, or its
+ * invocation index if it never completed.
+ */
 export function operationIndex({ invocation, completion }: Pair): number {
   return completion?.index ?? invocation.index;
 }

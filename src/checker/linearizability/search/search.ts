@@ -6,11 +6,14 @@ import { Lookahead } from './lookahead.ts';
 import { Memo } from './memo.ts';
 
 export type LinearizationResult =
-  /** The history is linearizable. `order` lists the numbers of the calls that took effect, in an order that explains the history. */
+  /**
+   * The history is linearizable. `order` lists the numbers of the calls that took effect, in an
+   * order that explains the history.
+   */
   | { readonly kind: 'linearizable'; readonly order: ArrayLike<number> }
   /**
-   * The history is not linearizable. At least the first `explained` calls to complete have a legal order. `contradiction`, if known, is a small set
-   * of calls that has no legal order.
+   * The history is not linearizable. At least the first `explained` calls to complete have a legal
+   * order. `contradiction`, if known, is a small set of calls that has no legal order.
    */
   | {
       readonly kind: 'not-linearizable';
@@ -22,8 +25,9 @@ export type LinearizationResult =
 const budgetCheckInterval = 512;
 
 /**
- * Searches for an order of the calls that satisfies both the model and real-time order. The search is an iterative depth-first search (Wing and Gong
- * 1993) that memoizes visited configurations (Lowe 2017). See `SearchConfiguration`, `Memo` and `Candidates` for the orders that it can skip.
+ * Searches for an order of the calls that satisfies both the model and real-time order. The search
+ * is an iterative depth-first search (Wing and Gong 1993) that memoizes visited configurations
+ * (Lowe 2017). See `SearchConfiguration`, `Memo` and `Candidates` for the orders that it can skip.
  */
 export function search(problem: Problem, budget: Budget): LinearizationResult {
   if (budget.deadlineReached()) {
@@ -42,8 +46,8 @@ export function search(problem: Problem, budget: Budget): LinearizationResult {
 }
 
 /**
- * Simplifies a problem with its model's `reduce` function. `ids` maps each remaining call to its original number, and is null if the numbering is
- * unchanged.
+ * Simplifies a problem with its model's `reduce` function. `ids` maps each remaining call to its
+ * original number, and is null if the numbering is unchanged.
  */
 function reduce(problem: Problem) {
   const { model, calls } = problem;
@@ -67,8 +71,9 @@ function reduce(problem: Problem) {
 }
 
 /**
- * Translates the search's progress from the simplified problem back to the original, which may have more calls. The search got through the first
- * `explained` completions of the simplified problem. Returns how many original calls completed before the next one.
+ * Translates the search's progress from the simplified problem back to the original, which may have
+ * more calls. The search got through the first `explained` completions of the simplified problem.
+ * Returns how many original calls completed before the next one.
  */
 function completedBefore(problem: Problem, reduced: Problem, explained: number): number {
   const times = Float64Array.from(reduced.calls, (call) => call.completed).sort();
@@ -151,8 +156,9 @@ class Search {
   /**
    * Continues the search from the current configuration, unless it has already been visited.
    *
-   * `overwrittenBefore` is nonzero only if the last call was an overwrite whose value nothing has observed yet. It is then the time of the first
-   * completion after that overwrite. Another overwrite invoked before that time could have gone first, so it need not be tried next.
+   * `overwrittenBefore` is nonzero only if the last call was an overwrite whose value nothing has
+   * observed yet. It is then the time of the first completion after that overwrite. Another
+   * overwrite invoked before that time could have gone first, so it need not be tried next.
    */
   #enter(overwrittenBefore: number): void {
     const config = this.#config;
@@ -166,7 +172,10 @@ class Search {
     this.#candidates.push(unseenSince);
   }
 
-  /** Checks that the search is within its memory and work budgets. The time budget is checked by `Transitions` before each new model step. */
+  /**
+   * Checks that the search is within its memory and work budgets. The time budget is checked by
+   * `Transitions` before each new model step.
+   */
   #checkBudget(): void {
     if (--this.#stepsUntilCheck > 0) {
       return;
@@ -182,11 +191,17 @@ class Search {
   }
 }
 
-/** A frame of the backtracking stack: an earlier point in the linearizability search to which it can return. */
+/**
+ * A frame of the backtracking stack: an earlier point in the linearizability search to which it can
+ * return.
+ */
 interface Frame {
   readonly trailLength: number;
   readonly state: number;
-  /** Nonzero only if the last call was a write that nothing has read yet. It is then the time of the first completion after that write. */
+  /**
+   * Nonzero only if the last call was a write that nothing has read yet. It is then the time of the
+   * first completion after that write.
+   */
   readonly unseenSince: number;
   /** The index in the candidate stack at which this configuration's candidates begin. */
   readonly candidatesFrom: number;

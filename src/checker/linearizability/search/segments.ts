@@ -3,8 +3,9 @@ import type { Call, Problem, SequentialModel } from '../model.ts';
 import type { LinearizationResult } from './search.ts';
 
 /**
- * The maximum number of calls in a segment, and the maximum number of candidate orders kept at any time. A segment is the set of calls between two
- * points at which no call is open. If either limit is exceeded, the general search is used instead.
+ * The maximum number of calls in a segment, and the maximum number of candidate orders kept at any
+ * time. A segment is the set of calls between two points at which no call is open. If either limit
+ * is exceeded, the general search is used instead.
  */
 const maxSegmentCalls = 8;
 const maxPrefixes = 32;
@@ -14,7 +15,10 @@ const budgetCheckInterval = 4096;
 /** A possible order of the calls processed so far, and the resulting state. */
 interface Prefix {
   readonly state: unknown;
-  /** A bitmask of the calls in the current segment that have taken effect. It resets to 0 once all of them have. */
+  /**
+   * A bitmask of the calls in the current segment that have taken effect. It resets to 0 once all
+   * of them have.
+   */
   readonly applied: number;
   /** The calls ordered so far, as a linked list that starts with the last call. Null if empty. */
   readonly path: Path | null;
@@ -26,9 +30,11 @@ interface Path {
 }
 
 /**
- * Checks histories in which few calls overlap, for example because the clients are spread over many keys. This is faster than the general search. It
- * splits the history into segments wherever no call is open, and tries every order of the few calls in each segment. Only the possible end states
- * carry over from one segment to the next. Returns null if any call is optional or too many calls overlap.
+ * Checks histories in which few calls overlap, for example because the clients are spread over many
+ * keys. This is faster than the general search. It splits the history into segments wherever no
+ * call is open, and tries every order of the few calls in each segment. Only the possible end
+ * states carry over from one segment to the next. Returns null if any call is optional or too many
+ * calls overlap.
  */
 export function decideBySegments(problem: Problem, budget: Budget): LinearizationResult | null {
   let from = 0;
@@ -64,15 +70,18 @@ export function decideBySegments(problem: Problem, budget: Budget): Linearizatio
   return withinBudget(run, (reason) => ({ kind: 'gave-up', reason, explained: from }));
 }
 
-/** The inputs needed to try out orders: the problem's calls, its model, and a step function with a time limit. */
+/**
+ * The inputs needed to try out orders: the problem's calls, its model, and a step function with a
+ * time limit.
+ */
 interface Context extends Pick<Problem, 'calls' | 'model'> {
   /** The model's step function. Throws BudgetExceeded when time runs out. */
   step(state: unknown, action: unknown): readonly unknown[];
 }
 
 /**
- * Returns the end of a segment: the first call after `from` that was invoked while no other call was open. Returns -1 if the segment is too long or
- * contains an optional call.
+ * Returns the end of a segment: the first call after `from` that was invoked while no other call
+ * was open. Returns -1 if the segment is too long or contains an optional call.
  */
 function findSegmentEnd(calls: readonly Call[], from: number): number {
   let latest = Number.NEGATIVE_INFINITY;
@@ -91,7 +100,10 @@ function findSegmentEnd(calls: readonly Call[], from: number): number {
   return calls.length;
 }
 
-/** Extends each candidate order by one more call from the segment, in every way that the model and real-time order allow. */
+/**
+ * Extends each candidate order by one more call from the segment, in every way that the model and
+ * real-time order allow.
+ */
 function extendAll(context: Context, prefixes: readonly Prefix[], from: number, end: number): Prefix[] {
   const next: Prefix[] = [];
   const fullMask = (1 << (end - from)) - 1;
@@ -108,7 +120,9 @@ function extendAll(context: Context, prefixes: readonly Prefix[], from: number, 
   return next;
 }
 
-/** Extends the order `prefix` with `call` and appends the results to `next`, skipping duplicates. */
+/**
+ * Extends the order `prefix` with `call` and appends the results to `next`, skipping duplicates.
+ */
 function extendWith(
   { model, calls, step }: Context,
   prefix: Prefix,
@@ -130,7 +144,10 @@ function isNew(model: SequentialModel, next: readonly Prefix[], state: unknown, 
   return !next.some((other) => other.applied === applied && model.stateKey(other.state) === key);
 }
 
-/** Whether a call may take effect next. Every call in the segment that completed before this one was invoked must already have taken effect. */
+/**
+ * Whether a call may take effect next. Every call in the segment that completed before this one was
+ * invoked must already have taken effect.
+ */
 function mayComeNext(calls: readonly Call[], id: number, applied: number, from: number, end: number): boolean {
   const { invoked } = calls[id]!;
   for (let other = from; other < end; other++) {

@@ -1,6 +1,6 @@
 /**
- * Whether a set of open calls contains the call in the given slot. A slot is a small integer that identifies an open call. The set is a bitset of
- * 32-bit words.
+ * Whether a set of open calls contains the call in the given slot. A slot is a small integer that
+ * identifies an open call. The set is a bitset of 32-bit words.
  */
 export function hasSlot(set: Int32Array, slot: number): boolean {
   return ((set[slot >> 5]! >>> (slot & 31)) & 1) === 1;

@@ -2,13 +2,14 @@ import type { Problem } from '../model.ts';
 import { none, type Transitions } from './transitions.ts';
 
 /**
- * Lets the search detect dead ends early. For each object state, counts the remaining calls that must take effect and are legal only in that state,
- * and the remaining calls that can produce it. For example, a read of 3 needs the state 3, and a write of 3 produces it.
+ * Lets the search detect dead ends early. For each object state, counts the remaining calls that
+ * must take effect and are legal only in that state, and the remaining calls that can produce it.
+ * For example, a read of 3 needs the state 3, and a write of 3 produces it.
  */
 export class StateDemand {
   /**
-   * `#from` holds the state that each required call needs. `#to` holds the state that each call produces. An entry is `none` if there is no such
-   * state.
+   * `#from` holds the state that each required call needs. `#to` holds the state that each call
+   * produces. An entry is `none` if there is no such state.
    */
   readonly #from: Int32Array;
   readonly #to: Int32Array;
@@ -25,7 +26,10 @@ export class StateDemand {
     }
   }
 
-  /** Updates the counts of calls that need or produce each state: adds `call` if `delta` is 1, or removes it if `delta` is -1. */
+  /**
+   * Updates the counts of calls that need or produce each state: adds `call` if `delta` is 1, or
+   * removes it if `delta` is -1.
+   */
   count(call: number, delta: number): void {
     const from = this.#from[call]!;
     const to = this.#to[call]!;
@@ -38,8 +42,8 @@ export class StateDemand {
   }
 
   /**
-   * Whether leaving the current state by applying this call is a dead end. It is if another required call needs the current state and no remaining
-   * call can produce that state again.
+   * Whether leaving the current state by applying this call is a dead end. It is if another
+   * required call needs the current state and no remaining call can produce that state again.
    */
   isDeadEnd(call: number, isRequired: boolean, state: number): boolean {
     if (this.#producers[state] !== 0) {
@@ -50,7 +54,8 @@ export class StateDemand {
   }
 
   /**
-   * Whether the search may assume that a call had no effect. It may not if the call is the only way left to reach a state that a required call needs.
+   * Whether the search may assume that a call had no effect. It may not if the call is the only way
+   * left to reach a state that a required call needs.
    */
   canSkip(call: number, state: number): boolean {
     const to = this.#to[call]!;
@@ -59,12 +64,14 @@ export class StateDemand {
 }
 
 /**
- * Counts, for each state, the calls that need it and the calls that produce it. Returns null if the model does not declare the state before and after
- * each action, or if the initial state is unknown.
+ * Counts, for each state, the calls that need it and the calls that produce it. Returns null if the
+ * model does not declare the state before and after each action, or if the initial state is
+ * unknown.
  */
 export function countStateDemand({ model, initial, calls }: Problem, transitions: Transitions): StateDemand | null {
   const { anyState } = model;
-  // The counts are useless if the initial state is unknown (`anyState`), because every action is legal in that state.
+  // The counts are useless if the initial state is unknown (`anyState`), because every action is
+  // legal in that state.
   if (model.transition === undefined) {
     return null;
   }

@@ -2,12 +2,14 @@ import { assert } from '../../../base/assert.ts';
 import type { Call } from '../model.ts';
 
 /**
- * A history's calls, arranged by time so that the search knows which calls are open at each completion. The search moves from one completion to the
- * next; at position `p`, it has passed the first `p`. To pass a completion, it must apply the completing call. It may first apply any other calls
- * that have been invoked by then (Wing and Gong 1993; Lowe 2017).
+ * A history's calls, arranged by time so that the search knows which calls are open at each
+ * completion. The search moves from one completion to the next; at position `p`, it has passed the
+ * first `p`. To pass a completion, it must apply the completing call. It may first apply any other
+ * calls that have been invoked by then (Wing and Gong 1993; Lowe 2017).
  *
- * Each call is assigned a slot, a small integer that is unique among the calls open at the same time. A set of open calls therefore fits in a bitset
- * of a few words, regardless of the history's length. Calls that never complete never release their slots.
+ * Each call is assigned a slot, a small integer that is unique among the calls open at the same
+ * time. A set of open calls therefore fits in a bitset of a few words, regardless of the history's
+ * length. Calls that never complete never release their slots.
  */
 export interface CallTimeline {
   /** The numbers of the calls that complete, in completion order. */
@@ -17,14 +19,17 @@ export interface CallTimeline {
   /** For each position `p`, the number of calls invoked before completion `p`. */
   readonly opened: Int32Array;
   readonly slot: Int32Array;
-  /** For each call, the previous call that used the same bit in the bitset of pending calls, or -1 if there is none. */
+  /**
+   * For each call, the previous call that used the same bit in the bitset of pending calls, or -1
+   * if there is none.
+   */
   readonly previousInSlot: Int32Array;
   readonly slots: number;
 }
 
 /**
- * The maximum number of calls in a timeline. This limit allows a call number and a time below 2^29 to be packed into one double without loss of
- * precision.
+ * The maximum number of calls in a timeline. This limit allows a call number and a time below 2^29
+ * to be packed into one double without loss of precision.
  */
 const maxCalls = 0x1_000_000;
 

@@ -4,19 +4,26 @@ import { IntList } from '../../int-list.ts';
  * The events that a search records for a call:
  * - `usedRequired`: a required call took effect.
  * - `usedOptional`: an optional call took effect.
- * - `madeOptional`: a required write became optional, because an overwrite may have hidden its effect.
+ * - `madeOptional`: a required write became optional, because an overwrite may have hidden its
+ *   effect.
  * - `skipped`: an optional call completed without being applied.
  */
 export const usedRequired = 0;
 export const usedOptional = 1;
 export const madeOptional = 2;
 export const skipped = 3;
-/** The undo log entry recorded when the search moves past a completion in the history. It is not associated with a call. */
+/**
+ * The undo log entry recorded when the search moves past a completion in the history. It is not
+ * associated with a call.
+ */
 export const advanced = -1;
 
 /** An undo log of the changes that a search has made on the path to its current configuration. */
 export class Trail {
-  /** The undo log's entries. Each packs a call's index and what the search did with that call into one integer. */
+  /**
+   * The undo log's entries. Each packs a call's index and what the search did with that call into
+   * one integer.
+   */
   readonly #entries = new IntList(256);
 
   get length(): number {
@@ -41,8 +48,8 @@ export class Trail {
   }
 
   /**
-   * Returns the call numbers in the order in which the calls took effect. A call that was immediately overwritten is placed just before the call that
-   * overwrote it.
+   * Returns the call numbers in the order in which the calls took effect. A call that was
+   * immediately overwritten is placed just before the call that overwrote it.
    */
   order(calls: number): Int32Array {
     const isApplied = new Uint8Array(calls);
@@ -59,8 +66,9 @@ export class Trail {
       if (!isApplyEntry(entry)) {
         continue;
       }
-      // The entries directly after an overwrite list the open writes that it may have hidden. Any of them that the search never applied goes just
-      // before the overwrite, where its effect is invisible.
+      // The entries directly after an overwrite list the open writes that it may have hidden. Any
+      // of them that the search never applied goes just before the overwrite, where its effect is
+      // invisible.
       for (let next = index + 1; next < this.#entries.length; next++) {
         const other = this.#entries.at(next);
         if (other === advanced || entryKindOf(other) !== madeOptional) {

@@ -9,8 +9,9 @@ export const none = -1;
 const firstHandle = -2;
 
 /**
- * Computes and memoizes a model's transitions, representing states and actions as numbers. A new transition may be slow to compute and produce a
- * large state, so this class throws BudgetExceeded if time or memory runs out.
+ * Computes and memoizes a model's transitions, representing states and actions as numbers. A new
+ * transition may be slow to compute and produce a large state, so this class throws BudgetExceeded
+ * if time or memory runs out.
  */
 export class Transitions {
   readonly #model: SequentialModel;
@@ -19,7 +20,10 @@ export class Transitions {
   readonly #stateNumbers = new Map<string, number>();
   readonly #actions: unknown[] = [];
   readonly #actionNumbers = new Map<string, number>();
-  /** Cached results of `step`, keyed by state and action. A state is stored as its number plus 1, because 0 means "not computed yet". */
+  /**
+   * Cached results of `step`, keyed by state and action. A state is stored as its number plus 1,
+   * because 0 means "not computed yet".
+   */
   readonly #steps = new PairTable(1 << 7);
   readonly #multiStates: (readonly number[])[] = [];
   #textLength = 0;
@@ -56,8 +60,9 @@ export class Transitions {
   }
 
   /**
-   * Returns the number of the next state, or `none` (-1) if the action is illegal. If several next states are possible, returns a handle less than
-   * -1. Pass the handle to `statesFor` to get their numbers.
+   * Returns the number of the next state, or `none` (-1) if the action is illegal. If several next
+   * states are possible, returns a handle less than -1. Pass the handle to `statesFor` to get their
+   * numbers.
    */
   step(state: number, action: number): number {
     const cached = this.#steps.get(state, action);
@@ -67,7 +72,10 @@ export class Transitions {
     return cached > 0 ? cached - 1 : cached;
   }
 
-  /** Returns the numbers of the possible next states, given the negative handle that `step` returns when there is more than one. */
+  /**
+   * Returns the numbers of the possible next states, given the negative handle that `step` returns
+   * when there is more than one.
+   */
   statesFor(id: number): readonly number[] {
     return this.#multiStates[firstHandle - id] ?? [];
   }

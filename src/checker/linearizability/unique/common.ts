@@ -1,8 +1,9 @@
 import type { Call, CallRef, Problem } from '../model.ts';
 
 /**
- * Whether all optional calls are calls that never completed. This always holds for calls taken directly from a history. It may not hold while a
- * counterexample is being minimized, because minimization makes completed calls optional.
+ * Whether all optional calls are calls that never completed. This always holds for calls taken
+ * directly from a history. It may not hold while a counterexample is being minimized, because
+ * minimization makes completed calls optional.
  */
 export function areCompletedCallsRequired(calls: readonly Call[]): boolean {
   return calls.every(({ required, completed }) => required || completed === Number.POSITIVE_INFINITY);

@@ -4,21 +4,25 @@ import { areCompletedCallsRequired, selectCalls } from './common.ts';
 import { matchByQueueOrder, matchByTime } from './pairing.ts';
 
 /**
- * For each inserted element, the interval in which it may have entered the container and the interval in which it may have left. These start as the
- * intervals of its insertion and its removal, and are narrowed because an element must enter before it leaves.
+ * For each inserted element, the interval in which it may have entered the container and the
+ * interval in which it may have left. These start as the intervals of its insertion and its
+ * removal, and are narrowed because an element must enter before it leaves.
  *
- * Time is measured in moments: moment `m` is the instant just before history event `m`. A call invoked at event 3 and completed at event 5 can take
- * effect at moment 4 or 5.
+ * Time is measured in moments: moment `m` is the instant just before history event `m`. A call
+ * invoked at event 3 and completed at event 5 can take effect at moment 4 or 5.
  */
 export interface ElementIntervals {
   readonly kind: 'intervals';
   readonly values: readonly string[];
-  /** For each element, the numbers of the calls that inserted and removed it. `removal` is -1 if the element was never removed. */
+  /**
+   * For each element, the numbers of the calls that inserted and removed it. `removal` is -1 if the
+   * element was never removed.
+   */
   readonly insertion: Int32Array;
   readonly removal: Int32Array;
   /**
-   * For each element, the earliest and latest moments at which it may enter and leave the container. The moments for leaving are `infinity` if the
-   * element was not removed.
+   * For each element, the earliest and latest moments at which it may enter and leave the
+   * container. The moments for leaving are `infinity` if the element was not removed.
    */
   readonly minInsert: Int32Array;
   readonly maxInsert: Int32Array;
@@ -28,15 +32,19 @@ export interface ElementIntervals {
   readonly emptyRemovals: readonly number[];
   /** The call numbers of the removals that never returned, whose values are therefore unknown. */
   readonly pendingRemovals: readonly number[];
-  /** Whether duplicate values were inserted. If so, the matching of removals to insertions is only a guess. */
+  /**
+   * Whether duplicate values were inserted. If so, the matching of removals to insertions is only a
+   * guess.
+   */
   readonly isHeuristic: boolean;
   /** A moment later than every event in the history. */
   readonly infinity: number;
 }
 
 /**
- * Computes the intervals of all elements. Returns null if the container was not initially empty. Returns a contradiction if a value was removed
- * before it was inserted, or was removed too many times. If duplicate values were inserted, guesses which removal matches which insertion (see
+ * Computes the intervals of all elements. Returns null if the container was not initially empty.
+ * Returns a contradiction if a value was removed before it was inserted, or was removed too many
+ * times. If duplicate values were inserted, guesses which removal matches which insertion (see
  * `pairing.ts`).
  */
 export function computeIntervals(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
@@ -180,8 +188,8 @@ function lastEventOf(calls: readonly Call<ContainerAction>[]): number {
 }
 
 /**
- * Returns the calls that prove a contradiction involving these elements: their insertions and removals, the calls in `others`, and all removals that
- * never returned.
+ * Returns the calls that prove a contradiction involving these elements: their insertions and
+ * removals, the calls in `others`, and all removals that never returned.
  */
 export function callsOnElements(
   problem: ContainerProblem,
@@ -192,7 +200,8 @@ export function callsOnElements(
   const ids = isHeuristic
     ? callsOnValues(problem, new Set(values.map((value) => texts[value]!)))
     : values.flatMap((value) => [insertion[value]!, removal[value]!]);
-  // A removal that never returned is optional in the proof, because it may have removed a different element or none at all.
+  // A removal that never returned is optional in the proof, because it may have removed a different
+  // element or none at all.
   const optionalRemovals = selectCalls(problem, pendingRemovals).map(({ id, call }) => ({
     id,
     call: { ...call, required: false },
@@ -202,8 +211,8 @@ export function callsOnElements(
 }
 
 /**
- * Returns the call numbers of all insertions and removals of these values. A proof needs all of them when the matching of removals to duplicate
- * values is only a guess.
+ * Returns the call numbers of all insertions and removals of these values. A proof needs all of
+ * them when the matching of removals to duplicate values is only a guess.
  */
 function callsOnValues({ calls }: ContainerProblem, texts: ReadonlySet<string>): number[] {
   return [...calls.keys()].filter((call) => {
@@ -213,8 +222,9 @@ function callsOnValues({ calls }: ContainerProblem, texts: ReadonlySet<string>):
 }
 
 /**
- * Returns the indices of a small set of spans that together cover every moment from `first` to `last`. Greedily picks the span that reaches furthest
- * at each step. Returns null if some moment is not covered.
+ * Returns the indices of a small set of spans that together cover every moment from `first` to
+ * `last`. Greedily picks the span that reaches furthest at each step. Returns null if some moment
+ * is not covered.
  */
 export function findCover(
   first: number,

@@ -10,8 +10,9 @@ import { areCompletedCallsRequired, selectCalls } from './common.ts';
 import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
 
 /**
- * Decides linearizability for logs in which each value is appended only once. A read returns the whole log in order, so for any two reads, one must
- * be a prefix of the other. Values that were never read come last. Runs in time linear in the total length of the reads.
+ * Decides linearizability for logs in which each value is appended only once. A read returns the
+ * whole log in order, so for any two reads, one must be a prefix of the other. Values that were
+ * never read come last. Runs in time linear in the total length of the reads.
  */
 export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: BudgetCheck): Decision<LogAction> | null {
   const { calls, initial, model } = problem;
@@ -34,7 +35,10 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
   reads.sort((a, b) => readAt(a).values.length - readAt(b).values.length || a - b);
   const texts = [...byValue.keys()];
   const textsOf = (values: readonly number[]): string[] => values.map((value) => texts[value]!);
-  /** Builds a non-linearizable subset of the history from the `involved` calls and the appends of the `cited` values. Reads keep only those values. */
+  /**
+   * Builds a non-linearizable subset of the history from the `involved` calls and the appends of
+   * the `cited` values. Reads keep only those values.
+   */
   const contradiction = (involved: readonly number[], cited: readonly string[]): Decision<LogAction> => {
     const appends = cited.flatMap((text) => inserts[byValue.get(text) ?? -1] ?? []);
     const items = selectCalls(problem, [...involved, ...appends]);

@@ -1,8 +1,8 @@
 import type { Call, ContainerAction } from '../model.ts';
 
 /**
- * The calls on a container. `inserts` and `removals` map each value to the call numbers of its insertions and removals respectively, sorted by
- * invocation time.
+ * The calls on a container. `inserts` and `removals` map each value to the call numbers of its
+ * insertions and removals respectively, sorted by invocation time.
  */
 export interface ContainerCalls {
   readonly calls: readonly Call<ContainerAction>[];
@@ -18,15 +18,19 @@ export type TimeMatching =
   | { readonly kind: 'too-many-removals'; readonly value: string };
 
 /**
- * Matches removals to insertions of the same value, processing the removals in completion order. Each removal is matched to the earliest-completing
- * insertion that began before the removal completed.
+ * Matches removals to insertions of the same value, processing the removals in completion order.
+ * Each removal is matched to the earliest-completing insertion that began before the removal
+ * completed.
  */
 export function matchByTime({ calls, inserts, removals: removalsByValue }: ContainerCalls): TimeMatching {
   const removed = new Int32Array(calls.length).fill(-1);
   for (const [value, removals] of removalsByValue) {
     const insertions = inserts.get(value) ?? [];
     const endOf = (call: number): number => calls[call]?.completed ?? 0;
-    /** The insertions that began before the current removal completed, sorted by completion time. The first `matchedCount` already have a removal. */
+    /**
+     * The insertions that began before the current removal completed, sorted by completion time.
+     * The first `matchedCount` already have a removal.
+     */
     const ready: number[] = [];
     let matchedCount = 0;
     let next = 0;
@@ -49,29 +53,35 @@ export function matchByTime({ calls, inserts, removals: removalsByValue }: Conta
   return { kind: 'paired', removedBy: removed };
 }
 
-/** The maximum number of open calls considered at a time. Calls that complete earlier take priority. */
+/**
+ * The maximum number of open calls considered at a time. Calls that complete earlier take priority.
+ */
 const maxOpenCalls = 128;
 
 /**
- * Guesses which insertion each removal took from a FIFO queue that holds duplicate values. Replays the history in chronological order, using these
- * rules:
+ * Guesses which insertion each removal took from a FIFO queue that holds duplicate values. Replays
+ * the history in chronological order, using these rules:
  * - A removal takes effect as late as possible, at its completion.
- * - It takes the copy of its value whose insertion completed first, provided that the values ahead of that copy can be assigned to other removals in
- *   progress. Otherwise, it tries the next copy.
- * - A removal that found the queue empty takes effect as soon as the removals in progress can account for every value in the queue.
+ * - It takes the copy of its value whose insertion completed first, provided that the values ahead
+ *   of that copy can be assigned to other removals in progress. Otherwise, it tries the next copy.
+ * - A removal that found the queue empty takes effect as soon as the removals in progress can
+ *   account for every value in the queue.
  */
 export function matchByQueueOrder(input: ContainerCalls): Int32Array | null {
   return new QueueMatcher(input).run();
 }
 
 /**
- * The insertions or removals that have begun but have not yet been paired with a counterpart, sorted by completion time. Each query passes the
- * current time, which must never decrease.
+ * The insertions or removals that have begun but have not yet been paired with a counterpart,
+ * sorted by completion time. Each query passes the current time, which must never decrease.
  */
 class UnmatchedCalls {
   readonly #calls: readonly Call<ContainerAction>[];
   readonly #isMatched: Uint8Array;
-  /** All call numbers, sorted by invocation time. The calls at index `#next` and beyond have not begun yet. */
+  /**
+   * All call numbers, sorted by invocation time. The calls at index `#next` and beyond have not
+   * begun yet.
+   */
   readonly #ids: readonly number[];
   #next = 0;
   readonly #open: number[] = [];
@@ -84,8 +94,9 @@ class UnmatchedCalls {
   }
 
   /**
-   * Returns the numbers of the unpaired calls that began before `now`, earliest completion first, up to a fixed limit. If `completedBefore` is given,
-   * only calls that completed before that time are included.
+   * Returns the numbers of the unpaired calls that began before `now`, earliest completion first,
+   * up to a fixed limit. If `completedBefore` is given, only calls that completed before that time
+   * are included.
    */
   open(now: number, completedBefore: number | null = null): number[] {
     this.#openUpTo(now);
@@ -181,8 +192,8 @@ class QueueMatcher {
   }
 
   /**
-   * Matches a removal to an insertion of the same value. All values ahead of that insertion in the queue must first be matched to other removals.
-   * Returns whether a match was found.
+   * Matches a removal to an insertion of the same value. All values ahead of that insertion in the
+   * queue must first be matched to other removals. Returns whether a match was found.
    */
   #match(removal: number, now: number): boolean {
     const copies = this.#queuedByValue.get(this.#valueOf(removal))?.open(now) ?? [];
@@ -200,9 +211,10 @@ class QueueMatcher {
   }
 
   /**
-   * Clears the front of the queue: pairs every value whose insertion completed before `time` with a removal that is in progress at `now`. The removal
-   * `except` is not used. Removals with unknown results are used only if `usePending` is true. If some value cannot be paired, returns false without
-   * changing anything.
+   * Clears the front of the queue: pairs every value whose insertion completed before `time` with a
+   * removal that is in progress at `now`. The removal `except` is not used. Removals with unknown
+   * results are used only if `usePending` is true. If some value cannot be paired, returns false
+   * without changing anything.
    */
   #drainFront(now: number, time: number, usePending: boolean, except = -1): boolean {
     const chosen: (readonly [number, number])[] = [];
@@ -225,7 +237,10 @@ class QueueMatcher {
     return true;
   }
 
-  /** Returns the call number of an open removal that is not in `except` and may have removed this insertion's value, or -1 if there is none. */
+  /**
+   * Returns the call number of an open removal that is not in `except` and may have removed this
+   * insertion's value, or -1 if there is none.
+   */
   #findRemoval(insertion: number, now: number, usePending: boolean, except: ReadonlySet<number>): number {
     const open = this.#openByValue.get(this.#valueOf(insertion))?.open(now) ?? [];
     const candidates = usePending ? [...open, ...this.#pendingRemovals.open(now)] : open;
@@ -233,7 +248,8 @@ class QueueMatcher {
   }
 
   #pair(insertion: number, removal: number): void {
-    // Do not record the match if the removal's result is unknown, because the checker assigns such removals later.
+    // Do not record the match if the removal's result is unknown, because the checker assigns such
+    // removals later.
     if (this.#input.calls[removal]?.action.f === 'remove') {
       this.#removed[insertion] = removal;
     }

@@ -2,12 +2,15 @@ import type { BudgetCheck, ContainerAction, ContainerProblem, Decision } from '.
 import { callsOnElements, computeIntervals, type ElementIntervals, findCover } from './element-intervals.ts';
 
 /**
- * Decides linearizability for FIFO queues. If a value is inserted more than once, `pairing.ts` guesses which copy each removal took. The algorithm
- * has two steps, and each can find a contradiction (Henzinger, Sezgin and Vafeiadis 2013):
- * 1. Order the values. A is ahead of B if A's insertion completed before B's insertion began, or if A's removal completed before B's removal began.
- *    It is a contradiction if each of two values must be ahead of the other.
- * 2. Interleave the calls. Insertions go as late as possible and removals as early as possible, so that the queue is empty as often as possible. It
- *    is a contradiction if a removal found the queue empty although it held some value at every moment of that call.
+ * Decides linearizability for FIFO queues. If a value is inserted more than once, `pairing.ts`
+ * guesses which copy each removal took. The algorithm has two steps, and each can find a
+ * contradiction (Henzinger, Sezgin and Vafeiadis 2013):
+ * 1. Order the values. A is ahead of B if A's insertion completed before B's insertion began, or if
+ *    A's removal completed before B's removal began. It is a contradiction if each of two values
+ *    must be ahead of the other.
+ * 2. Interleave the calls. Insertions go as late as possible and removals as early as possible, so
+ *    that the queue is empty as often as possible. It is a contradiction if a removal found the
+ *    queue empty although it held some value at every moment of that call.
  */
 export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck): Decision<ContainerAction> | null {
   const intervals = computeIntervals(problem);
@@ -26,9 +29,10 @@ export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck)
 }
 
 /**
- * Guesses which values were taken by the removals that never returned. A value that no removal returned must still have left the queue if a value
- * behind it was dequeued, or if the queue was later found empty. Such values are assigned to these removals, starting with the one that had to leave
- * first.
+ * Guesses which values were taken by the removals that never returned. A value that no removal
+ * returned must still have left the queue if a value behind it was dequeued, or if the queue was
+ * later found empty. Such values are assigned to these removals, starting with the one that had to
+ * leave first.
  */
 function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIntervals): ElementIntervals {
   if (intervals.pendingRemovals.length === 0) {
@@ -37,8 +41,9 @@ function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIn
   const { removal, maxInsert, minInsert, maxRemove, infinity, pendingRemovals, emptyRemovals } = intervals;
   const first = Int32Array.from(intervals.minRemove);
   const assigned = Int32Array.from(removal);
-  // Each deadline says that all values enqueued before `after` must have been dequeued by `by`. There is one for each removal that found the queue
-  // empty. There is also one for each dequeued value, because everything ahead of that value had to leave first.
+  // Each deadline says that all values enqueued before `after` must have been dequeued by `by`.
+  // There is one for each removal that found the queue empty. There is also one for each dequeued
+  // value, because everything ahead of that value had to leave first.
   const deadlines: { readonly after: number; readonly by: number }[] = emptyRemovals.map((call) => ({
     after: (calls[call]?.invoked ?? 0) + 1,
     by: calls[call]?.completed ?? infinity,
@@ -72,9 +77,15 @@ function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIn
 }
 
 interface QueueOrder {
-  /** The values in the order in which they enter and leave the queue. Values that were never removed come last. */
+  /**
+   * The values in the order in which they enter and leave the queue. Values that were never removed
+   * come last.
+   */
   readonly values: Int32Array;
-  /** Two values that contradict each other because neither can be ahead of the other in the queue, or null if there is no such pair. */
+  /**
+   * Two values that contradict each other because neither can be ahead of the other in the queue,
+   * or null if there is no such pair.
+   */
   readonly conflict: readonly number[] | null;
 }
 
@@ -94,8 +105,8 @@ function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, valu
     }
     const incoming = byInsertTime[nextInsert]!;
     const outgoing = nextRemove < removals.length ? removals[nextRemove]! : incoming;
-    // Among the remaining values, `incoming` has the earliest deadline for entering the queue, and `outgoing` has the earliest deadline for leaving
-    // it.
+    // Among the remaining values, `incoming` has the earliest deadline for entering the queue, and
+    // `outgoing` has the earliest deadline for leaving it.
     let first = incoming;
     if (minRemove[incoming]! > maxRemove[outgoing]!) {
       if (minInsert[outgoing]! > maxInsert[incoming]!) {
@@ -152,8 +163,8 @@ function interleave(
 }
 
 /**
- * Proves that the queue was never empty during a removal that reported it empty. The proof is a set of values, at least one of which was in the queue
- * at every moment of the call.
+ * Proves that the queue was never empty during a removal that reported it empty. The proof is a set
+ * of values, at least one of which was in the queue at every moment of the call.
  */
 function proveNonEmpty(
   problem: ContainerProblem,

@@ -5,15 +5,19 @@ import type { BudgetCheck, Call, Decision, Problem, RegisterAction } from '../mo
 import { areCompletedCallsRequired, selectCalls } from './common.ts';
 
 /**
- * Decides linearizability for registers in which every value that was read was written only once (Gibbons and Korach 1997).
+ * Decides linearizability for registers in which every value that was read was written only once
+ * (Gibbons and Korach 1997).
  *
- * A write and the reads of its value form a *block*, which no other write may interrupt. A block's *zone* is the interval between its first
- * completion and its last invocation. There are two kinds:
- * - Forward zone: the completion comes first. The register must hold the block's value throughout the zone.
- * - Backward zone: the invocation comes first, so all the block's calls overlap. They can all take effect at a single point in the zone.
+ * A write and the reads of its value form a *block*, which no other write may interrupt. A block's
+ * *zone* is the interval between its first completion and its last invocation. There are two kinds:
+ * - Forward zone: the completion comes first. The register must hold the block's value throughout
+ *   the zone.
+ * - Backward zone: the invocation comes first, so all the block's calls overlap. They can all take
+ *   effect at a single point in the zone.
  *
- * A valid order exists if no two forward zones overlap and no backward zone lies inside a forward zone. A write that was never read forms a backward
- * zone by itself, or is omitted if it never completed.
+ * A valid order exists if no two forward zones overlap and no backward zone lies inside a forward
+ * zone. A write that was never read forms a backward zone by itself, or is omitted if it never
+ * completed.
  */
 export function decideRegister(
   problem: Problem<string, RegisterAction>,
@@ -40,22 +44,28 @@ export function decideRegister(
 }
 
 /**
- * A register's calls, grouped into blocks. A block consists of a write and the reads that returned its value. Block 0 is for the initial value, which
- * is treated as written before all calls.
+ * A register's calls, grouped into blocks. A block consists of a write and the reads that returned
+ * its value. Block 0 is for the initial value, which is treated as written before all calls.
  */
 class Blocks {
   readonly #calls: Problem<string, RegisterAction>['calls'];
   readonly #count: number;
-  /** For each call, the index of its block (a write and the reads of its value), or -1 if the call is omitted. */
+  /**
+   * For each call, the index of its block (a write and the reads of its value), or -1 if the call
+   * is omitted.
+   */
   readonly #block: Int32Array;
   /**
-   * For each block, the call numbers of its write, its first call to complete, and its last call to be invoked. An entry is -1 if there is no such
-   * call.
+   * For each block, the call numbers of its write, its first call to complete, and its last call to
+   * be invoked. An entry is -1 if there is no such call.
    */
   readonly #write: Int32Array;
   readonly #firstToEnd: Int32Array;
   readonly #lastToBegin: Int32Array;
-  /** For each block (a write and the reads of its value), the earliest completion time and the latest invocation time. */
+  /**
+   * For each block (a write and the reads of its value), the earliest completion time and the
+   * latest invocation time.
+   */
   readonly #end: Float64Array;
   readonly #begin: Float64Array;
   #sorted: Float64Array = new Float64Array();
@@ -75,7 +85,10 @@ class Blocks {
     }
   }
 
-  /** Groups the calls into blocks. Returns null if there is a cas, or if any value that was read was written twice. */
+  /**
+   * Groups the calls into blocks. Returns null if there is a cas, or if any value that was read was
+   * written twice.
+   */
   static of({ calls, initial }: Problem<string, RegisterAction>): Blocks | null {
     const byValue = new Map<string, number>([[initial, 0]]);
     let initialRead = false;
@@ -115,8 +128,8 @@ class Blocks {
   }
 
   /**
-   * Finds a read of a value that was never written, or was only written after the read. Returns the call numbers of the read and, if it exists, the
-   * write. Returns null if there is no such read.
+   * Finds a read of a value that was never written, or was only written after the read. Returns the
+   * call numbers of the read and, if it exists, the write. Returns null if there is no such read.
    */
   findImpossibleRead(): number[] | null {
     let result: number[] | null = null;
@@ -134,7 +147,10 @@ class Blocks {
     return result;
   }
 
-  /** Orders the writes in time, each followed by the reads of its value. Returns null on success, or the conflicting calls if that is impossible. */
+  /**
+   * Orders the writes in time, each followed by the reads of its value. Returns null on success, or
+   * the conflicting calls if that is impossible.
+   */
   orderZones(): number[] | null {
     const forward: number[] = [];
     for (let block = 0; block < this.#count; block++) {
@@ -162,8 +178,8 @@ class Blocks {
         if (zoneEnd > end) {
           return this.#boundaryCalls(enclosing, block);
         }
-        // This block can take effect at any point from `begin` to `end`. If the register must still hold another block's value at `begin`, place this
-        // block as soon as that is no longer so.
+        // This block can take effect at any point from `begin` to `end`. If the register must still
+        // hold another block's value at `begin`, place this block as soon as that is no longer so.
         time = zoneEnd > begin ? 2 * zoneEnd + 1 : 2 * begin;
       }
       sortKeys[block] = keyOf(Math.max(time, 0), block);
@@ -172,7 +188,10 @@ class Blocks {
     return null;
   }
 
-  /** Returns all calls in order, block by block. Within a block, the write comes first, followed by the reads in invocation order. */
+  /**
+   * Returns all calls in order, block by block. Within a block, the write comes first, followed by
+   * the reads in invocation order.
+   */
   order(): Int32Array {
     const calls = new IntList(this.#block.length);
     for (const write of this.#write) {
@@ -223,8 +242,8 @@ class Blocks {
   }
 
   /**
-   * Returns the call numbers needed to show that these blocks conflict: each block's write, its first call to complete, and its last call to be
-   * invoked.
+   * Returns the call numbers needed to show that these blocks conflict: each block's write, its
+   * first call to complete, and its last call to be invoked.
    */
   #boundaryCalls(...blocks: readonly number[]): number[] {
     const calls = blocks.flatMap((block) => [this.#write[block]!, this.#firstToEnd[block]!, this.#lastToBegin[block]!]);
@@ -233,8 +252,8 @@ class Blocks {
 }
 
 /**
- * The multiplier used to pack a time and a block number into one number. It exceeds the number of calls in any history. The packing is exact for
- * times below 2^29.
+ * The multiplier used to pack a time and a block number into one number. It exceeds the number of
+ * calls in any history. The packing is exact for times below 2^29.
  */
 const keySpan = 0x1_000_000;
 

@@ -3,8 +3,9 @@ import { areCompletedCallsRequired, selectCalls } from './common.ts';
 import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
 
 /**
- * Decides linearizability for sets in which each element is added only once and reads return the whole set. For any two reads, one must be a subset
- * of the other. Runs in time linear in the total size of the reads.
+ * Decides linearizability for sets in which each element is added only once and reads return the
+ * whole set. For any two reads, one must be a subset of the other. Runs in time linear in the total
+ * size of the reads.
  */
 export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: BudgetCheck): Decision<SetAction> | null {
   const { calls, initial, model } = problem;
@@ -64,8 +65,9 @@ export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: Bud
     if (seenCount === before) {
       continue;
     }
-    // This read is missing an element that a read of equal or smaller size returned. Elements are never removed, so of any two reads, one must be a
-    // subset of the other. These two reads therefore contradict each other.
+    // This read is missing an element that a read of equal or smaller size returned. Elements are
+    // never removed, so of any two reads, one must be a subset of the other. These two reads
+    // therefore contradict each other.
     const present = new Set(elementsRead(call));
     const missing = valueOrder.find((value) => !present.has(elements[value]!))!;
     const smaller = reads[firstSeen[missing]!]!;
@@ -74,7 +76,8 @@ export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: Bud
     const value = extra === undefined ? undefined : byElement.get(extra);
     return contradiction([call, smaller], value === undefined ? [missing] : [missing, value]);
   }
-  // Sort the elements by the first read that returned them, and then by when their adds were invoked.
+  // Sort the elements by the first read that returned them, and then by when their adds were
+  // invoked.
   valueOrder.sort((a, b) => firstSeen[a]! - firstSeen[b]! || a - b);
   for (let value = 0; value < inserts.length; value++) {
     if (firstSeen[value] === reads.length) {

@@ -8,8 +8,9 @@ export interface CleanReport {
 }
 
 /**
- * Removes the containers and networks of runs whose controller is dead, or of all runs if `all` is set. Only resources with this harness's labels are
- * removed. Images are kept as a cache. Rejects with `no-engine` if no engine responds.
+ * Removes the containers and networks of runs whose controller is dead, or of all runs if `all` is
+ * set. Only resources with this harness's labels are removed. Images are kept as a cache. Rejects
+ * with `no-engine` if no engine responds.
  */
 export async function cleanDocker(options: { readonly all?: boolean } = {}): Promise<CleanReport> {
   const engine = await connectEngine();
@@ -36,8 +37,9 @@ interface FoundCluster {
 }
 
 /**
- * How long to keep a new cluster that has no running agent yet, in milliseconds. This applies when its controller cannot be checked, for example
- * because it is on another machine. That controller may be starting it.
+ * How long to keep a new cluster that has no running agent yet, in milliseconds. This applies when
+ * its controller cannot be checked, for example because it is on another machine. That controller
+ * may be starting it.
  */
 const startupGraceMs = 120_000;
 
@@ -49,7 +51,8 @@ function reasonToKeep(cluster: FoundCluster): string | null {
     case 'dead':
       return null;
     case 'unknown':
-      // Agents exit with their controller, so a running agent proves that the remote controller is alive.
+      // Agents exit with their controller, so a running agent proves that the remote controller is
+      // alive.
       if (cluster.hasRunningAgent) {
         return `the cluster's agents are running, so its controller (${owner}) is alive`;
       }

@@ -14,17 +14,24 @@ export interface RemovedResource {
 const removalTimeoutMs = 20_000;
 const retryDelayMs = 50;
 
-/** How long to give the engine to notice that the last container has left a network, in milliseconds. */
+/**
+ * How long to give the engine to notice that the last container has left a network, in
+ * milliseconds.
+ */
 const emptyNetworkTimeoutMs = 5000;
 
-/** The timeout for removing a cluster from the engine, in milliseconds. An unreachable engine would never respond. */
+/**
+ * The timeout for removing a cluster from the engine, in milliseconds. An unreachable engine would
+ * never respond.
+ */
 const engineTimeoutMs = 30_000;
 
 /**
- * Removes all of a cluster's containers, volumes and networks, regardless of their state. Rejects with `not-removed` if anything remains, with one
- * exception.
+ * Removes all of a cluster's containers, volumes and networks, regardless of their state. Rejects
+ * with `not-removed` if anything remains, with one exception.
  *
- * A busy engine may get stuck and refuse to remove an empty network until the engine is restarted. That only produces a warning through `log`.
+ * A busy engine may get stuck and refuse to remove an empty network until the engine is restarted.
+ * That only produces a warning through `log`.
  */
 async function removeResources(
   docker: Docker,
@@ -36,8 +43,9 @@ async function removeResources(
   const deadline = loadScaledDeadline(removalTimeoutMs);
   let emptyDeadline: Deadline | null = null;
   let lastError: unknown;
-  // Repeat until nothing is left, because removals can fail temporarily. An agent's container may already be removing itself after exiting, and a
-  // network cannot be removed while a container is still leaving it.
+  // Repeat until nothing is left, because removals can fail temporarily. An agent's container may
+  // already be removing itself after exiting, and a network cannot be removed while a container is
+  // still leaving it.
   for (;;) {
     const containers = await docker.listContainers({ all: true, filters });
     const networks = containers.length > 0 ? [] : await docker.listNetworks({ filters });
@@ -80,7 +88,10 @@ async function removeResources(
   }
 }
 
-/** Removes a cluster's containers, volumes and networks. Rejects with `not-removed`, also if the engine does not respond. */
+/**
+ * Removes a cluster's containers, volumes and networks. Rejects with `not-removed`, also if the
+ * engine does not respond.
+ */
 export async function removeCluster(
   { docker, address }: Engine,
   clusterId: string,

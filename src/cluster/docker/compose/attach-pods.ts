@@ -25,11 +25,17 @@ export interface AttachRequest {
   readonly agentImage: string;
   /** Whether the agents of containers that have a sidecar may inject disk faults. */
   readonly diskFaultsEnabled: boolean;
-  /** Receives the subscription to the containers' start and exit events as soon as it is created. The caller must close the subscription. */
+  /**
+   * Receives the subscription to the containers' start and exit events as soon as it is created.
+   * The caller must close the subscription.
+   */
   readonly onWatch: (watch: NodeWatch) => void;
   readonly onExit: (exit: NodeExit) => Promise<void>;
   readonly onStart: (node: string) => void;
-  /** Called after a container restarts. Its new agent has no faults applied yet, and its address may have changed. */
+  /**
+   * Called after a container restarts. Its new agent has no faults applied yet, and its address may
+   * have changed.
+   */
   readonly onRestart: (node: string) => Promise<void>;
   readonly linkFaultsFor: (node: string) => NodeLinkFaults;
   readonly onAgentStarted: (node: string, link: ComposeAgent) => void;
@@ -37,11 +43,11 @@ export interface AttachRequest {
 }
 
 /**
- * Starts an agent in each existing container's namespaces, where it can cut links and observe the node. An agent exits with its container, so a new
- * one is started after every restart.
+ * Starts an agent in each existing container's namespaces, where it can cut links and observe the
+ * node. An agent exits with its container, so a new one is started after every restart.
  *
- * Resolves to the nodes, whose `host` property always returns the current address. If one agent fails to start, waits for the others to finish
- * starting before it rejects.
+ * Resolves to the nodes, whose `host` property always returns the current address. If one agent
+ * fails to start, waits for the others to finish starting before it rejects.
  */
 export async function attachPods(engine: Engine, request: AttachRequest): Promise<readonly NodeDescriptor[]> {
   const { docker } = engine;
@@ -101,7 +107,10 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
   return settleAll(attached);
 }
 
-/** The disk operations. A container's last agent still serves them after the container stops, if a sidecar holds its PID namespace. */
+/**
+ * The disk operations. A container's last agent still serves them after the container stops, if a
+ * sidecar holds its PID namespace.
+ */
 const diskOperations: readonly AgentOperation[] = ['disk', 'stopDisk', 'diskReport', 'flipBit', 'flipBack', 'power'];
 
 /** The maximum number of attempts to reach or replace an agent that fails to start or respond. */
@@ -111,7 +120,10 @@ const retryDelayMs = 100;
 /** The HTTP status that the engine returns when asked to kill a stopped container. */
 const notRunningStatus = 409;
 
-/** The agent for a container that the harness did not create. Each time the container restarts, a new agent replaces the old one. */
+/**
+ * The agent for a container that the harness did not create. Each time the container restarts, a
+ * new agent replaces the old one.
+ */
 export class ComposeAgent implements AgentLink {
   readonly needsFreezer = true;
   readonly #docker: Docker;
@@ -121,11 +133,17 @@ export class ComposeAgent implements AgentLink {
   readonly #lifecycle: Lifecycle;
   #agent: Promise<AgentLink> = Promise.reject(new ChaosError('agent-lost', 'no agent has been started yet'));
   #agentCount = 0;
-  /** How many times the container had been started when its current agent attached. Used to detect restarts. */
+  /**
+   * How many times the container had been started when its current agent attached. Used to detect
+   * restarts.
+   */
   #startCountAtAttach = 0;
   readonly #enqueue = serialQueue();
   #isClosed = false;
-  /** The node's address on each network. Empty while the container is stopped, because its addresses may be reassigned to another container. */
+  /**
+   * The node's address on each network. Empty while the container is stopped, because its addresses
+   * may be reassigned to another container.
+   */
   addresses: Readonly<Record<string, string>> = {};
   #lastAddress = noAddress;
 
@@ -150,8 +168,9 @@ export class ComposeAgent implements AgentLink {
   }
 
   /**
-   * Starts an agent for the running container, unless it already has one that responds. Called when the engine reports that the container has
-   * started, and when a request to the agent fails. A restart often triggers both, so calls run one at a time. Two agents would compete for the same
+   * Starts an agent for the running container, unless it already has one that responds. Called when
+   * the engine reports that the container has started, and when a request to the agent fails. A
+   * restart often triggers both, so calls run one at a time. Two agents would compete for the same
    * port.
    */
   attach(): Promise<void> {
@@ -162,7 +181,8 @@ export class ComposeAgent implements AgentLink {
       this.addresses = await addressesOf(this.#docker, this.#service, this.#network);
       this.#lastAddress = this.address;
       if (!(await this.#hasAgent())) {
-        // The old agent may still be running, just too busy to respond. Stop it first to free its port.
+        // The old agent may still be running, just too busy to respond. Stop it first to free its
+        // port.
         await this.#agent.then((agent) => agent.close()).catch(() => undefined);
         if (this.#isClosed) {
           return;
@@ -171,8 +191,8 @@ export class ComposeAgent implements AgentLink {
       } else if (hasSidecar(this.#service) && this.#lifecycle.startCount > this.#startCountAtAttach) {
         this.#agent = this.#replaceAgent(await this.#agent);
       }
-      // The node's address may have changed, so have the current faults sent to all agents again. Do not await this, so that the other agents are
-      // updated while the new one starts.
+      // The node's address may have changed, so have the current faults sent to all agents again.
+      // Do not await this, so that the other agents are updated while the new one starts.
       this.#request.onRestart(this.#service.name).catch(() => undefined);
       const agent = await this.#agent;
       if (this.#isClosed) {
@@ -186,8 +206,9 @@ export class ComposeAgent implements AgentLink {
   }
 
   /**
-   * Replaces an agent that has survived its container, and is still in the old network namespace. It runs until the new one has connected to the sidecar,
-   * which undoes all disk faults when it has no agent. If the container has stopped again by then, the old agent is kept.
+   * Replaces an agent that has survived its container, and is still in the old network namespace.
+   * It runs until the new one has connected to the sidecar, which undoes all disk faults when it
+   * has no agent. If the container has stopped again by then, the old agent is kept.
    */
   async #replaceAgent(previous: AgentLink): Promise<AgentLink> {
     const { startCount } = this.#lifecycle;
@@ -234,15 +255,17 @@ export class ComposeAgent implements AgentLink {
       return await (await this.#agent).request(op, params);
     } catch (thrown) {
       return this.#retryWithNewAgent(thrown, fallbackResults[op] as AgentCalls[Op]['result'] | undefined, (agent) =>
-        // When retrying a `links` request, send the current link faults rather than the original ones, which may be out of date by now.
+        // When retrying a `links` request, send the current link faults rather than the original
+        // ones, which may be out of date by now.
         agent.request(op, op === 'links' ? (this.#request.linkFaultsFor(this.#service.name) as typeof params) : params),
       );
     }
   }
 
   /**
-   * Retries a failed request, replacing the agent if it has died. If the node's container has stopped, resolves to the fallback reply `fallback`, or
-   * rejects if there is none. Makes several attempts, because the engine may report a container as running for a while after it has exited.
+   * Retries a failed request, replacing the agent if it has died. If the node's container has
+   * stopped, resolves to the fallback reply `fallback`, or rejects if there is none. Makes several
+   * attempts, because the engine may report a container as running for a while after it has exited.
    */
   async #retryWithNewAgent<T>(
     firstError: unknown,
@@ -271,7 +294,10 @@ export class ComposeAgent implements AgentLink {
     throw lastError;
   }
 
-  /** Sends SIGKILL through the engine rather than the agent, because a container's PID 1 ignores signals sent from inside the container. */
+  /**
+   * Sends SIGKILL through the engine rather than the agent, because a container's PID 1 ignores
+   * signals sent from inside the container.
+   */
   async signal(signal: NodeSignal): Promise<number> {
     assert(signal === 'SIGKILL', 'the signal must be SIGKILL, because other signals disable the restart policy');
     const { startCount } = this.#lifecycle;
@@ -282,8 +308,8 @@ export class ComposeAgent implements AgentLink {
       if (engineStatus(thrown) === notRunningStatus) {
         return 0;
       }
-      // A busy engine may report an error even though it killed the container. So the kill counts as successful if the container has stopped or
-      // restarted since the request.
+      // A busy engine may report an error even though it killed the container. So the kill counts
+      // as successful if the container has stopped or restarted since the request.
       const hasExited = !this.#lifecycle.alive || this.#lifecycle.startCount > startCount || !(await this.#isRunning());
       if (!hasExited) {
         throw thrown;
@@ -319,7 +345,10 @@ export class ComposeAgent implements AgentLink {
     return openRelay().catch((thrown) => this.#retryWithNewAgent(thrown, undefined, (agent) => agent.relay()));
   }
 
-  /** Closes the connection to the agent. If a replacement agent is being started, waits for it and closes that connection too. */
+  /**
+   * Closes the connection to the agent. If a replacement agent is being started, waits for it and
+   * closes that connection too.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#agent.then((agent) => agent.close()).catch(() => undefined);

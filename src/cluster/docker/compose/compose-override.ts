@@ -15,15 +15,20 @@ import { projectLabel, type ServiceContainer, serviceLabel } from './compose-pro
 const overrideName = 'raft-chaos.override.yml';
 const launcherName = '.raft-chaos-launch';
 
-/** Explains why these containers do not support disk faults. A sidecar has one PID namespace, and docker-compose cannot give one to each replica. */
+/**
+ * Explains why these containers do not support disk faults. A sidecar has one PID namespace, and
+ * docker-compose cannot give one to each replica.
+ */
 export function describeReplicaLimit(replicas: readonly ServiceContainer[]): string {
   return `the disk I/O of Compose replicas (${formatList(replicas.map(({ name }) => name))}) cannot be intercepted`;
 }
 
 /**
- * Resolves if all containers, except replicas, run under the current launcher. Otherwise writes the override file that makes them do so into the
- * project's directory, and rejects with `needs-launcher` and the command that applies it. Restarting is left to the user, because it replaces the
- * containers. Rejects with `cannot-launch` if the launcher does not support them, or the file cannot be written.
+ * Resolves if all containers, except replicas, run under the current launcher. Otherwise writes the
+ * override file that makes them do so into the project's directory, and rejects with
+ * `needs-launcher` and the command that applies it. Restarting is left to the user, because it
+ * replaces the containers. Rejects with `cannot-launch` if the launcher does not support them, or
+ * the file cannot be written.
  */
 export async function requireLauncher(
   docker: Docker,
@@ -57,7 +62,8 @@ export async function requireLauncher(
     ...launches.flatMap((launch) => overrideLines(launch, { version, launcherFile, image: agentImage.reference })),
   ];
   try {
-    // Delete the old executable instead of overwriting it, so that running containers keep the version that they have mounted.
+    // Delete the old executable instead of overwriting it, so that running containers keep the
+    // version that they have mounted.
     await rm(launcherFile, { force: true });
     await writeFile(launcherFile, launcher, { mode: 0o755 });
     await writeFile(overridePath, `${lines.join('\n')}\n`);
@@ -78,7 +84,10 @@ interface LaunchConfig {
   readonly launcher: Buffer;
   /** The service's original entrypoint, without the wrapper that intercepts system calls. */
   readonly entrypoint: readonly string[];
-  /** The image's default command, which Docker discards when the entrypoint is overridden. Null if the Compose file sets another command. */
+  /**
+   * The image's default command, which Docker discards when the entrypoint is overridden. Null if
+   * the Compose file sets another command.
+   */
   readonly command: readonly string[] | null;
 }
 
@@ -96,7 +105,10 @@ async function readLaunchConfig(docker: Docker, { id, labels }: ServiceContainer
   };
 }
 
-/** Returns the Compose override lines that intercept one service's system calls and add its sidecar container (`agent/sidecar.ts`). */
+/**
+ * Returns the Compose override lines that intercept one service's system calls and add its sidecar
+ * container (`agent/sidecar.ts`).
+ */
 function overrideLines(
   { service, entrypoint, command }: LaunchConfig,
   { version, launcherFile, image }: { readonly version: string; readonly launcherFile: string; readonly image: string },
@@ -128,7 +140,8 @@ function overrideLines(
 function composeProject({ labels }: ServiceContainer): { readonly directory: string; readonly command: string } {
   const directory = labels[`${projectLabel}.working_dir`] ?? process.cwd();
   const files = (labels[`${projectLabel}.config_files`] ?? 'docker-compose.yml').split(',');
-  // Version 1 of docker-compose records the files as they were typed. The first one is in the project's directory.
+  // Version 1 of docker-compose records the files as they were typed. The first one is in the
+  // project's directory.
   const paths = files.map((file) =>
     isAbsolute(file) ? file : resolve(directory, relative(dirname(files[0] ?? ''), file)),
   );

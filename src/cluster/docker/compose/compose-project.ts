@@ -17,7 +17,10 @@ export interface ServiceContainer {
   readonly isReplica: boolean;
 }
 
-/** Whether the container's system calls are intercepted by a sidecar container that owns its PID namespace. See `compose-override.ts`. */
+/**
+ * Whether the container's system calls are intercepted by a sidecar container that owns its PID
+ * namespace. See `compose-override.ts`.
+ */
 export function hasSidecar({ labels }: ServiceContainer): boolean {
   return labelNames.launcher in labels;
 }
@@ -28,9 +31,10 @@ export const serviceLabel = 'com.docker.compose.service';
 const numberLabel = 'com.docker.compose.container-number';
 
 /**
- * Finds each service's container. For a replicated service, a name such as `orders-2` selects the second replica of `orders`. Rejects with
- * `no-service` if a service is not running, `unsupported-service` if a name matches several containers, or `project-in-use` if another run is already
- * testing them.
+ * Finds each service's container. For a replicated service, a name such as `orders-2` selects the
+ * second replica of `orders`. Rejects with `no-service` if a service is not running,
+ * `unsupported-service` if a name matches several containers, or `project-in-use` if another run is
+ * already testing them.
  */
 export async function findServices(
   docker: Docker,
@@ -80,10 +84,11 @@ function isOneOff(labels: Readonly<Record<string, string>>): boolean {
 }
 
 /**
- * Picks the network on which clients reach each container: the one that it shares with the most other containers. Rejects with `unsupported-service`
- * if a container:
+ * Picks the network on which clients reach each container: the one that it shares with the most
+ * other containers. Rejects with `unsupported-service` if a container:
  * - has an IPv6 address, because partitions cut only IPv4.
- * - shares a network or PID namespace with the host or another container, because faults would affect those too.
+ * - shares a network or PID namespace with the host or another container, because faults would
+ *   affect those too.
  * - has no network in common with any of the others.
  */
 export async function clientNetworks(
@@ -126,7 +131,10 @@ function rejectSharedNamespaces(container: ServiceContainer, { NetworkMode = '',
   }
 }
 
-/** Returns a container's current address on each of its networks. Rejects if it has no address on the client network. */
+/**
+ * Returns a container's current address on each of its networks. Rejects if it has no address on
+ * the client network.
+ */
 export async function addressesOf(
   docker: Docker,
   { name, id }: ServiceContainer,
@@ -145,8 +153,8 @@ export async function addressesOf(
 }
 
 /**
- * Unpauses and restarts containers that the harness did not create, leaving them running as before. First waits up to a few seconds for their agents
- * to remove the packet filters and exit.
+ * Unpauses and restarts containers that the harness did not create, leaving them running as before.
+ * First waits up to a few seconds for their agents to remove the packet filters and exit.
  */
 export async function restoreServices(
   docker: Docker,
@@ -165,8 +173,8 @@ const pollIntervalMs = 50;
 
 async function ensureRunning(container: Docker.Container): Promise<void> {
   const { Paused, Running } = (await container.inspect()).State;
-  // Only unpause and start the container. Do not send it a signal such as SIGCONT: the engine would treat that as a stop request and disable the
-  // container's restart policy.
+  // Only unpause and start the container. Do not send it a signal such as SIGCONT: the engine would
+  // treat that as a stop request and disable the container's restart policy.
   if (Paused) {
     await changeState(container, 'unpause');
   }

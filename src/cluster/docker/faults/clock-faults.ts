@@ -5,34 +5,53 @@ import { type ClockShifts, type NodeTime, unshiftedClocks } from '../../agent/pr
 import type { ClockFaults } from '../../cluster.ts';
 import type { DockerPod } from '../create-pods.ts';
 
-/** The number of attempts to stop a node at a moment at which none of its threads is reading the clock. Together they outlast a pause of 30 s. */
+/**
+ * The number of attempts to stop a node at a moment at which none of its threads is reading the
+ * clock. Together they outlast a pause of 30 s.
+ */
 const maxAttempts = 80;
-/** How long to watch a node for waits with absolute timeouts before the run, in milliseconds. Used if its system calls are not intercepted. */
+/**
+ * How long to watch a node for waits with absolute timeouts before the run, in milliseconds. Used
+ * if its system calls are not intercepted.
+ */
 const watchMs = 500;
 
 /**
- * Skews node clocks through their agents. The controller remembers each node's current skew, because an agent may lose it: an agent attached to an
- * existing container exits whenever that container stops.
+ * Skews node clocks through their agents. The controller remembers each node's current skew,
+ * because an agent may lose it: an agent attached to an existing container exits whenever that
+ * container stops.
  */
 export class AgentClockFaults implements ClockFaults {
   readonly #podOf: (node: string) => DockerPod;
   readonly #shifts = new Map<string, ClockShifts>();
-  /** Each node's clock change that is still to be applied, because its container was stopped when the change was requested. */
+  /**
+   * Each node's clock change that is still to be applied, because its container was stopped when
+   * the change was requested.
+   */
   readonly #postponed = new Map<string, ClockChange>();
-  /** How many times each node had been started when its clocks were last changed. Used to detect restarts. */
+  /**
+   * How many times each node had been started when its clocks were last changed. Used to detect
+   * restarts.
+   */
   readonly #startCounts = new Map<string, number>();
 
   constructor(podOf: (node: string) => DockerPod) {
     this.#podOf = podOf;
   }
 
-  /** Rejects if these nodes' clocks cannot be skewed, or if skewing them would make waits with absolute timeouts hang. */
+  /**
+   * Rejects if these nodes' clocks cannot be skewed, or if skewing them would make waits with
+   * absolute timeouts hang.
+   */
   async prepare(nodes: readonly string[]): Promise<void> {
     await Promise.all(nodes.map((node) => this.#podOf(node).link.request('checkClocks', {})));
     await Promise.all(nodes.map((node) => this.#rejectAbsoluteWaits(node, watchMs)));
   }
 
-  /** Changes a node's clocks. Rejects if skew has affected one of its absolute timeouts, because the resulting hang would be a false positive. */
+  /**
+   * Changes a node's clocks. Rejects if skew has affected one of its absolute timeouts, because the
+   * resulting hang would be a false positive.
+   */
   async set(node: string, change: ClockChange): Promise<void> {
     await this.#change(node, change);
     await this.#rejectAbsoluteWaits(node, 0);
@@ -48,7 +67,8 @@ export class AgentClockFaults implements ClockFaults {
     if (shifts === undefined && !this.#postponed.has(node)) {
       return;
     }
-    // The restarted process has already read the real monotonic clock. Restore only that clock's rate, because restoring its offset would make it jump.
+    // The restarted process has already read the real monotonic clock. Restore only that clock's
+    // rate, because restoring its offset would make it jump.
     if (shifts !== undefined && this.#startCounts.get(node) !== this.#podOf(node).lifecycle.startCount) {
       this.#shifts.set(node, { ...shifts, monotonic: unshiftedClocks.monotonic });
       this.#postponed.set(node, { rate: 1 + shifts.monotonic.drift, ...this.#postponed.get(node) });

@@ -12,8 +12,8 @@ type ActiveDiskFault =
 const pollIntervalMs = 5;
 
 /**
- * Injects disk faults through the nodes' agents. The nodes must have been started through the launcher (see `launcher.ts`), which lets the agents
- * intercept their disk system calls.
+ * Injects disk faults through the nodes' agents. The nodes must have been started through the
+ * launcher (see `launcher.ts`), which lets the agents intercept their disk system calls.
  */
 export class AgentDiskFaults implements DiskFaults {
   readonly #linkOf: (node: string) => AgentLink;
@@ -42,7 +42,10 @@ export class AgentDiskFaults implements DiskFaults {
     return flipped;
   }
 
-  /** Must be called whenever a node starts, because the new process may read a bit that a fault has flipped on its disk. */
+  /**
+   * Must be called whenever a node starts, because the new process may read a bit that a fault has
+   * flipped on its disk.
+   */
   handleStart(node: string): void {
     const isFlipped = [...this.#activeFaults.values()].some(
       (entry) => entry.node === node && entry.change.kind === 'flipped',
@@ -72,8 +75,9 @@ export class AgentDiskFaults implements DiskFaults {
   }
 
   /**
-   * Makes the node's `atCall`-th disk system call from now, and all later ones, hang. Resolves to a description of that call, such as
-   * `fdatasync of /data/log`, or to null if the node does not reach it within `timeoutMs`.
+   * Makes the node's `atCall`-th disk system call from now, and all later ones, hang. Resolves to a
+   * description of that call, such as `fdatasync of /data/log`, or to null if the node does not
+   * reach it within `timeoutMs`.
    */
   async blockBeforeCall(node: string, atCall: number, timeoutMs: number): Promise<string | null> {
     const link = this.#linkOf(node);
@@ -93,7 +97,8 @@ export class AgentDiskFaults implements DiskFaults {
   /**
    * Reports whether an injected disk fault explains a node's exit:
    * - `active`: the node's disk still has a fault.
-   * - `healed`: the fault has been removed, but the process that exited had received an injected error or may have read a flipped bit.
+   * - `healed`: the fault has been removed, but the process that exited had received an injected
+   *   error or may have read a flipped bit.
    * - null: no disk fault explains the exit.
    */
   async faultStateAtExit(node: string): Promise<'active' | 'healed' | null> {

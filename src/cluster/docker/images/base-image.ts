@@ -9,8 +9,8 @@ import { asChaosError, ChaosError } from '../../../base/errors.ts';
 import { engineMessage, followProgress, nullIfNotFound, prepareTestcontainers } from '../engine.ts';
 
 /**
- * The image that all other images are built from. It must contain Node.js. For the agent, it must also contain nft and iptables, or apt-get to
- * install them.
+ * The image that all other images are built from. It must contain Node.js. For the agent, it must
+ * also contain nft and iptables, or apt-get to install them.
  */
 export interface BaseImage {
   readonly reference: string;
@@ -18,8 +18,10 @@ export interface BaseImage {
 }
 
 /**
- * Returns the image named by RAFT_CHAOS_BASE_IMAGE, if that is set, pulling it if necessary. Otherwise uses the first of these that works:
- * 1. The default image or an earlier local build, if the engine already has one. No registry is contacted.
+ * Returns the image named by RAFT_CHAOS_BASE_IMAGE, if that is set, pulling it if necessary.
+ * Otherwise uses the first of these that works:
+ * 1. The default image or an earlier local build, if the engine already has one. No registry is
+ *    contacted.
  * 2. The default image, pulled from a registry.
  * 3. A new image, built locally from Debian packages.
  *
@@ -55,7 +57,9 @@ export async function baseImage(
   return requireImage(docker, localReference);
 }
 
-/** Finds an image in the engine, or pulls it from a registry. Rejects with `no-image` if both fail. */
+/**
+ * Finds an image in the engine, or pulls it from a registry. Rejects with `no-image` if both fail.
+ */
 export async function ensureImage(docker: Docker, reference: string, log: (line: string) => void): Promise<BaseImage> {
   const cached = await findImage(docker, reference);
   if (cached !== null) {
@@ -84,13 +88,13 @@ export async function findImage(docker: Docker, reference: string): Promise<Base
 const defaultBase = 'node:22-bookworm-slim';
 const suite = 'bookworm';
 /**
- * The Debian packages in the base image. Node.js needs libstdc++6, and the agent needs the others. The agent also needs Perl, which every Debian
- * system has.
+ * The Debian packages in the base image. Node.js needs libstdc++6, and the agent needs the others.
+ * The agent also needs Perl, which every Debian system has.
  */
 const packages = ['libstdc++6', 'nftables', 'iptables', 'iproute2'];
 /**
- * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a firewall that drops packets would block startup
- * forever.
+ * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a
+ * firewall that drops packets would block startup forever.
  */
 const registryTimeoutMs = 20_000;
 
@@ -123,7 +127,10 @@ async function pull(docker: Docker, reference: string): Promise<string | null> {
   }
 }
 
-/** Pulls an image through testcontainers, which can find the `docker login` credentials. Resolves to null on failure. */
+/**
+ * Pulls an image through testcontainers, which can find the `docker login` credentials. Resolves to
+ * null on failure.
+ */
 async function pullWithLogin(docker: Docker, reference: string): Promise<BaseImage | null> {
   prepareTestcontainers();
   const { getContainerRuntimeClient, ImageName } = await import('testcontainers');
@@ -131,7 +138,8 @@ async function pullWithLogin(docker: Docker, reference: string): Promise<BaseIma
     const client = await getContainerRuntimeClient();
     await client.image.pull(ImageName.fromString(reference));
   } catch {
-    // Ignore this error. The caller has already tried to pull without credentials, and reports the error from that attempt.
+    // Ignore this error. The caller has already tried to pull without credentials, and reports the
+    // error from that attempt.
   }
   return findImage(docker, reference);
 }
@@ -147,7 +155,8 @@ async function buildBaseImage(docker: Docker, reference: string): Promise<void> 
       '--variant=minbase',
       `--include=${packages.join(',')}`,
       ...nodeHooks(await realpath(process.execPath), sharedObjects).map((hook) => `--customize-hook=${hook}`),
-      // Check that the Node.js binary can load its libraries, so that a problem fails the build rather than every node later on.
+      // Check that the Node.js binary can load its libraries, so that a problem fails the build
+      // rather than every node later on.
       '--customize-hook=chroot "$1" node --version >/dev/null',
       suite,
       archive,
@@ -165,8 +174,9 @@ async function buildBaseImage(docker: Docker, reference: string): Promise<void> 
 }
 
 /**
- * Returns the hooks of mmdebstrap that copy a Node.js binary into the image. `libraries` lists the paths of its shared libraries. Builds such as
- * conda-forge's bring their own, in `../lib`. Those get a folder of their own, so that other programs keep using Debian's.
+ * Returns the hooks of mmdebstrap that copy a Node.js binary into the image. `libraries` lists the
+ * paths of its shared libraries. Builds such as conda-forge's bring their own, in `../lib`. Those
+ * get a folder of their own, so that other programs keep using Debian's.
  */
 export function nodeHooks(node: string, libraries: readonly string[]): readonly string[] {
   const bundledLibraries = libraries.filter((path) => resolvePath(path, '..') === resolvePath(node, '../../lib'));

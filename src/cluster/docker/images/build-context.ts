@@ -4,15 +4,18 @@ import { join, relative, sep } from 'node:path';
 import tar from 'tar-stream';
 import { ChaosError } from '../../../base/errors.ts';
 
-/** The files that an image is built from, including the Dockerfile, keyed by their paths in the build context. */
+/**
+ * The files that an image is built from, including the Dockerfile, keyed by their paths in the
+ * build context.
+ */
 export type BuildContext = ReadonlyMap<string, ContextFile>;
 
 /** Inline text, a copy of a local file, or a symbolic link. */
 export type ContextFile = { readonly text: string } | { readonly source: string } | { readonly link: string };
 
 /**
- * Creates a build context from a Dockerfile and local files and folders. `sources` maps build context paths to local paths. Rejects with `not-built`
- * if a source is missing.
+ * Creates a build context from a Dockerfile and local files and folders. `sources` maps build
+ * context paths to local paths. Rejects with `not-built` if a source is missing.
  */
 export async function loadContext(
   dockerfile: string,
@@ -23,7 +26,10 @@ export async function loadContext(
   return new Map(files.flat());
 }
 
-/** Hashes all files in the build context together with `settings`, which covers everything else the image depends on. */
+/**
+ * Hashes all files in the build context together with `settings`, which covers everything else the
+ * image depends on.
+ */
 export async function contextDigest(context: BuildContext, settings: string): Promise<string> {
   const hash = createHash('sha256').update(`${settings}\n`);
   for await (const { name, mode, linkname = '', bytes } of readEntries(context)) {
@@ -32,7 +38,10 @@ export async function contextDigest(context: BuildContext, settings: string): Pr
   return hash.digest('hex').slice(0, 16);
 }
 
-/** Streams the build context as a tar archive, reading files only as fast as the engine consumes them. */
+/**
+ * Streams the build context as a tar archive, reading files only as fast as the engine consumes
+ * them.
+ */
 export function contextArchive(context: BuildContext): NodeJS.ReadableStream {
   const archive = tar.pack();
   const writeEntries = async (): Promise<void> => {
@@ -44,7 +53,8 @@ export function contextArchive(context: BuildContext): NodeJS.ReadableStream {
     archive.finalize();
   };
   writeEntries().catch((thrown: Error) => archive.destroy(thrown));
-  // The cast is safe: the archive is a readable stream, but its type comes from a different package.
+  // The cast is safe: the archive is a readable stream, but its type comes from a different
+  // package.
   return archive as unknown as NodeJS.ReadableStream;
 }
 
@@ -74,13 +84,14 @@ async function readEntry(name: string, file: ContextFile): Promise<Entry> {
     return { name, type: 'symlink', mode: 0o777, linkname: file.link, bytes: Buffer.alloc(0) };
   }
   const [{ mode }, bytes] = await Promise.all([stat(file.source), readFile(file.source)]);
-  // Keep only the execute bit, because the other permission bits depend on how the file was copied to this machine.
+  // Keep only the execute bit, because the other permission bits depend on how the file was copied
+  // to this machine.
   return { name, type: 'file', mode: (mode & 0o100) === 0 ? 0o644 : 0o755, bytes };
 }
 
 /**
- * Lists a single file, or all files and symbolic links in a folder, with their paths in the build context. `contextPath` is the build context path of
- * `source`.
+ * Lists a single file, or all files and symbolic links in a folder, with their paths in the build
+ * context. `contextPath` is the build context path of `source`.
  */
 export async function listFiles(source: string, contextPath: string): Promise<readonly [string, ContextFile][]> {
   const stats = await stat(source).catch((cause: unknown) => {
@@ -100,7 +111,10 @@ export async function listFiles(source: string, contextPath: string): Promise<re
   );
 }
 
-/** Returns a file's path relative to a folder. Always uses forward slashes, as build contexts do on every platform. */
+/**
+ * Returns a file's path relative to a folder. Always uses forward slashes, as build contexts do on
+ * every platform.
+ */
 export function posixPath(folder: string, path: string): string {
   return relative(folder, path).split(sep).join('/');
 }

@@ -25,9 +25,15 @@ import { programContext } from './program-context.ts';
 /** The images for a cluster's containers. */
 export interface PodImages {
   readonly base: BaseImage;
-  /** The image that the nodes run. Null if the system supplies its own container definitions or uses existing containers. */
+  /**
+   * The image that the nodes run. Null if the system supplies its own container definitions or uses
+   * existing containers.
+   */
   readonly node: BaseImage | null;
-  /** The dependencies' images, by name. An entry is null if the dependency supplies its own container definition or uses an existing container. */
+  /**
+   * The dependencies' images, by name. An entry is null if the dependency supplies its own
+   * container definition or uses an existing container.
+   */
   readonly dependencies: ReadonlyMap<string, BaseImage | null>;
   /** The image for upgrades. Same as `node` if the system defines none. */
   readonly upgrade: BaseImage | null;
@@ -42,7 +48,10 @@ export interface ImageOptions {
   readonly log: (line: string) => void;
 }
 
-/** Finds or builds the agent and node images. Rejects with `not-built`, `no-base-image`, `no-image` or `image-build-failed`. */
+/**
+ * Finds or builds the agent and node images. Rejects with `not-built`, `no-base-image`, `no-image`
+ * or `image-build-failed`.
+ */
 export async function podImages(docker: Docker, options: ImageOptions): Promise<PodImages> {
   const { environment, log } = options;
   const context = await agentContext();
@@ -128,8 +137,9 @@ class ImageBuilder {
     if (typeof context !== 'string') {
       return this.image(name, await loadContext(dockerfile, context), buildArgs);
     }
-    // Always ask the engine to build this image, and rely on its build cache. Hashing the build context to detect changes would not work here,
-    // because only the engine knows which files .dockerignore excludes.
+    // Always ask the engine to build this image, and rely on its build cache. Hashing the build
+    // context to detect changes would not work here, because only the engine knows which files
+    // .dockerignore excludes.
     const reference = `${name}:latest`;
     const source = { context, src: await readdir(context) };
     await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArgs });
@@ -137,8 +147,9 @@ class ImageBuilder {
   }
 
   /**
-   * Builds an image unless it already exists. The tag is a hash of all the build inputs, so an existing image is never stale. The files from
-   * `createFiles` must follow from the other inputs. They are not hashed, so an existing image is found without creating them first.
+   * Builds an image unless it already exists. The tag is a hash of all the build inputs, so an
+   * existing image is never stale. The files from `createFiles` must follow from the other inputs.
+   * They are not hashed, so an existing image is found without creating them first.
    */
   async image(
     name: string,
@@ -204,7 +215,10 @@ function debianLines(packages: readonly string[]): readonly string[] {
 
 type CondaPackages = Extract<ImageSource, { readonly conda: readonly string[] }>;
 
-/** The install prefix for conda-forge packages in the image. This path is embedded in the installed files. */
+/**
+ * The install prefix for conda-forge packages in the image. This path is embedded in the installed
+ * files.
+ */
 const condaFolder = '/opt/conda';
 
 function condaLines(packages: readonly string[]): readonly string[] {
@@ -216,7 +230,10 @@ function condaLines(packages: readonly string[]): readonly string[] {
   ];
 }
 
-/** Creates a build context whose Dockerfile has `lines`, then copies the files, and then runs the commands. */
+/**
+ * Creates a build context whose Dockerfile has `lines`, then copies the files, and then runs the
+ * commands.
+ */
 async function databaseContext(lines: readonly string[], { files = {}, run = [] }: ImageSetup): Promise<BuildContext> {
   const copies = Object.entries(files);
   const copied = await Promise.all(copies.map(([, source], index) => listFiles(source, `files/${index}`)));
@@ -229,7 +246,10 @@ async function databaseContext(lines: readonly string[], { files = {}, run = [] 
   return new Map([...copied.flat(), ['Dockerfile', { text: `${[...header, ...lines, ...additions].join('\n')}\n` }]]);
 }
 
-/** Installs packages on this machine rather than inside the image, because only this machine has the user's mirrors and certificates. */
+/**
+ * Installs packages on this machine rather than inside the image, because only this machine has the
+ * user's mirrors and certificates.
+ */
 async function installPackages(packages: readonly string[], folder: string): Promise<void> {
   const locationArgs = ['--prefix', folder, '--relocate-prefix', condaFolder, '--channel', 'conda-forge'];
   const args = ['create', '--yes', '--quiet', ...locationArgs, ...packages];

@@ -11,15 +11,17 @@ import { ancestorFolders, isInPackage, programFolder } from '../../../system/pro
 import { type BuildContext, type ContextFile, listFiles, posixPath } from './build-context.ts';
 
 /**
- * Creates the build context for an unmodified Node.js program. It contains the program's package folder, plus any dependencies that Node.js resolves
- * from parent folders, as in a monorepo. The image's `/app` folder mirrors the local layout, so imports resolve to the same files.
+ * Creates the build context for an unmodified Node.js program. It contains the program's package
+ * folder, plus any dependencies that Node.js resolves from parent folders, as in a monorepo. The
+ * image's `/app` folder mirrors the local layout, so imports resolve to the same files.
  */
 export async function programContext(program: string): Promise<BuildContext> {
   const file = await realpath(program);
   const folder = await realpath(programFolder(program));
   const compiler = new TypeScriptCompiler();
   compiler.compile(file);
-  // An alias or a relative import may lead to another package of a monorepo that is not among the `dependencies`.
+  // An alias or a relative import may lead to another package of a monorepo that is not among the
+  // `dependencies`.
   const filesByPath = await collectFiles(
     folder,
     [file, ...compiler.importedFiles].filter((path) => !path.startsWith(folder + sep)).map(programFolder),
@@ -35,7 +37,8 @@ export async function programContext(program: string): Promise<BuildContext> {
   const root = commonAncestor(filesByPath.keys(), folder);
   const files = [...filesByPath].map(([path, copied]): [string, ContextFile] => {
     const contextPath = posixPath(root, path);
-    // Installed packages go in a separate image layer, which the engine reuses if only the program changes.
+    // Installed packages go in a separate image layer, which the engine reuses if only the program
+    // changes.
     const isPackage = path !== file && contextPath.split('/').includes('node_modules');
     return [`${isPackage ? 'packages' : 'program'}/app/${contextPath}`, copied];
   });
@@ -43,7 +46,10 @@ export async function programContext(program: string): Promise<BuildContext> {
   return new Map([...files, ...(await loaderFiles()), ['Dockerfile', { text }]]);
 }
 
-/** Replaces the contents of the TypeScript files that the program imports, and of those in its `sourceFolder`, which it may load dynamically. */
+/**
+ * Replaces the contents of the TypeScript files that the program imports, and of those in its
+ * `sourceFolder`, which it may load dynamically.
+ */
 function compileFiles(compiler: TypeScriptCompiler, files: Map<string, ContextFile>, sourceFolder: string): void {
   const isSource = (path: string): boolean =>
     path.startsWith(sourceFolder + sep) && !isInPackage(path) && !/[.-](d|test|spec)\.\w+$/.test(path);
@@ -71,8 +77,8 @@ function compileFiles(compiler: TypeScriptCompiler, files: Map<string, ContextFi
 const loaderFile = 'start-program.js';
 
 /**
- * The files that a container needs to run a TypeScript program. They include a compiler, because Node.js 20 has none built in. Simulations use the
- * same compiler.
+ * The files that a container needs to run a TypeScript program. They include a compiler, because
+ * Node.js 20 has none built in. Simulations use the same compiler.
  */
 async function loaderFiles(): Promise<readonly (readonly [string, ContextFile])[]> {
   const contextPath = 'packages/raft-chaos';
@@ -106,12 +112,16 @@ function commonAncestor(paths: Iterable<string>, folder: string): string {
       root = dirname(root);
     }
   }
-  // If the common ancestor is a `node_modules` folder, use its parent. Renaming the folder to `/app` would break imports between its packages,
-  // because Node.js looks for them in a folder called `node_modules`.
+  // If the common ancestor is a `node_modules` folder, use its parent. Renaming the folder to
+  // `/app` would break imports between its packages, because Node.js looks for them in a folder
+  // called `node_modules`.
   return basename(root) === 'node_modules' ? dirname(root) : root;
 }
 
-/** The maximum number of files in the build context. Without a limit, a stray `package.json` in a home folder would pull in that entire folder. */
+/**
+ * The maximum number of files in the build context. Without a limit, a stray `package.json` in a
+ * home folder would pull in that entire folder.
+ */
 const maxFiles = 200_000;
 
 /** Returns the files and symlinks that a program in this folder may need, keyed by local path. */
@@ -160,12 +170,18 @@ async function collectFiles(folder: string, otherPackages: readonly string[]): P
   return filesByPath;
 }
 
-/** Creates a symlink entry from `path` to `target`. The link is relative, because absolute paths are different in the image. */
+/**
+ * Creates a symlink entry from `path` to `target`. The link is relative, because absolute paths are
+ * different in the image.
+ */
 function relativeSymlink(path: string, target: string): ContextFile {
   return { link: posixPath(dirname(path), target) };
 }
 
-/** Folders that are never copied into the image. Tools create them, and modify them even when the program has not changed. */
+/**
+ * Folders that are never copied into the image. Tools create them, and modify them even when the
+ * program has not changed.
+ */
 const excludedFolders: ReadonlySet<string> = new Set(['.git', '.cache', '.vite']);
 
 async function* walkFolder(folder: string): AsyncGenerator<Dirent> {
@@ -173,7 +189,8 @@ async function* walkFolder(folder: string): AsyncGenerator<Dirent> {
     if (entry.isDirectory() && !excludedFolders.has(entry.name)) {
       yield* walkFolder(join(folder, entry.name));
     }
-    // Skip `node_modules` if it is a symlink. Each package that the program needs from it gets its own symlink when the dependencies are resolved.
+    // Skip `node_modules` if it is a symlink. Each package that the program needs from it gets its
+    // own symlink when the dependencies are resolved.
     else if (entry.isFile() || (entry.isSymbolicLink() && entry.name !== 'node_modules')) {
       yield entry;
     }
@@ -181,8 +198,9 @@ async function* walkFolder(folder: string): AsyncGenerator<Dirent> {
 }
 
 /**
- * Returns a predicate for whether `.dockerignore` excludes a path in the package folder. `node_modules` is never excluded: the image build does not
- * run `npm install`, so the packages have to be copied.
+ * Returns a predicate for whether `.dockerignore` excludes a path in the package folder.
+ * `node_modules` is never excluded: the image build does not run `npm install`, so the packages
+ * have to be copied.
  */
 async function readDockerignore(folder: string): Promise<(path: string) => boolean> {
   const text = await readFile(join(folder, '.dockerignore'), 'utf8').catch(() => '');
@@ -205,7 +223,10 @@ async function readDependencyNames(manifest: string): Promise<readonly string[]>
   );
 }
 
-/** Returns the path that Node.js resolves a package to when it is imported from `folder`, or null if it is not installed. */
+/**
+ * Returns the path that Node.js resolves a package to when it is imported from `folder`, or null if
+ * it is not installed.
+ */
 function resolvePackage(folder: string, name: string): string | null {
   const candidates = ancestorFolders(folder).map((ancestor) => join(ancestor, 'node_modules', name));
   return candidates.find((candidate) => existsSync(candidate)) ?? null;

@@ -11,14 +11,22 @@ import {
 } from '../../tracing/postgres-messages.ts';
 import { isCopyFromStdin } from './statements.ts';
 
-/** Request codes that a client sends in place of the protocol version to ask for something other than a session. */
+/**
+ * Request codes that a client sends in place of the protocol version to ask for something other
+ * than a session.
+ */
 const requestCodes = { cancel: 80_877_102, tls: 80_877_103, gss: 80_877_104 } as const;
 
-/** The message types that trigger a server response: `Query`, `Sync`, `Flush`, `CopyDone` and `CopyFail`. */
+/**
+ * The message types that trigger a server response: `Query`, `Sync`, `Flush`, `CopyDone` and
+ * `CopyFail`.
+ */
 const requestEndTypes = ['Q', 'S', 'H', 'c', 'f'];
 
 export interface PostgresEvents {
-  /** Called when a client requests a session, with startup parameters such as `user` and `database`. */
+  /**
+   * Called when a client requests a session, with startup parameters such as `user` and `database`.
+   */
   onStartup(parameters: ReadonlyMap<string, string>): void;
   /** Called when a client has sent a batch of messages that the server answers as a unit. */
   onRequest(messages: readonly PostgresMessage[]): void;
@@ -59,8 +67,9 @@ export class PostgresConnection {
   }
 
   /**
-   * Sends bytes to the client. If `isDeferred` is set, the write goes through a timer, so that it happens only after the simulated time that the server
-   * spent on blocking work, such as disk writes.
+   * Sends bytes to the client. If `isDeferred` is set, the write goes through a timer, so that it
+   * happens only after the simulated time that the server spent on blocking work, such as disk
+   * writes.
    */
   send(bytes: Uint8Array, isDeferred: boolean): void {
     const write = (): void => {
@@ -108,7 +117,10 @@ export class PostgresConnection {
     }
   }
 
-  /** Consumes a startup message, which has no type byte. Returns false if the message has not fully arrived yet. */
+  /**
+   * Consumes a startup message, which has no type byte. Returns false if the message has not fully
+   * arrived yet.
+   */
   #readStartupMessage(): boolean {
     const bytes = this.#buffer;
     if (this.#isClosed || bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) {
@@ -146,8 +158,9 @@ export class PostgresConnection {
       return;
     }
     if (type === 'Q' && isCopyFromStdin(readStrings(request, 1)[0] ?? '')) {
-      // For `COPY ... FROM STDIN`, the client sends its data only after receiving `CopyInResponse`. Send that response from here, and hold back the
-      // query until the data has arrived. The server then receives both together.
+      // For `COPY ... FROM STDIN`, the client sends its data only after receiving `CopyInResponse`.
+      // Send that response from here, and hold back the query until the data has arrived. The
+      // server then receives both together.
       this.#socket.write(encodeMessage('G', Buffer.from([0, 0, 0])));
       return;
     }
@@ -155,7 +168,10 @@ export class PostgresConnection {
   }
 }
 
-/** Returns a client's startup parameters, with `options`, which is a command line, replaced by the settings in it. */
+/**
+ * Returns a client's startup parameters, with `options`, which is a command line, replaced by the
+ * settings in it.
+ */
 export function parseStartupSettings(
   parameters: ReadonlyMap<string, string>,
 ): readonly (readonly [name: string, value: string])[] {
@@ -179,7 +195,10 @@ export function encodeStartupReply(
   ]);
 }
 
-/** The made-up backend process ID for a session. It is sent to the client at startup, and with its notifications. */
+/**
+ * The made-up backend process ID for a session. It is sent to the client at startup, and with its
+ * notifications.
+ */
 export function backendPid(session: number): number {
   return 1000 + session;
 }

@@ -18,9 +18,11 @@ export interface Migration {
 }
 
 /**
- * The project's own migration command. It runs on this machine, against a temporary server that is installed or in a container. No other dependency is
- * running. Every run of either backend starts from a dump of the result, which is cached until the variables or a file of the project change.
- * Times and random values in that dump are real, so a history that shows them replays only with the same cache.
+ * The project's own migration command. It runs on this machine, against a temporary server that is
+ * installed or in a container. No other dependency is running. Every run of either backend starts
+ * from a dump of the result, which is cached until the variables or a file of the project change.
+ * Times and random values in that dump are real, so a history that shows them replays only with the
+ * same cache.
  */
 export interface MigrationCommand {
   /** A shell command, such as `prisma migrate deploy` or `npm run migrate && npm run seed`. */
@@ -28,8 +30,10 @@ export interface MigrationCommand {
   /** Its working directory, relative to the system's module. */
   readonly cwd?: string;
   /**
-   * Variables that override the system's `environment`. The temporary server is reached through `DATABASE_URL`, `PGHOST` and `PGPORT`, and through
-   * every PostgreSQL URL in a variable or a `.env` file. Node.js programs also reach it by the dependency's name, and their other TCP connections fail.
+   * Variables that override the system's `environment`. The temporary server is reached through
+   * `DATABASE_URL`, `PGHOST` and `PGPORT`, and through every PostgreSQL URL in a variable or a
+   * `.env` file. Node.js programs also reach it by the dependency's name, and their other TCP
+   * connections fail.
    */
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -46,7 +50,10 @@ export interface ServerConfig {
   readonly isDurable: boolean;
 }
 
-/** The time at which the initial contents are created, in microseconds since the Unix epoch. It is the day before simulated time starts. */
+/**
+ * The time at which the initial contents are created, in microseconds since the Unix epoch. It is
+ * the day before simulated time starts.
+ */
 export const initialContentTimeUs = Date.UTC(2026, 10, 30) * 1000;
 
 /** A machine's wall clock, in microseconds since the Unix epoch. */

@@ -1,6 +1,7 @@
 /**
- * Migration tools start native engines and take many seconds, so they are not simulated. A tool runs once for real, and a dump of its result is cached.
- * All processes share that cache, so a swarm, its shrinker and a later replay start from the same rows.
+ * Migration tools start native engines and take many seconds, so they are not simulated. A tool
+ * runs once for real, and a dump of its result is cached. All processes share that cache, so a
+ * swarm, its shrinker and a later replay start from the same rows.
  */
 import { spawn } from 'node:child_process';
 import { createHash, type Hash } from 'node:crypto';
@@ -43,7 +44,10 @@ const unportableLine = /^(?:\\(?:un)?restrict \w+|SET \w+_timeout = 0;)$/gm;
 const maxOutputChars = 2000;
 const timeoutMs = 600_000;
 
-/** Resolves to the SQL that recreates the result of a command. `image` is null for the installed server. Rejects with a UsageError if the command fails. */
+/**
+ * Resolves to the SQL that recreates the result of a command. `image` is null for the installed
+ * server. Rejects with a UsageError if the command fails.
+ */
 export async function dumpMigrated(
   { command, cwd = '.', environment }: MigrationCommand,
   request: PrepareRequest,
@@ -106,13 +110,19 @@ const ignoredName = /^(?:node_modules|\.(?!env|.*rc\b).*|.*\.(?:log|out|txt|md))
 const runFolderName = /^\d{8}T\d{6}\.\d{3}Z/;
 const maxHashedBytes = 10e6;
 
-/** Hashes the files that a command may read: all below the lock file, which stands for the installed packages. */
+/**
+ * Hashes the files that a command may read: all below the lock file, which stands for the installed
+ * packages.
+ */
 function hashProject(cwd: string): string {
   const root = ancestorFolders(cwd).find((folder) => lockFiles.some((name) => existsSync(join(folder, name)))) ?? cwd;
   return hashFolder(root, createHash('sha256')).digest('hex');
 }
 
-/** Follows symbolic links. `visited` has the real paths of the folders so far, because links may form a cycle. */
+/**
+ * Follows symbolic links. `visited` has the real paths of the folders so far, because links may
+ * form a cycle.
+ */
 function hashFolder(folder: string, hash: Hash, visited = new Set<string>()): Hash {
   const realPath = realpathSync(folder);
   if (visited.has(realPath)) {
@@ -143,7 +153,9 @@ function hashFolder(folder: string, hash: Hash, visited = new Set<string>()): Ha
   return hash;
 }
 
-/** A project may contain files of other users, such as the volume of a database in docker-compose. */
+/**
+ * A project may contain files of other users, such as the volume of a database in docker-compose.
+ */
 function isReadable(path: string): boolean {
   try {
     accessSync(path, constants.R_OK);
@@ -162,7 +174,8 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
   });
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   const env = commandEnvironment(job, (proxy.address() as AddressInfo).port);
-  // The standard input closes when the command or this process ends. The first line then kills whatever the command has left running.
+  // The standard input closes when the command or this process ends. The first line then kills
+  // whatever the command has left running.
   const script = `exec 3<&0 </dev/null 2>&1; (read _ <&3; kill -KILL 0) >/dev/null 2>&1 &\n${job.command}`;
   const child = spawn('/bin/sh', ['-c', script], { cwd: job.cwd, env, detached: true, timeout: timeoutMs });
   let output = '';
@@ -183,7 +196,10 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
 
 const urlStart = /^(?<start>postgres(?:ql)?:\/\/(?:[^/]*@)?)[^/?]*/;
 
-/** Points every PostgreSQL URL that the command may find at the temporary server, so that it does not migrate the user's real database. */
+/**
+ * Points every PostgreSQL URL that the command may find at the temporary server, so that it does
+ * not migrate the user's real database.
+ */
 function commandEnvironment({ cwd, host, environment, content }: Job, port: number): NodeJS.ProcessEnv {
   const { user, database } = content;
   const url = `postgres://${encodeURIComponent(user)}@127.0.0.1:${port}/${encodeURIComponent(database)}`;
@@ -195,8 +211,9 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
   for (const [name, value] of Object.entries(environment)) {
     env[name] = value.replace(urlStart, `$<start>127.0.0.1:${port}`);
   }
-  // Drivers also take the host and port from separate variables, or from a configuration file. Any other address may be a real database,
-  // queue or payment service from `.env`, so it is refused. Tools such as tsx need their own Unix sockets.
+  // Drivers also take the host and port from separate variables, or from a configuration file. Any
+  // other address may be a real database, queue or payment service from `.env`, so it is refused.
+  // Tools such as tsx need their own Unix sockets.
   const redirect = `import { Socket } from 'node:net';
     const { connect } = Socket.prototype;
     Socket.prototype.connect = function (...args) {

@@ -2,14 +2,23 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { type Migration, migrationError } from './content.ts';
 
-/** Matches `1_a.down.sql`, `1_a/down.sql`, `1.undo.a.sql`, `down/1_a.sql`, and Flyway's undo and baseline files, such as `U1__a.sql`. */
+/**
+ * Matches `1_a.down.sql`, `1_a/down.sql`, `1.undo.a.sql`, `down/1_a.sql`, and Flyway's undo and
+ * baseline files, such as `U1__a.sql`.
+ */
 const skippedFile = /(?:^|[./\\])(?:down|undo|rollback|revert)[./\\]|(?:^|[/\\])[UB]\d[\d._]*__/;
-/** Matches the comments with which dbmate, goose, sql-migrate and node-pg-migrate begin the two parts of a file. */
+/**
+ * Matches the comments with which dbmate, goose, sql-migrate and node-pg-migrate begin the two
+ * parts of a file.
+ */
 const partStart = /^(?=--\s*(?:(?:migrate:|\+goose |\+migrate )(?:up|down)\b|(?:up|down)(?: migration)?\s*$))/im;
 const downPart = /^--\s*(?:(?:migrate:|\+goose |\+migrate )down\b|down(?: migration)?[ \t\r]*\n)/i;
 const useCommand = "Use the project's own tool, as in `migrations: { command: 'npm run migrate' }`.";
 
-/** Returns the up migrations in a folder, in order. Throws a UsageError if it has none, or if only the project's own tool can apply them. */
+/**
+ * Returns the up migrations in a folder, in order. Throws a UsageError if it has none, or if only
+ * the project's own tool can apply them.
+ */
 export function readMigrations(folder: string): readonly Migration[] {
   if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw migrationError(
@@ -57,7 +66,10 @@ function listByVersion(folder: string): readonly string[] {
     .map(({ file }) => file);
 }
 
-/** Returns a version such as `1.10`. Flyway's repeatable migrations get a letter, which sorts after all digits. */
+/**
+ * Returns a version such as `1.10`. Flyway's repeatable migrations get a letter, which sorts after
+ * all digits.
+ */
 function versionOf(folder: string, file: string): string {
   if (basename(file).startsWith('R__')) {
     return 'R';

@@ -7,7 +7,10 @@ import { findPrograms } from './installed/programs.ts';
 export const postgresServers = ['installed', 'container'] as const;
 export type PostgresServerKind = (typeof postgresServers)[number];
 
-/** The server trusts every client, so its port is published only on the loopback address. The client `docker` is asked because a spec is resolved synchronously. */
+/**
+ * The server trusts every client, so its port is published only on the loopback address. The client
+ * `docker` is asked because a spec is resolved synchronously.
+ */
 function requireLocalEngine(): void {
   const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(process.env['DOCKER_HOST'] ?? '');
   if (!isRemote && spawnSync('docker', ['version'], { stdio: 'ignore', timeout: 30_000 }).status === 0) {
@@ -26,7 +29,10 @@ const requireServer: Readonly<Record<PostgresServerKind, () => unknown>> = {
 };
 const availability = new Map<PostgresServerKind, UsageError | null>();
 
-/** Returns why a kind of server cannot be used here, or null. The answer is kept, so that all runs of a swarm get the same kind. */
+/**
+ * Returns why a kind of server cannot be used here, or null. The answer is kept, so that all runs
+ * of a swarm get the same kind.
+ */
 export function problemWith(kind: PostgresServerKind): UsageError | null {
   if (!availability.has(kind)) {
     try {
@@ -42,7 +48,10 @@ export function problemWith(kind: PostgresServerKind): UsageError | null {
   return availability.get(kind) ?? null;
 }
 
-/** Chooses the kind of server for a run. Throws a UsageError if the `pinned` or the recorded kind is missing, or would get a fault wrong. */
+/**
+ * Chooses the kind of server for a run. Throws a UsageError if the `pinned` or the recorded kind is
+ * missing, or would get a fault wrong.
+ */
 export function choosePostgresServer(
   { name, faults, recorded }: ServerRequest,
   pinned: PostgresServerKind | undefined,
@@ -54,7 +63,8 @@ export function choosePostgresServer(
       remedy: `Another kind of server gives another history. Use postgres({ server: '${recorded}' }), or start a new run.`,
     });
   }
-  // A real server has its files on the real disk. That is right for a plain crash, if every commit is synced.
+  // A real server has its files on the real disk. That is right for a plain crash, if every commit
+  // is synced.
   const wrong = faults.find(
     ({ name: fault, options }) =>
       fault === 'disk' || (fault === 'power' && 'call' in options) || (!isDurable && ['kill', 'power'].includes(fault)),

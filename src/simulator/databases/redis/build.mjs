@@ -1,7 +1,9 @@
 /**
- * Compiles Redis to WebAssembly, for `redis()` in simulations: `npm run redis`. It needs clang, lld and WASI's C library. On Debian these are
- * `apt-get install clang lld wasi-libc libclang-rt-dev-wasm32`. Elsewhere, the variable CLANG names the clang of a WASI SDK. The sources come
- * from Debian, or from the archive that is given as an argument.
+ * Compiles Redis to WebAssembly, for `redis()` in simulations: `npm run redis`. It needs clang, lld
+ * and WASI's C library. On Debian these are
+ * `apt-get install clang lld wasi-libc libclang-rt-dev-wasm32`. Elsewhere, the variable CLANG names
+ * the clang of a WASI SDK. The sources come from Debian, or from the archive that is given as an
+ * argument.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -24,8 +26,8 @@ const run = promisify(execFile);
 const excludedSources = ['anet', 'bio', 'memtest', 'sentinel', 'setcpuaffinity', 'setproctitle'];
 
 /**
- * The changes in Redis's own files: a fork says what it is for, the simulation runs the event loop, and the time zone is UTC where the C library
- * does not know it.
+ * The changes in Redis's own files: a fork says what it is for, the simulation runs the event loop,
+ * and the time zone is UTC where the C library does not know it.
  */
 const sourcePatches = [
   ['src/server.c', 'if ((childpid = fork()) == 0) {', 'if ((childpid = start_child(purpose)) == 0) {'],

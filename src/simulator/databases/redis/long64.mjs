@@ -1,12 +1,16 @@
 /**
- * WebAssembly's `long` has 32 bits, and Redis and Lua use `long` for the indexes, counts and integers that clients see. Node.js 20 has no 64-bit
- * WebAssembly, so the build rewrites the sources instead. Only pointers and `size_t` keep 32 bits.
+ * WebAssembly's `long` has 32 bits, and Redis and Lua use `long` for the indexes, counts and
+ * integers that clients see. Node.js 20 has no 64-bit WebAssembly, so the build rewrites the
+ * sources instead. Only pointers and `size_t` keep 32 bits.
  */
 
 /** Splits C source code into code, at even indexes, and comments and literals, at odd indexes. */
 const commentOrLiteral = /(\/\*[\s\S]*?\*\/|\/\/.*|"(?:[^"\\]|\\[\s\S])*"|'(?:[^'\\]|\\.)*')/;
 
-/** Rewrites `long` to `long long` in C source code: the type, its limits, its literals, its library functions and its format specifiers. */
+/**
+ * Rewrites `long` to `long long` in C source code: the type, its limits, its literals, its library
+ * functions and its format specifiers.
+ */
 export function widenLong(source) {
   const widenCode = (code) =>
     code
@@ -25,7 +29,10 @@ export function widenLong(source) {
 
 const fitsPointer = 'value >= INTPTR_MIN && value <= INTPTR_MAX';
 
-/** Patches for the code that assumes that pointers and `size_t` are as wide as `long`. They apply before `widenLong`. */
+/**
+ * Patches for the code that assumes that pointers and `size_t` are as wide as `long`. They apply
+ * before `widenLong`.
+ */
 export const widthPatches = [
   ['src/object.c', 'value >= LONG_MIN && value <= LONG_MAX', fitsPointer],
   ['src/object.c', 'string2l(s,len,&value)', `string2l(s,len,&value) && ${fitsPointer}`],
@@ -41,7 +48,8 @@ export const widthPatches = [
   ['deps/lua/src/luaconf.h', '#if defined(LUA_USELONGLONG)', '#if 1'],
   ['deps/lua/src/lua_cmsgpack.c', '#define BITS_32 1', '#define BITS_32 0'],
   ['deps/lua/src/lua_struct.c', 'return sizeof(size_t)', 'return sizeof(long)'],
-  // C leaves the conversion of a negative float to an unsigned integer undefined. x86-64 wraps around, and WebAssembly does not.
+  // C leaves the conversion of a negative float to an unsigned integer undefined. x86-64 wraps
+  // around, and WebAssembly does not.
   [
     'deps/lua/src/lstrlib.c',
     '(unsigned LUA_INTFRM_T)luaL_checknumber(L, arg)',

@@ -45,7 +45,10 @@ const maxOpenFiles = 20_000;
 
 let compiled: WasmModule | null = null;
 
-/** The compiled program, shared by all simulations on this thread. Throws `not-built` if the package was built without it. */
+/**
+ * The compiled program, shared by all simulations on this thread. Throws `not-built` if the package
+ * was built without it.
+ */
 function loadRedisModule(): WasmModule {
   if (compiled !== null) {
     return compiled;
@@ -73,7 +76,10 @@ export class RedisProcess {
   /** Connections that Redis has not yet accepted, keyed by listener descriptor. */
   readonly #backlogs = new Map<number, OpenConnection[]>();
   #timer: Timer | null = null;
-  /** The child process's status, as returned by `waitpid`. Null if the child is still running or there is no child. */
+  /**
+   * The child process's status, as returned by `waitpid`. Null if the child is still running or
+   * there is no child.
+   */
   #childStatus: number | null = null;
   #killChild: () => void = () => undefined;
   #hasExited = false;
@@ -90,7 +96,10 @@ export class RedisProcess {
     this.#redis = this.#instantiate(this.#wasi);
   }
 
-  /** Starts Redis with the given arguments. Redis is ready to serve clients when this method returns. */
+  /**
+   * Starts Redis with the given arguments. Redis is ready to serve clients when this method
+   * returns.
+   */
   start(args: readonly string[]): void {
     this.#run(() => {
       this.#redis._initialize();
@@ -146,7 +155,8 @@ export class RedisProcess {
     const imports: Record<string, Record<string, unknown>> = {};
     for (const { module, name } of webAssembly.Module.imports(program)) {
       const unsupported = (): never => {
-        // Redis called a function that the simulator lacks. `ERR_NOT_SIMULATED` tells the harness that this is not a bug in the system under test.
+        // Redis called a function that the simulator lacks. `ERR_NOT_SIMULATED` tells the harness
+        // that this is not a bug in the system under test.
         throw new ChaosError('ERR_NOT_SIMULATED', `Redis needs ${name} (replicas, Sentinel or Cluster)`);
       };
       imports[module] ??= {};
@@ -199,7 +209,10 @@ export class RedisProcess {
         wasi.view.setUint8(text + written, 0);
         return address.port;
       },
-      /** Creates a dummy pipe that never delivers data. Redis's threads and child processes would use it for statistics. */
+      /**
+       * Creates a dummy pipe that never delivers data. Redis's threads and child processes would
+       * use it for statistics.
+       */
       anetPipe: (fdsPointer: number) => {
         const pipe: OpenStream = { write: ({ length }) => length, close: () => undefined };
         for (const end of [fdsPointer, fdsPointer + 4]) {
@@ -254,9 +267,10 @@ export class RedisProcess {
   }
 
   /**
-   * Emulates the `fork` that Redis uses to save its data in the background. The child is a second instance with a copy of Redis's memory. It runs to
-   * completion immediately, but its disk calls are only recorded. They are then replayed on the simulated disk, one at a time, while the parent keeps
-   * running.
+   * Emulates the `fork` that Redis uses to save its data in the background. The child is a second
+   * instance with a copy of Redis's memory. It runs to completion immediately, but its disk calls
+   * are only recorded. They are then replayed on the simulated disk, one at a time, while the
+   * parent keeps running.
    */
   #startChild(purpose: number): number {
     const calls: RecordedCall[] = [];
@@ -319,14 +333,20 @@ export class RedisProcess {
 
 const pageBytes = 65_536;
 
-/** A disk call that a child process made, recorded to be performed later. `result` is the made-up success value that was returned to the child. */
+/**
+ * A disk call that a child process made, recorded to be performed later. `result` is the made-up
+ * success value that was returned to the child.
+ */
 interface RecordedCall {
   readonly name: keyof FileSyscalls;
   readonly args: readonly unknown[];
   readonly result: unknown;
 }
 
-/** Records calls in `calls` instead of performing them. Each call returns the result it would have on success. */
+/**
+ * Records calls in `calls` instead of performing them. Each call returns the result it would have
+ * on success.
+ */
 function recordCalls(calls: RecordedCall[]): SimulatedMachine['files']['callSync'] {
   return (name, ...args) => {
     if (name === 'read' || name === 'status') {

@@ -7,12 +7,18 @@ import type { OpenStream } from './wasi.ts';
 export interface OpenConnection extends OpenStream {
   readonly local: Address;
   readonly remote: Address;
-  /** Whether a read would return immediately, because data is available or the connection has closed. */
+  /**
+   * Whether a read would return immediately, because data is available or the connection has
+   * closed.
+   */
   readonly canRead: boolean;
   readonly canWrite: boolean;
 }
 
-/** Wraps an accepted socket as an open file. `onReady` is called when it becomes readable or writable. */
+/**
+ * Wraps an accepted socket as an open file. `onReady` is called when it becomes readable or
+ * writable.
+ */
 export function wrapSocket(socket: Socket, onReady: () => void): OpenConnection {
   const received: Uint8Array[] = [];
   let hasEnded = false;

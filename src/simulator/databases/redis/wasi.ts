@@ -16,13 +16,19 @@ export interface WasiMachine {
   readonly print: (line: string) => void;
 }
 
-/** An open file, directory or connection. Operations that the stream does not implement fail with `EINVAL`. */
+/**
+ * An open file, directory or connection. Operations that the stream does not implement fail with
+ * `EINVAL`.
+ */
 export interface OpenStream {
   /** Returns an empty array at end of file. */
   read?(length: number): Uint8Array;
   /** Returns the number of bytes written. */
   write?(bytes: Uint8Array): number;
-  /** Seeks relative to the start (0), the current position (1) or the end (2). Returns the new position. */
+  /**
+   * Seeks relative to the start (0), the current position (1) or the end (2). Returns the new
+   * position.
+   */
   seek?(offset: number, from: number): number;
   /** The file descriptor on the simulated disk. */
   readonly fd?: number;
@@ -47,11 +53,17 @@ const flags = { create: 1, exclusive: 4, truncate: 8, append: 1, sync: 0x12, rea
 
 type SystemCall = (...args: never[]) => number;
 
-/** Implements the WASI system calls (`wasi_snapshot_preview1`) for one WebAssembly program on a simulated machine. */
+/**
+ * Implements the WASI system calls (`wasi_snapshot_preview1`) for one WebAssembly program on a
+ * simulated machine.
+ */
 export class Wasi {
   /** Open files, keyed by descriptor. */
   readonly openFiles = new Map<number, OpenStream>();
-  /** The most recent disk error. If the program exits, this error is reported as the cause, so the harness can attribute the exit to a disk fault. */
+  /**
+   * The most recent disk error. If the program exits, this error is reported as the cause, so the
+   * harness can attribute the exit to a disk fault.
+   */
   diskError: Error | null = null;
   /** The program's memory. Must be set before the program runs. */
   memory: WasmMemory | null = null;
@@ -67,7 +79,10 @@ export class Wasi {
     }
   }
 
-  /** A view of the program's current memory. Do not keep it across calls into the program, because the memory may grow. */
+  /**
+   * A view of the program's current memory. Do not keep it across calls into the program, because
+   * the memory may grow.
+   */
   get view(): DataView {
     const { buffer } = present(this.memory, 'the WebAssembly memory is not set');
     if (this.#view.buffer !== buffer) {
@@ -240,7 +255,8 @@ export class Wasi {
       exclusive: (openFlags & flags.exclusive) !== 0,
       truncate: (openFlags & flags.truncate) !== 0,
       sync: (mode & flags.sync) !== 0,
-      // Redis relies on the usual file systems: it loads a log whose end is missing, but refuses to start if the log has a gap.
+      // Redis relies on the usual file systems: it loads a log whose end is missing, but refuses to
+      // start if the log has a gap.
       orderedWrites: appends,
     });
     let position = 0;

@@ -1,4 +1,7 @@
-/** The parts of the global `WebAssembly` object used here. Node.js's type definitions do not declare it. */
+/**
+ * The parts of the global `WebAssembly` object used here. Node.js's type definitions do not declare
+ * it.
+ */
 interface WebAssemblyObject {
   readonly Module: {
     new (bytes: Uint8Array): WasmModule;

@@ -28,7 +28,10 @@ const pureModules = new Set([
   ...['_stream_duplex', '_stream_passthrough', '_stream_readable', '_stream_transform', '_stream_writable'],
 ]);
 
-/** The functions that simulated programs may call in otherwise unsupported Node modules. All other functions in these modules throw. */
+/**
+ * The functions that simulated programs may call in otherwise unsupported Node modules. All other
+ * functions in these modules throw.
+ */
 const allowedFunctions: Readonly<Record<string, readonly string[]>> = {
   worker_threads: ['getEnvironmentData', 'setEnvironmentData', 'markAsUncloneable', 'markAsUntransferable'],
   inspector: ['url'],
@@ -47,8 +50,8 @@ interface BuiltinDeps {
 }
 
 /**
- * Returns a function that looks up a simulated program's version of a built-in Node module by name, without the `node:` prefix. Each module is
- * created on first use.
+ * Returns a function that looks up a simulated program's version of a built-in Node module by name,
+ * without the `node:` prefix. Each module is created on first use.
  */
 export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name: string) => unknown {
   const { process, timers, crypto, folder, requireFrom } = deps;
@@ -116,7 +119,10 @@ function loadOtherBuiltin(name: string): unknown {
   return pureModules.has(name) ? module : stubModule(name, module, allowedFunctions[name]);
 }
 
-/** Creates `node:cluster` for a primary process that never has workers. Loggers such as log4js listen to it in any case. */
+/**
+ * Creates `node:cluster` for a primary process that never has workers. Loggers such as log4js
+ * listen to it in any case.
+ */
 function createClusterModule(): object {
   const cluster = Object.assign(new EventEmitter(), { isPrimary: true, isMaster: true, isWorker: false, workers: {} });
   stubRemaining(cluster as unknown as ModuleExports, nodeRequire('node:cluster'), 'cluster', new Set());

@@ -11,7 +11,10 @@ import type { NodeCallback, SimProcess } from '../sim-process.ts';
 import { systemError } from '../system-error.ts';
 import { findWorkingProgram } from './probes.ts';
 
-/** A line that probes more often than this while the program serves clients is part of their requests. */
+/**
+ * A line that probes more often than this while the program serves clients is part of their
+ * requests.
+ */
 const maxProbesWhileServing = 3;
 const notFoundStatus = 127;
 const shellPid = 99;
@@ -30,8 +33,9 @@ interface Command {
 }
 
 /**
- * Creates `node:child_process` for a machine that has no other programs. A probe, such as `git --version`, fails as it would there, and the verdict
- * lists it. So do the programs in `optional`. Any other command ends the run, even if the caller would handle its failure.
+ * Creates `node:child_process` for a machine that has no other programs. A probe, such as
+ * `git --version`, fails as it would there, and the verdict lists it. So do the programs in
+ * `optional`. Any other command ends the run, even if the caller would handle its failure.
  */
 export function createChildProcessModule(simProcess: SimProcess, optional: readonly string[]): ModuleExports {
   const { refusals, machine } = simProcess;
@@ -80,7 +84,8 @@ function parseCommand([first, ...rest]: readonly unknown[], usesShell: boolean):
     return { line, file: String(first), args, shellError: null, options, callback };
   }
   const file = typeof shell === 'string' ? shell : '/bin/sh';
-  // Only a shell could evaluate more than a simple command. So the shell is missing then, as in a distroless image.
+  // Only a shell could evaluate more than a simple command. So the shell is missing then, as in a
+  // distroless image.
   const [, program] = /^(?!command |type |ulimit )([\w./-]+)( [^|&;<>()`$\n]*)?$/.exec(line) ?? [];
   const shellError = program !== undefined && file === '/bin/sh' ? `${file}: 1: ${program}: not found\n` : null;
   return { line, file, args: ['-c', line], shellError, options, callback };

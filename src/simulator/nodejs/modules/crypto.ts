@@ -5,7 +5,10 @@ import type { NodeCallback, SimProcess } from '../sim-process.ts';
 
 type Compute = (...args: readonly unknown[]) => unknown;
 
-/** Versions of `node:crypto` and the global `crypto` whose random numbers are derived from the run's seed. */
+/**
+ * Versions of `node:crypto` and the global `crypto` whose random numbers are derived from the run's
+ * seed.
+ */
 export interface SimCrypto {
   readonly module: ModuleExports;
   readonly webcrypto: object;
@@ -25,7 +28,8 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
     low + Math.floor(simProcess.random.fraction() * (high - low));
 
   /**
-   * Wraps `compute` to support both calling styles. If the last argument is a callback, the result is passed to it. Otherwise the result is returned.
+   * Wraps `compute` to support both calling styles. If the last argument is a callback, the result
+   * is passed to it. Otherwise the result is returned.
    */
   const syncOrCallback =
     <Args extends readonly never[]>(compute: (...args: Args) => unknown) =>
@@ -78,7 +82,8 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
     randomFill: syncOrCallback(fill),
     randomInt: syncOrCallback((first: number, second?: number) => {
       const [low, high] = second === undefined ? [0, first] : [first, second];
-      // Call Node's `randomInt` only to validate the arguments. It throws the usual error if they are invalid.
+      // Call Node's `randomInt` only to validate the arguments. It throws the usual error if they
+      // are invalid.
       crypto.randomInt(low, high);
       return randomInRange(low, high);
     }),

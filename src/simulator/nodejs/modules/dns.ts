@@ -19,8 +19,8 @@ export interface LookupOptions {
 export type Lookup = (name: string, options: LookupOptions, done: Done) => void;
 
 /**
- * The `node:dns` functions that always fail with `ENODATA`, because simulated hosts have only A records. Each maps to the query name that Node shows
- * in the error message.
+ * The `node:dns` functions that always fail with `ENODATA`, because simulated hosts have only A
+ * records. Each maps to the query name that Node shows in the error message.
  */
 const unsupportedQueries = {
   resolve6: 'queryAaaa',

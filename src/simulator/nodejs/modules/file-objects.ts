@@ -8,7 +8,10 @@ import { NotSimulatedError } from '../not-simulated.ts';
 const statsPrototype = Object.getPrototypeOf(fs.statSync('/')) as object;
 const bigIntStatsPrototype = Object.getPrototypeOf(fs.statSync('/', { bigint: true })) as object;
 
-/** Converts a file's status to a Node `Stats` object. Methods such as `isFile` work by inspecting the mode. */
+/**
+ * Converts a file's status to a Node `Stats` object. Methods such as `isFile` work by inspecting
+ * the mode.
+ */
 export function toStats(status: FileStatus, isBigInt: boolean): unknown {
   const { isDirectory, isSocket, bytes, mode, userId, groupId, inode } = status;
   const { S_IFDIR, S_IFSOCK, S_IFREG } = fs.constants;
@@ -163,7 +166,8 @@ export class SimFileHandle extends EventEmitter {
   }
 
   async read(...args: readonly unknown[]): Promise<unknown> {
-    // The first argument to `read` is either a buffer or an options object that may contain one. Both the argument and the buffer are optional.
+    // The first argument to `read` is either a buffer or an options object that may contain one.
+    // Both the argument and the buffer are optional.
     const [first] = args;
     const options = ArrayBuffer.isView(first) ? null : ((first ?? {}) as { readonly buffer?: NodeJS.ArrayBufferView });
     const buffer = options === null ? first : (options.buffer ?? Buffer.alloc(16384));

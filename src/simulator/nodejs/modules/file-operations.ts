@@ -14,7 +14,10 @@ export interface Syscall {
   readonly args: readonly unknown[];
 }
 
-/** A `node:fs` operation, written as a generator that yields system calls. The synchronous, callback and promise variants are all derived from it. */
+/**
+ * A `node:fs` operation, written as a generator that yields system calls. The synchronous, callback
+ * and promise variants are all derived from it.
+ */
 export type FileSteps<Value> = Generator<Syscall, Value, unknown>;
 
 /** The system call and paths to include in an error message. */
@@ -35,9 +38,11 @@ function* syscall<Name extends keyof FileSyscalls>(
     if (!(error instanceof ChaosError)) {
       throw error;
     }
-    // The simulated disk uses the code `bad-path` for a path that cannot exist, such as an empty one. Node reports `ENOENT` in that case.
+    // The simulated disk uses the code `bad-path` for a path that cannot exist, such as an empty
+    // one. Node reports `ENOENT` in that case.
     const nodeError = fileError(error.code === 'bad-path' ? 'ENOENT' : error.code, call, path, dest);
-    // Attach the simulated disk's error as `cause`. If the program crashes on this error, the harness can then attribute the crash to a disk fault.
+    // Attach the simulated disk's error as `cause`. If the program crashes on this error, the
+    // harness can then attribute the crash to a disk fault.
     if (error.code === 'EIO' || error.code === 'ENOSPC') {
       Object.defineProperty(nodeError, 'cause', { value: error, configurable: true });
     }
@@ -63,9 +68,15 @@ const chunkBytes = 512 * 1024;
 /** The permission bits cleared from every new file's mode. */
 const umask = 0o022;
 
-/** Creates the `node:fs` operations for a simulated program. `cwd` returns the program's working directory. */
+/**
+ * Creates the `node:fs` operations for a simulated program. `cwd` returns the program's working
+ * directory.
+ */
 export function createFileOperations(cwd: () => string, random: Random) {
-  /** Validates a path passed by the program. Returns the path to show in errors and the absolute path to use in system calls. */
+  /**
+   * Validates a path passed by the program. Returns the path to show in errors and the absolute
+   * path to use in system calls.
+   */
   const resolvePath = (pathArg: unknown): readonly [path: string, absolutePath: string] => {
     const path =
       pathArg instanceof URL
@@ -142,7 +153,8 @@ export function createFileOperations(cwd: () => string, random: Random) {
     size?: number | string,
     filePos?: Position,
   ): FileSteps<number> {
-    // Node has two signatures: `write(fd, string, position, encoding)` and `write(fd, buffer, offset, length, position)`.
+    // Node has two signatures: `write(fd, string, position, encoding)` and
+    // `write(fd, buffer, offset, length, position)`.
     const isText = typeof data === 'string';
     const bytes = isText ? Buffer.from(data, encodingOf(size as string)) : toBytes(data);
     const { offset, length, position } = isText
@@ -231,7 +243,10 @@ export function createFileOperations(cwd: () => string, random: Random) {
     };
   const lstat = statOperation('lstat');
 
-  /** Creates an operation that changes a file's metadata, such as `chmod`. The arguments after the file specify the new values. */
+  /**
+   * Creates an operation that changes a file's metadata, such as `chmod`. The arguments after the
+   * file specify the new values.
+   */
   const setAttributes = <Args extends readonly unknown[]>(
     call: string,
     changes: (...args: Args) => Parameters<FileSyscalls['setStatus']>[1],
@@ -370,7 +385,10 @@ export function createFileOperations(cwd: () => string, random: Random) {
     }
   }
 
-  /** Implements `fs.realpath.native`, which makes a single system call instead of one per path component. */
+  /**
+   * Implements `fs.realpath.native`, which makes a single system call instead of one per path
+   * component.
+   */
   function* nativeRealpath(pathArg: unknown, options?: TextOptions): FileSteps<string | Buffer> {
     yield* pathSyscall('realpath', 'status', pathArg);
     return encodePath(resolvePath(pathArg)[1], options);
@@ -421,7 +439,10 @@ export function createFileOperations(cwd: () => string, random: Random) {
         yield* pathSyscall('rmdir', 'removeDirectory', path);
       }
     },
-    /** Makes one system call per path component, so that the error names the first missing directory. */
+    /**
+     * Makes one system call per path component, so that the error names the first missing
+     * directory.
+     */
     *realpath(pathArg: unknown, options?: TextOptions): FileSteps<string | Buffer> {
       const [, absolutePath] = resolvePath(pathArg);
       const names = absolutePath.split('/').slice(1);
@@ -471,7 +492,10 @@ function argumentError(code: string, message: string): TypeError {
   return Object.assign(new TypeError(message), { code });
 }
 
-/** The error that `fs.rm` throws for a directory. As in Node, its `errno` is positive, whereas other errors have a negative one. */
+/**
+ * The error that `fs.rm` throws for a directory. As in Node, its `errno` is positive, whereas other
+ * errors have a negative one.
+ */
 function isDirectoryError(path: string): Error {
   const info = { code: 'EISDIR', message: 'is a directory', path, syscall: 'rm', errno: 21 };
   const error = new Error(`Path is a directory: rm returned EISDIR (is a directory) ${path}`);
@@ -531,15 +555,18 @@ function validateLength(length: number | null): number {
 }
 
 /**
- * Converts a file position to a number. Returns null, meaning the current position, if the argument is not a non-negative integer. Node treats such
- * arguments the same way.
+ * Converts a file position to a number. Returns null, meaning the current position, if the argument
+ * is not a non-negative integer. Node treats such arguments the same way.
  */
 function normalizePosition(position: Position): number | null {
   const isInteger = typeof position === 'bigint' || Number.isInteger(position);
   return isInteger && Number(position) >= 0 ? Number(position) : null;
 }
 
-/** The range of a buffer to read or write. Callers pass the bounds either as separate arguments or as an object. */
+/**
+ * The range of a buffer to read or write. Callers pass the bounds either as separate arguments or
+ * as an object.
+ */
 function parseRange(target: Bytes, from: number | Range | undefined, size: number | undefined, filePos: Position) {
   const range = typeof from === 'object' && from !== null ? from : { offset: from, length: size, position: filePos };
   const offset = range.offset ?? 0;

@@ -12,7 +12,10 @@ import type { NodeCallback, SimProcess } from '../sim-process.ts';
 import { SimDir, SimFileHandle } from './file-objects.ts';
 import { createFileOperations, type FileSteps, type Syscall } from './file-operations.ts';
 
-/** How long an asynchronous system call on stdin, stdout or stderr takes, in milliseconds of virtual time. */
+/**
+ * How long an asynchronous system call on stdin, stdout or stderr takes, in milliseconds of virtual
+ * time.
+ */
 const stdioLatencyMs = 0.02;
 
 /** The `node:fs` classes and functions that perform no I/O. */
@@ -22,8 +25,9 @@ type Operation = (...args: readonly unknown[]) => FileSteps<unknown>;
 type AnyFunction = (...args: readonly unknown[]) => unknown;
 
 /**
- * A version of `node:fs` backed by the simulated machine's disk. The disk initially holds the program's folder, its packages and a few empty
- * directories (see program-image.ts). Functions that are not simulated throw, including any added in newer Node versions.
+ * A version of `node:fs` backed by the simulated machine's disk. The disk initially holds the
+ * program's folder, its packages and a few empty directories (see program-image.ts). Functions that
+ * are not simulated throw, including any added in newer Node versions.
  */
 export function createFsModule(simProcess: SimProcess, folder: string, process: NodeJS.Process): ModuleExports {
   const disk = traceFileSystem(simProcess.machine);
@@ -46,7 +50,8 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
     });
     if (Object.hasOwn(fs.promises, name)) {
       promises[name] = async (file: unknown, ...args: readonly unknown[]): Promise<unknown> => {
-        // The promise API does not accept file descriptors. If given one, call Node's `accessSync` so that it throws the usual error.
+        // The promise API does not accept file descriptors. If given one, call Node's `accessSync`
+        // so that it throws the usual error.
         if (typeof file === 'number') {
           fs.accessSync(file as never);
         }
@@ -131,7 +136,10 @@ type Settle = (error: unknown, value?: unknown) => void;
 /** Runs `node:fs` operations, either synchronously (`runSync`) or asynchronously (`runAsync`). */
 interface Runners {
   runSync(steps: FileSteps<unknown>): unknown;
-  /** Runs an operation asynchronously and passes the outcome to `settle`. Throws synchronously if the arguments are invalid. */
+  /**
+   * Runs an operation asynchronously and passes the outcome to `settle`. Throws synchronously if
+   * the arguments are invalid.
+   */
   runAsync(steps: FileSteps<unknown>, settle: Settle): void;
 }
 
@@ -141,8 +149,9 @@ function createRunners(simProcess: SimProcess, disk: FileSystem): Runners {
       if (simProcess.isDead) {
         throw new ProcessExitError('the process has exited');
       }
-      // Save the simulated event loop phase, and restore it below. Disk calls advance virtual time, which resets the phase to `sockets`. In real
-      // Node, a synchronous call returns in the phase in which it started.
+      // Save the simulated event loop phase, and restore it below. Disk calls advance virtual time,
+      // which resets the phase to `sockets`. In real Node, a synchronous call returns in the phase
+      // in which it started.
       const { phase } = simProcess;
       const call = ({ name, args }: Syscall): unknown =>
         isStdioFd(args[0])
@@ -201,7 +210,10 @@ function createRunners(simProcess: SimProcess, disk: FileSystem): Runners {
   };
 }
 
-/** Strips the stack trace from an asynchronous operation's error. In Node, such errors do not include the call site either. */
+/**
+ * Strips the stack trace from an asynchronous operation's error. In Node, such errors do not
+ * include the call site either.
+ */
 function withoutStack(error: unknown): unknown {
   if (error instanceof Error && 'syscall' in error) {
     error.stack = `${error.name}: ${error.message}`;
@@ -213,7 +225,10 @@ function isStdioFd(fd: unknown): boolean {
   return typeof fd === 'number' && fd < 3;
 }
 
-/** Performs a system call on stdin, stdout or stderr. Some loggers use these file descriptors directly. */
+/**
+ * Performs a system call on stdin, stdout or stderr. Some loggers use these file descriptors
+ * directly.
+ */
 function stdioCall(simProcess: SimProcess, name: keyof FileSyscalls, args: readonly unknown[]): unknown {
   switch (name) {
     case 'read':
@@ -288,7 +303,10 @@ function setCustomPromisify(target: unknown, call: AnyFunction): void {
   Object.defineProperty(target, promisify.custom, { value: call, configurable: true });
 }
 
-/** Wraps one of Node's file stream classes, using the `fs` option to direct it to the simulated files. */
+/**
+ * Wraps one of Node's file stream classes, using the `fs` option to direct it to the simulated
+ * files.
+ */
 function wrapStreamClass(real: object, files: ModuleExports): new (...args: readonly unknown[]) => unknown {
   const withFsOption = ([path, options]: readonly unknown[]): readonly unknown[] => {
     const streamOptions: object = typeof options === 'string' ? { encoding: options } : ((options ?? {}) as object);

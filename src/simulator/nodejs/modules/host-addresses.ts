@@ -3,18 +3,24 @@ import type { ClusterInfo, NodeDescriptor } from '../../../system/definition.ts'
 /** Wildcard addresses, which make a server listen on all of its machine's addresses. */
 const wildcardAddresses = ['0.0.0.0', '::'];
 
-/** The name of the node on this machine, and the cluster plan, which says which host each node is currently on. */
+/**
+ * The name of the node on this machine, and the cluster plan, which says which host each node is
+ * currently on.
+ */
 interface MachineInfo {
   readonly node: string;
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 
-/** The simulated hosts that initially run no node: the clients' host and the spare hosts. Each maps to the last octet of its IP address. */
+/**
+ * The simulated hosts that initially run no node: the clients' host and the spare hosts. Each maps
+ * to the last octet of its IP address.
+ */
 const reservedHosts: Readonly<Record<string, number>> = { clients: 250, 'spare-1': 251, 'spare-2': 252 };
 
 /**
- * The IP addresses of simulated hosts. The simulated network identifies hosts by name, but programs and drivers expect addresses such as `10.0.0.1`.
- * Node `i` initially has the address `10.0.0.i`.
+ * The IP addresses of simulated hosts. The simulated network identifies hosts by name, but programs
+ * and drivers expect addresses such as `10.0.0.1`. Node `i` initially has the address `10.0.0.i`.
  */
 export class HostAddresses {
   readonly #machine: MachineInfo;
@@ -34,9 +40,13 @@ export class HostAddresses {
     }
   }
 
-  /** Looks up the current address of a node or other host by name. Returns undefined if the name is unknown. */
+  /**
+   * Looks up the current address of a node or other host by name. Returns undefined if the name is
+   * unknown.
+   */
   addressOf(name: string): string | undefined {
-    // A node's `host` in the plan comes first, because it may be the name of another node, which had that address before.
+    // A node's `host` in the plan comes first, because it may be the name of another node, which
+    // had that address before.
     const node = this.#nodes.find(({ host }) => host === name);
     return this.#addresses.get(this.#hostOf(node?.name ?? name));
   }
@@ -53,7 +63,10 @@ export class HostAddresses {
     return isLoopback(ipv4) || wildcardAddresses.includes(ipv4) ? this.localHost : this.#hosts.get(ipv4);
   }
 
-  /** A machine's current IP address. The local machine is 127.0.0.1, and unknown machines are 10.0.0.254. */
+  /**
+   * A machine's current IP address. The local machine is 127.0.0.1, and unknown machines are
+   * 10.0.0.254.
+   */
   machineAddress(name: string): string {
     return name === this.#machine.node ? '127.0.0.1' : (this.#addresses.get(this.#hostOf(name)) ?? '10.0.0.254');
   }

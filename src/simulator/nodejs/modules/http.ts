@@ -9,7 +9,10 @@ import type { SimNet } from './net.ts';
 import { createServerClass, findListener, findOptions, type ServerClass } from './simulated-server.ts';
 import type { SimTimeout, SimTimers } from './timers.ts';
 
-/** How often to check for slow requests, in milliseconds. Matches Node's default for `connectionsCheckingInterval`. */
+/**
+ * How often to check for slow requests, in milliseconds. Matches Node's default for
+ * `connectionsCheckingInterval`.
+ */
 const checkIntervalMs = 30_000;
 
 interface ServerOptions {
@@ -20,15 +23,18 @@ interface ServerOptions {
 /** A connection to an HTTP server, along with its in-progress request. */
 interface TrackedConnection {
   readonly socket: Socket;
-  /** The virtual time at which the server started waiting for the current request, in milliseconds. */
+  /**
+   * The virtual time at which the server started waiting for the current request, in milliseconds.
+   */
   waitStartMs: number;
   request: IncomingMessage | null;
   isResponding: boolean;
 }
 
 /**
- * A version of `node:http` that runs Node's own code over simulated sockets. This works because servers accept any stream through their `connection`
- * event, and clients get their sockets from agents.
+ * A version of `node:http` that runs Node's own code over simulated sockets. This works because
+ * servers accept any stream through their `connection` event, and clients get their sockets from
+ * agents.
  */
 export function createHttpModule(simProcess: SimProcess, net: SimNet, timers: SimTimers): ModuleExports {
   const ServerResponse = createResponseClass(() => simProcess.machine.clock.wallMs());
@@ -51,7 +57,10 @@ export function createHttpModule(simProcess: SimProcess, net: SimNet, timers: Si
   return withHttpClients(simProcess, module, http.request, Agent);
 }
 
-/** Creates an HTTP/1 server class that times out slow requests in virtual time. `connectionEvent` is the event that signals a new connection. */
+/**
+ * Creates an HTTP/1 server class that times out slow requests in virtual time. `connectionEvent` is
+ * the event that signals a new connection.
+ */
 export function createHttpServerClass(
   BaseServer: ServerClass<http.Server>,
   connectionEvent: 'connection' | 'secureConnection',
@@ -151,8 +160,10 @@ export function createHttpServerClass(
 }
 
 /**
- * An incoming request that delivers body chunks and the end of the body in separate `process.nextTick` callbacks, even if they arrived together. This
- * reproduces a quirk of real Node, where a program's `AsyncLocalStorage` store is no longer available in the request's `end` listener.
+ * An incoming request that delivers body chunks and the end of the body in separate
+ * `process.nextTick` callbacks, even if they arrived together. This reproduces a quirk of real
+ * Node, where a program's `AsyncLocalStorage` store is no longer available in the request's `end`
+ * listener.
  */
 class SimIncomingMessage extends http.IncomingMessage {
   #isFirst = true;
@@ -171,7 +182,10 @@ class SimIncomingMessage extends http.IncomingMessage {
 }
 Object.defineProperty(SimIncomingMessage, 'name', { value: 'IncomingMessage' });
 
-/** Adds client functions such as `request` and `get` to a module like `node:http`. The clients get their sockets from instances of `Agent`. */
+/**
+ * Adds client functions such as `request` and `get` to a module like `node:http`. The clients get
+ * their sockets from instances of `Agent`.
+ */
 export function withHttpClients(
   { callSites }: SimProcess,
   module: ModuleExports,
@@ -208,8 +222,8 @@ export function withHttpClients(
 }
 
 /**
- * A subclass of Node's `ServerResponse` that uses virtual time for the `Date` header. It can be called without `new`, because some frameworks inherit
- * from it with `ServerResponse.call(this)`.
+ * A subclass of Node's `ServerResponse` that uses virtual time for the `Date` header. It can be
+ * called without `new`, because some frameworks inherit from it with `ServerResponse.call(this)`.
  */
 function createResponseClass(wallMs: () => number): object {
   const writeHead = http.ServerResponse.prototype.writeHead as (...args: readonly unknown[]) => unknown;

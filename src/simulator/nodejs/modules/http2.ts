@@ -18,7 +18,10 @@ import { createServerClass, findListener, findOptions, type ServerClass } from '
 import { maxTimerDelayMs, type SimTimers } from './timers.ts';
 import type { SimTls } from './tls.ts';
 
-/** How long a connection with an unknown protocol stays open, in milliseconds. Matches Node's default for `unknownProtocolTimeout`. */
+/**
+ * How long a connection with an unknown protocol stays open, in milliseconds. Matches Node's
+ * default for `unknownProtocolTimeout`.
+ */
 const unknownProtocolTimeoutMs = 10_000;
 
 interface Http2Deps {
@@ -42,7 +45,10 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
   const { net, tls, timers, ServerResponse } = deps;
   const { clock } = simProcess.machine;
 
-  /** Patches an HTTP/2 session's `ping` or `settings` method to report the round-trip time in virtual rather than real time. */
+  /**
+   * Patches an HTTP/2 session's `ping` or `settings` method to report the round-trip time in
+   * virtual rather than real time.
+   */
   const patchRoundTripTime = (session: Http2Session, name: 'ping' | 'settings'): void => {
     const real = session[name] as AnyFunction;
     const patched: AnyFunction = (...args) => {
@@ -61,7 +67,8 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
   };
 
   const patchSession = (session: Http2Session, transport: SimSocket | null): void => {
-    // `session.socket` is only a proxy. To get the actual socket, make a no-op call to `setMaxListeners`, which returns the socket that it ran on.
+    // `session.socket` is only a proxy. To get the actual socket, make a no-op call to
+    // `setMaxListeners`, which returns the socket that it ran on.
     attachTransport(session.socket.setMaxListeners(session.socket.getMaxListeners()), transport, timers);
     useIdleTimer(session, transport, timers);
     patchRoundTripTime(session, 'ping');
@@ -101,7 +108,8 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
         };
         Reflect.apply(pushStream, stream, [...args.slice(0, -1), onPush]);
       },
-      // Block `respondWithFile` and `respondWithFD`, because Node would read the file from the real disk.
+      // Block `respondWithFile` and `respondWithFD`, because Node would read the file from the real
+      // disk.
       respondWithFile: stubFunction('http2.ServerHttp2Stream.respondWithFile'),
       respondWithFD: stubFunction('http2.ServerHttp2Stream.respondWithFD'),
     });
@@ -113,8 +121,10 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
 
       constructor(...args: readonly unknown[]) {
         const options = findOptions<{ readonly unknownProtocolTimeout: number }>(args);
-        // Pass the response class under both option names: older Node versions read `Http1ServerResponse`, and newer ones read `http1Options`. Also
-        // set `unknownProtocolTimeout` so high that Node's real-time timer never fires. `emit` below applies that timeout in virtual time instead.
+        // Pass the response class under both option names: older Node versions read
+        // `Http1ServerResponse`, and newer ones read `http1Options`. Also set
+        // `unknownProtocolTimeout` so high that Node's real-time timer never fires. `emit` below
+        // applies that timeout in virtual time instead.
         const defaults = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
         super({ ...defaults, ...options, unknownProtocolTimeout: maxTimerDelayMs }, findListener(args));
         this.#unknownProtocolTimeoutMs = options.unknownProtocolTimeout ?? unknownProtocolTimeoutMs;
@@ -186,8 +196,9 @@ export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): Modu
 }
 
 /**
- * Delays an HTTP/2 session's `connect` event until `transport`, the underlying simulated socket, has connected. Node would emit the event immediately,
- * because it assumes that any stream other than a native socket is already connected.
+ * Delays an HTTP/2 session's `connect` event until `transport`, the underlying simulated socket,
+ * has connected. Node would emit the event immediately, because it assumes that any stream other
+ * than a native socket is already connected.
  */
 function deferConnectEvent(session: ClientHttp2Session, transport: SimSocket): void {
   const { emit } = session;
@@ -201,8 +212,9 @@ function deferConnectEvent(session: ClientHttp2Session, transport: SimSocket): v
 }
 
 /**
- * Holds back an HTTP/2 stream's `data` events until it has emitted `response`. On a real socket, Node runs `process.nextTick` callbacks between the
- * headers and the data, which puts `response` first. On a simulated socket, `data` could come first if both arrive together.
+ * Holds back an HTTP/2 stream's `data` events until it has emitted `response`. On a real socket,
+ * Node runs `process.nextTick` callbacks between the headers and the data, which puts `response`
+ * first. On a simulated socket, `data` could come first if both arrive together.
  */
 function emitResponseBeforeData(stream: ClientHttp2Stream): void {
   const { emit } = stream;

@@ -37,8 +37,8 @@ export interface ListenOptions {
 }
 
 /**
- * Parses the arguments to `connect` or `listen`: an options object, a path, or a port and host, followed by a callback. Node's internals pass them as a single
- * array.
+ * Parses the arguments to `connect` or `listen`: an options object, a path, or a port and host,
+ * followed by a callback. Node's internals pass them as a single array.
  */
 export function parseSocketArgs(args: readonly unknown[]): { options: ConnectOptions; done: (() => void) | undefined } {
   const list: readonly unknown[] = Array.isArray(args[0]) ? args[0] : args;

@@ -30,7 +30,9 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
   #isReferenced = true;
   #connectionCount = 0;
 
-  /** `args` holds the arguments to `createServer`: an options object and a listener, both optional. */
+  /**
+   * `args` holds the arguments to `createServer`: an options object and a listener, both optional.
+   */
   constructor(host: NetHost, args: readonly unknown[]) {
     super();
     this.#host = host;
@@ -154,8 +156,9 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
     }
     const scope = path || isLoopback(address) ? 'local' : 'everywhere';
     const accept = (handle: KernelSocket): void => {
-      // Reproduce Node's `AsyncLocalStorage` behaviour. A store that was active when `listen` was called is visible in the `connection` listener, but
-      // not in the socket's later events. So create the socket outside that context, and emit `connection` inside it.
+      // Reproduce Node's `AsyncLocalStorage` behaviour. A store that was active when `listen` was
+      // called is visible in the `connection` listener, but not in the socket's later events. So
+      // create the socket outside that context, and emit `connection` inside it.
       const socket = simProcess.asyncResource.runInAsyncScope(() =>
         this.#host.createSocket(connectionOptionsOf(this.#options)),
       );

@@ -37,16 +37,21 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   /** Called when data arrives, so that HTTP servers can detect slow requests. */
   onActivity: (() => void) | null = null;
   /**
-   * The idle timers that reset whenever this socket sends or receives data: the socket's own timer, plus those of any TLS and HTTP/2 objects on top
-   * of it.
+   * The idle timers that reset whenever this socket sends or receives data: the socket's own timer,
+   * plus those of any TLS and HTTP/2 objects on top of it.
    */
   readonly idleTimers: IdleTimer[] = [];
   readonly #host: NetHost;
   readonly #options: SocketOptions;
-  /** The `AsyncLocalStorage` context for this socket's events, captured when the socket connects. */
+  /**
+   * The `AsyncLocalStorage` context for this socket's events, captured when the socket connects.
+   */
   #asyncResource = new AsyncResource('TCPWRAP');
   #handle: KernelSocket | null = null;
-  /** The peer's address, cached on first access. As in Node, a closed socket reports the address only if the program read it earlier. */
+  /**
+   * The peer's address, cached on first access. As in Node, a closed socket reports the address
+   * only if the program read it earlier.
+   */
   #remote: AddressInfo | undefined;
   #local: AddressInfo | undefined;
   #isOpen = false;
@@ -61,10 +66,15 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   /** The virtual time at which data last arrived, in nanoseconds. */
   #receivedNs = -1;
   readonly #idleTimer: IdleTimer;
-  /** The pending write's callback. Called once the simulated kernel has accepted all of the data. */
+  /**
+   * The pending write's callback. Called once the simulated kernel has accepted all of the data.
+   */
   #drainCallback: Done | null = null;
   #onRelease: (() => void) | null = null;
-  /** The owner and peer of this connection, for the report of a crash. Undefined unless the run is traced. */
+  /**
+   * The owner and peer of this connection, for the report of a crash. Undefined unless the run is
+   * traced.
+   */
   #description: string | undefined;
 
   constructor(host: NetHost, options: SocketOptions = {}) {
@@ -148,7 +158,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   setKeepAlive(isEnabled?: boolean, initialDelayMs = 0): this {
-    // Node passes whole seconds. With none, an open socket keeps its previous delay, and a connecting one gets libuv's 60 s.
+    // Node passes whole seconds. With none, an open socket keeps its previous delay, and a
+    // connecting one gets libuv's 60 s.
     if (initialDelayMs >= 1000) {
       this.#keepAliveIdleMs = Math.floor(initialDelayMs / 1000) * 1000;
     } else if (this.connecting) {
@@ -236,7 +247,10 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     return this;
   }
 
-  /** Attaches this socket to a connection accepted by a server. `onRelease` is called once the socket has closed. */
+  /**
+   * Attaches this socket to a connection accepted by a server. `onRelease` is called once the
+   * socket has closed.
+   */
   accept(handle: KernelSocket, isUnix: boolean, onRelease: () => void): void {
     this.#isUnix = isUnix;
     if (this.#host.simProcess.callSites !== null) {
@@ -343,7 +357,10 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     }
   }
 
-  /** Prepares a destroyed socket to reconnect. Rerunning the `Duplex` constructor on the socket resets its stream state. */
+  /**
+   * Prepares a destroyed socket to reconnect. Rerunning the `Duplex` constructor on the socket
+   * resets its stream state.
+   */
   #reinitialize(): void {
     const isFlowing = this.readableFlowing === true;
     Reflect.deleteProperty(this, 'write');
@@ -375,7 +392,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   /**
-   * Returns the event handlers for the simulated connection. `requestedAddress` is the address that the program tried to connect to, for use in error messages.
+   * Returns the event handlers for the simulated connection. `requestedAddress` is the address that
+   * the program tried to connect to, for use in error messages.
    */
   #createHandlers(requestedAddress?: string): SocketEvents {
     return {
@@ -512,7 +530,10 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     });
   }
 
-  /** Makes all writes fail once the peer has closed its end of the connection, unless `allowHalfOpen` is set. */
+  /**
+   * Makes all writes fail once the peer has closed its end of the connection, unless
+   * `allowHalfOpen` is set.
+   */
   #rejectWritesAfterEnd(): void {
     if (this.allowHalfOpen) {
       return;

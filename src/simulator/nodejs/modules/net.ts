@@ -15,8 +15,9 @@ export interface SimNet {
   connect(...args: readonly unknown[]): SimSocket;
   createServer(...args: readonly unknown[]): SimServer;
   /**
-   * Returns the simulated socket that most recently received data or was accepted. When Node's TLS or HTTP/2 code emits a new connection or session,
-   * this identifies the simulated socket underneath it.
+   * Returns the simulated socket that most recently received data or was accepted. When Node's TLS
+   * or HTTP/2 code emits a new connection or session, this identifies the simulated socket
+   * underneath it.
    */
   activeSocket(): SimSocket | null;
 }

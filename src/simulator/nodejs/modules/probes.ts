@@ -16,8 +16,9 @@ const probePatterns = [
 const filterPattern = /^(true|:|echo|head|tail|grep|cut|tr|wc)( |$)/;
 
 /**
- * Returns the first program in a command line that may do real work, or undefined if the line only probes. Whether the caller handles the failure
- * does not tell: a service may log that its migration or its mailer has failed, and go on. The programs in `optional` count as probes.
+ * Returns the first program in a command line that may do real work, or undefined if the line only
+ * probes. Whether the caller handles the failure does not tell: a service may log that its
+ * migration or its mailer has failed, and go on. The programs in `optional` count as probes.
  */
 export function findWorkingProgram(line: string, optional: readonly string[]): string | undefined {
   const commands = line

@@ -9,8 +9,9 @@ import type { SimSocket } from './net-socket.ts';
 export type ServerClass<Instance extends Server> = new (...args: readonly unknown[]) => Instance;
 
 /**
- * Creates a variant of a Node server class that listens on the simulated network. Each simulated socket is handed to Node's own code through the
- * `connection` event. `defaults` holds the default connection options.
+ * Creates a variant of a Node server class that listens on the simulated network. Each simulated
+ * socket is handed to Node's own code through the `connection` event. `defaults` holds the default
+ * connection options.
  */
 export function createServerClass<Instance extends Server>(
   RealServer: ServerClass<Instance>,
@@ -25,7 +26,8 @@ export function createServerClass<Instance extends Server>(
     constructor(...args: readonly unknown[]) {
       super(...args);
       this.#options = { ...defaults, ...findOptions<ConnectionOptions>(args) };
-      // Remove Node's own `listening` listener, because it would use real timers to check for slow requests.
+      // Remove Node's own `listening` listener, because it would use real timers to check for slow
+      // requests.
       this.removeAllListeners('listening');
     }
 
@@ -53,8 +55,8 @@ export function createServerClass<Instance extends Server>(
         this.once('close', done);
       }
       this.#isClosing = true;
-      // Call Node's `close` only to shut down idle connections. It also emits `close` on the next tick, while other connections may still be open, so
-      // `emit` below suppresses that event.
+      // Call Node's `close` only to shut down idle connections. It also emits `close` on the next
+      // tick, while other connections may still be open, so `emit` below suppresses that event.
       super.close();
       inner.close(() => {
         this.#isClosing = false;
@@ -64,8 +66,9 @@ export function createServerClass<Instance extends Server>(
     }
 
     override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
-      // Suppress the premature `close` event from Node's base class. The inner simulated server does the listening, so the base class knows of no
-      // connections to wait for. `close` is emitted again once the inner server has closed.
+      // Suppress the premature `close` event from Node's base class. The inner simulated server
+      // does the listening, so the base class knows of no connections to wait for. `close` is
+      // emitted again once the inner server has closed.
       if (name === 'close' && this.#isClosing) {
         return false;
       }
@@ -108,7 +111,10 @@ export function createServerClass<Instance extends Server>(
   return SimulatedServer as unknown as ServerClass<Instance>;
 }
 
-/** Finds the options object among a Node function's arguments. Its position varies, and it may be absent. */
+/**
+ * Finds the options object among a Node function's arguments. Its position varies, and it may be
+ * absent.
+ */
 export function findOptions<Options extends object>(args: readonly unknown[]): Partial<Options> {
   return (args.find((value) => typeof value === 'object' && value !== null) ?? {}) as Partial<Options>;
 }

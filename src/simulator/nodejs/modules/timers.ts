@@ -22,11 +22,14 @@ export interface SimTimers {
   readonly promises: object;
 }
 
-/** The object returned by `setTimeout`. The underscore-prefixed fields mirror those of Node's `Timeout`, because other code reads them. */
+/**
+ * The object returned by `setTimeout`. The underscore-prefixed fields mirror those of Node's
+ * `Timeout`, because other code reads them.
+ */
 class Timeout {
   readonly _idleTimeout: number;
-  // The timer's callback. Node calls this field `_onTimeout`, but that name must be avoided here. Node's own `clearTimeout` treats any object with
-  // that field as a real timer.
+  // The timer's callback. Node calls this field `_onTimeout`, but that name must be avoided here.
+  // Node's own `clearTimeout` treats any object with that field as a real timer.
   readonly #callback: TimerCallback;
   _destroyed = false;
   readonly #process: SimProcess;
@@ -101,7 +104,10 @@ class Timeout {
     this.close();
   }
 
-  /** Returns the timer's numeric ID. Programs may store the ID instead of the object and use it to clear the timer later. */
+  /**
+   * Returns the timer's numeric ID. Programs may store the ID instead of the object and use it to
+   * clear the timer later.
+   */
   [Symbol.toPrimitive](): number {
     this.#timersById.set(this.#id, this);
     return this.#id;
@@ -125,7 +131,8 @@ class Timeout {
     try {
       this.#asyncResource.runInAsyncScope(this.#callback, this, ...this.#args);
     } finally {
-      // Reschedule an interval only after its callback has run, so that timers set by the callback fire first.
+      // Reschedule an interval only after its callback has run, so that timers set by the callback
+      // fire first.
       if (this.#repeats && !this._destroyed && this.#timer === null) {
         this.#start();
       }
@@ -237,8 +244,9 @@ export function createTimersModule(process: SimProcess): SimTimers {
   };
 
   /**
-   * The `setImmediate` callbacks still pending in this turn of the event loop. Each runs as a separate event, so that `process.nextTick` callbacks
-   * and promise continuations run between them.
+   * The `setImmediate` callbacks still pending in this turn of the event loop. Each runs as a
+   * separate event, so that `process.nextTick` callbacks and promise continuations run between
+   * them.
    */
   let currentBatch: Immediate[] = [];
   let nextBatch: Immediate[] = [];

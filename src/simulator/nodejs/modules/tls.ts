@@ -24,28 +24,37 @@ export interface SimTls {
   readonly module: ModuleExports;
   connect(...args: readonly unknown[]): TLSSocket;
   /**
-   * Creates a TLS socket on top of a simulated socket. This method adds the simulated socket to `options` and passes the result to `connect`, which
-   * must call Node's real TLS implementation with those options.
+   * Creates a TLS socket on top of a simulated socket. This method adds the simulated socket to
+   * `options` and passes the result to `connect`, which must call Node's real TLS implementation
+   * with those options.
    */
   connectWith(options: ConnectionOptions, connect: Connect): TLSSocket;
-  /** Creates a subclass of one of Node's TLS server classes. The subclass listens on the simulated network. */
+  /**
+   * Creates a subclass of one of Node's TLS server classes. The subclass listens on the simulated
+   * network.
+   */
   serverClass<Instance extends tls.Server>(RealServer: ServerClass<Instance>): ServerClass<Instance>;
 }
 
-/** The `node:tls` module for simulated programs. It runs Node's real implementation on top of simulated sockets, using the `socket` option. */
+/**
+ * The `node:tls` module for simulated programs. It runs Node's real implementation on top of
+ * simulated sockets, using the `socket` option.
+ */
 export function createTlsModule(
   simProcess: SimProcess,
   { net, timers, environment }: { net: SimNet; timers: SimTimers; environment: NodeJS.ProcessEnv },
 ): SimTls {
   /**
-   * Strong references to all TLS sessions. Programs may hold sessions only weakly, as `fetch` does. Without this list, garbage collection would
-   * determine which sessions can be resumed, and runs with the same seed would diverge.
+   * Strong references to all TLS sessions. Programs may hold sessions only weakly, as `fetch` does.
+   * Without this list, garbage collection would determine which sessions can be resumed, and runs
+   * with the same seed would diverge.
    */
   const sessions: Buffer[] = [];
 
   const connectWith = (userOptions: ConnectionOptions, connect: Connect): TLSSocket => {
     simProcess.enableExtraTurns();
-    // Read `NODE_TLS_REJECT_UNAUTHORIZED` from the simulated program's environment. Node itself would read the real process's environment.
+    // Read `NODE_TLS_REJECT_UNAUTHORIZED` from the simulated program's environment. Node itself
+    // would read the real process's environment.
     const rejectUnauthorized = environment['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0';
     const options = { rejectUnauthorized, ...userOptions, ...stubOptions(simProcess, userOptions) };
     if (options.socket !== undefined) {
@@ -65,8 +74,8 @@ export function createTlsModule(
     if (typeof timeout === 'number') {
       socket.setTimeout(timeout);
     }
-    // Node does not track the connection progress of a simulated socket, so do it here. `connecting` stays true until the underlying socket has
-    // connected.
+    // Node does not track the connection progress of a simulated socket, so do it here.
+    // `connecting` stays true until the underlying socket has connected.
     Object.assign(socket, { connecting: true });
     transport.on('lookup', (...result) => socket.emit('lookup', ...result));
     transport.once('connect', () => {
@@ -96,7 +105,8 @@ export function createTlsModule(
 
       constructor(...args: readonly unknown[]) {
         const options = findOptions<{ readonly handshakeTimeout: number }>(args);
-        // A very long `handshakeTimeout` effectively disables Node's built-in timeout, which runs on real time.
+        // A very long `handshakeTimeout` effectively disables Node's built-in timeout, which runs
+        // on real time.
         super({ ...options, handshakeTimeout: maxTimerDelayMs }, findListener(args));
         this.#handshakeTimeoutMs = options.handshakeTimeout ?? handshakeTimeoutMs;
       }
@@ -119,8 +129,10 @@ export function createTlsModule(
       }
 
       /**
-       * Cancels the handshake timeout and links the new TLS socket to its underlying simulated socket. A handshake completes when the client's final
-       * message arrives. The underlying socket is therefore the one that most recently received data, which `net.activeSocket()` returns.
+       * Cancels the handshake timeout and links the new TLS socket to its underlying simulated
+       * socket. A handshake completes when the client's final message arrives. The underlying
+       * socket is therefore the one that most recently received data, which `net.activeSocket()`
+       * returns.
        */
       #finishHandshake(socket: TLSSocket): void {
         const transport = net.activeSocket();
@@ -156,7 +168,10 @@ export function createTlsModule(
   return { module, connect, connectWith, serverClass };
 }
 
-/** The options that make a connection to a stub trust its certificate. As with `NODE_EXTRA_CA_CERTS`, a program's own `ca` takes precedence. */
+/**
+ * The options that make a connection to a stub trust its certificate. As with
+ * `NODE_EXTRA_CA_CERTS`, a program's own `ca` takes precedence.
+ */
 function stubOptions(
   { addresses }: SimProcess,
   { servername, host = '', port = 443, ca }: ConnectionOptions,
@@ -165,7 +180,8 @@ function stubOptions(
   if (ca || Number(port) !== 443 || !isOutsideHost(name) || addresses.addressOf(name) === undefined) {
     return {};
   }
-  // The default algorithms, and with them the size of a handshake, depend on the version of Node.js.
+  // The default algorithms, and with them the size of a handshake, depend on the version of
+  // Node.js.
   return {
     ca: stubCertificate(name).cert,
     ecdhCurve: 'X25519',
@@ -175,7 +191,10 @@ function stubOptions(
   };
 }
 
-/** Passes the data of a TLS socket to the trace. It adds no `data` listener, which would make a traced run differ from an untraced one. */
+/**
+ * Passes the data of a TLS socket to the trace. It adds no `data` listener, which would make a
+ * traced run differ from an untraced one.
+ */
 function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
   const { push, _write, _writev } = socket;
   const traceSent = (bytes: Buffer): void => {
@@ -202,7 +221,10 @@ function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
   };
 }
 
-/** Normalizes the arguments of `tls.connect`, which accepts either `(options)` or `(port or path, host, options)`. */
+/**
+ * Normalizes the arguments of `tls.connect`, which accepts either `(options)` or
+ * `(port or path, host, options)`.
+ */
 function connectionOptions(args: readonly unknown[]): ConnectionOptions {
   const [first, second] = args;
   const isPath = typeof first === 'string' && !/^\d+$/.test(first);
@@ -213,7 +235,10 @@ function connectionOptions(args: readonly unknown[]): ConnectionOptions {
   };
 }
 
-/** The `node:https` module for simulated programs. `ServerResponse` is the response class from the simulated `node:http`. */
+/**
+ * The `node:https` module for simulated programs. `ServerResponse` is the response class from the
+ * simulated `node:http`.
+ */
 export function createHttpsModule(
   simProcess: SimProcess,
   { connectWith, serverClass }: SimTls,
@@ -224,8 +249,8 @@ export function createHttpsModule(
 
   class Agent extends legacyBaseClass(https.Agent) {
     /**
-     * Creates a request's TLS socket on the simulated network. Delegates to Node's `createConnection` so that the agent's TLS session cache still
-     * works.
+     * Creates a request's TLS socket on the simulated network. Delegates to Node's
+     * `createConnection` so that the agent's TLS session cache still works.
      */
     override createConnection(options: ConnectionOptions): Socket {
       return connectWith(options, (fullOptions) => super.createConnection(fullOptions as never) as TLSSocket);

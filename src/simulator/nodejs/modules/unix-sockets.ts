@@ -3,13 +3,17 @@ import { NotSimulatedError } from '../not-simulated.ts';
 import type { SimProcess } from '../sim-process.ts';
 
 /**
- * The Unix sockets that a process listens on. Each has a socket file, which is left behind if the process is killed. A simulated machine runs only
- * one process, so these are the machine's only Unix sockets.
+ * The Unix sockets that a process listens on. Each has a socket file, which is left behind if the
+ * process is killed. A simulated machine runs only one process, so these are the machine's only
+ * Unix sockets.
  */
 export class UnixSockets {
   readonly #simProcess: SimProcess;
   readonly #getFs: () => typeof fs;
-  /** Each Unix socket is simulated by a local TCP port. This maps a socket file's inode to that port. */
+  /**
+   * Each Unix socket is simulated by a local TCP port. This maps a socket file's inode to that
+   * port.
+   */
   readonly #ports = new Map<number, number>();
 
   constructor(simProcess: SimProcess, files: () => typeof fs) {
@@ -34,7 +38,10 @@ export class UnixSockets {
     return null;
   }
 
-  /** Returns the local TCP port that simulates the Unix socket at `path`, or an error code such as `ECONNREFUSED`. */
+  /**
+   * Returns the local TCP port that simulates the Unix socket at `path`, or an error code such as
+   * `ECONNREFUSED`.
+   */
   find(path: string): number | string {
     try {
       return this.#ports.get(this.#getFs().statSync(path).ino) ?? 'ECONNREFUSED';

@@ -4,7 +4,10 @@ import { type ModuleExports, overrideModule } from '../override-module.ts';
 
 type Options = (vm.RunningCodeInNewContextOptions & vm.CreateContextOptions) | string | undefined;
 
-/** Node's own module loader would give the code the real built-in modules. Without one, `import()` in the code rejects. */
+/**
+ * Node's own module loader would give the code the real built-in modules. Without one, `import()`
+ * in the code rejects.
+ */
 function withoutLoader(options: Options): vm.BaseOptions & { importModuleDynamically?: undefined } {
   return typeof options === 'string' ? { filename: options } : { ...options, importModuleDynamically: undefined };
 }

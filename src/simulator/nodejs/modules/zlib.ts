@@ -7,7 +7,10 @@ type Transform = (chunk: unknown, encoding: string, done: NodeCallback) => void;
 
 type ZlibStream = EventEmitter & { _transform: Transform };
 
-/** The `node:zlib` module for simulated programs. Its streams compress on real threads while virtual time is paused. */
+/**
+ * The `node:zlib` module for simulated programs. Its streams compress on real threads while virtual
+ * time is paused.
+ */
 export function createZlibModule(simProcess: SimProcess): ModuleExports {
   const real = zlib as unknown as Readonly<Record<string, (...args: readonly unknown[]) => unknown>>;
   const overrides: ModuleExports = {};
@@ -26,8 +29,9 @@ export function createZlibModule(simProcess: SimProcess): ModuleExports {
 }
 
 /**
- * Pauses virtual time while a compression stream processes each chunk on Node's thread pool. Time resumes when `_transform` invokes its callback, or
- * when the stream closes. The second case is needed because corrupt data closes the stream without invoking the callback.
+ * Pauses virtual time while a compression stream processes each chunk on Node's thread pool. Time
+ * resumes when `_transform` invokes its callback, or when the stream closes. The second case is
+ * needed because corrupt data closes the stream without invoking the callback.
  */
 function pauseClockDuringTransform(simProcess: SimProcess, stream: ZlibStream): ZlibStream {
   const transform = stream._transform;

@@ -12,14 +12,22 @@ import { adaptPasswordHash, isPasswordHash } from './password-hashes.ts';
 import { redirectSharpFiles } from './sharp.ts';
 import type { NativeFunction, ProgramModules } from './types.ts';
 
-/** Well-known add-ons that use the disk, the network or other processes. They have no fallback in JavaScript, and cannot be allowed. */
+/**
+ * Well-known add-ons that use the disk, the network or other processes. They have no fallback in
+ * JavaScript, and cannot be allowed.
+ */
 const ioAddOns =
   /sqlite|libsql|duckdb|rocksdb|prisma|kafka|^(leveldown|classic-level|@lmdb\/lmdb|libpq|oracledb|couchbase|zeromq|grpc|uWebSockets\.js|node-pty|fs-ext|@parcel\/watcher|@temporalio\/core-bridge)$/;
 
-/** How much real time a call may take. An add-on that takes longer is probably waiting for an event. */
+/**
+ * How much real time a call may take. An add-on that takes longer is probably waiting for an event.
+ */
 const callTimeoutMs = 60_000;
 
-/** Loads a native add-on that only computes: a well-known one, or one in `allowed`. Throws `NotSimulatedError` for all others. */
+/**
+ * Loads a native add-on that only computes: a well-known one, or one in `allowed`. Throws
+ * `NotSimulatedError` for all others.
+ */
 export function loadAddOn(
   simProcess: SimProcess,
   modules: ProgramModules,
@@ -57,7 +65,10 @@ export function loadAddOn(
   throw error;
 }
 
-/** Gives one process its own copy of an add-on's exports. Virtual time stands still until each call has settled its promise or called its callback. */
+/**
+ * Gives one process its own copy of an add-on's exports. Virtual time stands still until each call
+ * has settled its promise or called its callback.
+ */
 class AddOnWrapper {
   readonly #process: SimProcess;
   readonly #subject: string;
@@ -100,7 +111,10 @@ class AddOnWrapper {
     return Object.assign(wrapper, { prototype: real.prototype });
   }
 
-  /** Wraps the methods of a native object on the object itself, because all processes share its prototype. */
+  /**
+   * Wraps the methods of a native object on the object itself, because all processes share its
+   * prototype.
+   */
   #wrapMethods(object: unknown): unknown {
     if (typeof object !== 'object' || object === null) {
       return object;

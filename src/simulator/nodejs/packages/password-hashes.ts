@@ -24,7 +24,10 @@ const saltAsSeed: Salter =
   (version, cost, _seed, ...rest) =>
     real(version, cost, nextSalt(), ...rest);
 
-/** Replaces the random characters of a result such as `$2b$10$...`. Hexadecimal digits are valid in bcrypt's Base64, and `e` is a valid last one. */
+/**
+ * Replaces the random characters of a result such as `$2b$10$...`. Hexadecimal digits are valid in
+ * bcrypt's Base64, and `e` is a valid last one.
+ */
 const saltInResult: Salter =
   (real, nextSalt) =>
   (...args) => {
@@ -56,7 +59,10 @@ export function isPasswordHash(addOn: string): boolean {
   return Object.hasOwn(salters, addOn);
 }
 
-/** Makes an add-on's hashes deterministic, and computes each only once for all runs on this thread: they are slow by design. */
+/**
+ * Makes an add-on's hashes deterministic, and computes each only once for all runs on this thread:
+ * they are slow by design.
+ */
 export function adaptPasswordHash(simProcess: SimProcess, addOn: string, file: string, real: ModuleExports): object {
   const overrides: ModuleExports = {};
   for (const [name, value] of Object.entries(real)) {
@@ -69,15 +75,24 @@ export function adaptPasswordHash(simProcess: SimProcess, addOn: string, file: s
   return overrideModule(real, overrides);
 }
 
-/** The package argon2 draws its salts in JavaScript. They would be deterministic, but differ between seeds. */
+/**
+ * The package argon2 draws its salts in JavaScript. They would be deterministic, but differ between
+ * seeds.
+ */
 export function saltArgon2(simProcess: SimProcess, argon2: ModuleExports): ModuleExports {
   return Object.assign(argon2, { hash: saltInOptions(argon2['hash'] as NativeFunction, saltsOf(simProcess)) });
 }
 
-/** How many salts each password has had in a run. The key is the random stream that all machines of the run share. */
+/**
+ * How many salts each password has had in a run. The key is the random stream that all machines of
+ * the run share.
+ */
 const saltCounts = new WeakMap<object, Map<string, number>>();
 
-/** Salts are unique within a run, but do not depend on its seed, so that the runs of a swarm need the same hashes. */
+/**
+ * Salts are unique within a run, but do not depend on its seed, so that the runs of a swarm need
+ * the same hashes.
+ */
 function saltsOf({ machine }: SimProcess): (password?: unknown) => Buffer {
   const counts = getOrCreate(saltCounts, machine.random, () => new Map<string, number>());
   return (password) => {
@@ -90,11 +105,15 @@ function saltsOf({ machine }: SimProcess): (password?: unknown) => Buffer {
 const maxCachedResults = 50_000;
 const results = new Map<string, unknown>();
 
-/** Caches the results of a pure function, whether it returns them, promises them or passes them to a callback. */
+/**
+ * Caches the results of a pure function, whether it returns them, promises them or passes them to a
+ * callback.
+ */
 function memoize(id: string, real: NativeFunction): NativeFunction {
   const copy = (value: unknown): unknown => (Buffer.isBuffer(value) ? Buffer.from(value) : structuredClone(value));
   return (...given) => {
-    // An abort would race with a real thread. Virtual time stands still, so the work finishes first.
+    // An abort would race with a real thread. Virtual time stands still, so the work finishes
+    // first.
     const args = given.map((value) => (value instanceof AbortSignal ? undefined : value));
     const key = createHash('sha256')
       .update(JSON.stringify([id, args]))

@@ -10,7 +10,10 @@ interface StreamOptions {
   readonly workerData?: object;
 }
 
-/** Runs pino's transports in the process that logs. On Node.js, the package thread-stream gives each a worker thread. */
+/**
+ * Runs pino's transports in the process that logs. On Node.js, the package thread-stream gives each
+ * a worker thread.
+ */
 export class LogTransports {
   readonly #process: SimProcess;
   readonly #modules: ProgramModules;
@@ -45,7 +48,10 @@ export class LogTransports {
     };
   }
 
-  /** Outside a worker, a transport flushes its file at the exit. That would throw, and change the exit status, if the file is not open yet. */
+  /**
+   * Outside a worker, a transport flushes its file at the exit. That would throw, and change the
+   * exit status, if the file is not open yet.
+   */
   requireExitHooks(file: string): unknown {
     type Hook = (stream: { readonly fd?: number }, event: string) => void;
     const hooks = this.#modules.require(file) as { register(stream: object, hook: Hook): void };
@@ -59,7 +65,10 @@ export class LogTransports {
     return hooks;
   }
 
-  /** Loads a module that expects to be in a transport's thread. The rest of the program must still see the main thread. */
+  /**
+   * Loads a module that expects to be in a transport's thread. The rest of the program must still
+   * see the main thread.
+   */
   requireAsWorker(file: string): unknown {
     const threads = this.#modules.require('node:worker_threads') as ModuleExports;
     Object.assign(threads, { parentPort: this.#port, workerData: { workerData: { pinoWillSendConfig: true } } });
@@ -86,7 +95,8 @@ class TransportStream extends EventEmitter {
     this.#transport = new Promise((resolve) => {
       this.#open(modules, options).then(resolve, (error) => process.nextTick(() => this.emit('error', error)));
     });
-    // A thread would still write the last lines, which often say why the program exits. Here nothing runs after the exit, so they are printed as they are.
+    // A thread would still write the last lines, which often say why the program exits. Here
+    // nothing runs after the exit, so they are printed as they are.
     (modules.require('node:process') as EventEmitter).on('exit', () => simProcess.print(this.#pending));
   }
 

@@ -20,7 +20,10 @@ const extensions = {
   v: /^\.(v|vips)$/i,
 };
 
-/** Makes sharp's add-on work on buffers only. Its input and output files are on the simulated disk, `files`. */
+/**
+ * Makes sharp's add-on work on buffers only. Its input and output files are on the simulated disk,
+ * `files`.
+ */
 export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): ModuleExports {
   for (const name of ['metadata', 'stats', 'pipeline']) {
     const real = addOn[name] as NativeFunction;

@@ -6,8 +6,8 @@ import { LogTransports } from './pino.ts';
 import type { ProgramModules } from './types.ts';
 
 /**
- * Returns a function that gives the exports of a module that needs native code or a thread, and undefined for all other modules. `addOns` names the
- * add-ons that the user allows.
+ * Returns a function that gives the exports of a module that needs native code or a thread, and
+ * undefined for all other modules. `addOns` names the add-ons that the user allows.
  */
 export function createSubstitutes(
   simProcess: SimProcess,

@@ -17,22 +17,34 @@ const protocolVersion = 3 << 16;
 export class PostgresBackend {
   /** The ID of the backend process, or 0 until the server has sent it. */
   pid = 0;
-  /** The transaction status: `I` outside a transaction, `T` inside one, and `E` inside one that has failed. Null between a `Flush` and its `Sync`. */
+  /**
+   * The transaction status: `I` outside a transaction, `T` inside one, and `E` inside one that has
+   * failed. Null between a `Flush` and its `Sync`.
+   */
   status: string | null = 'I';
   isClosed = false;
-  /** The duration of the `pg_sleep` that the backend is in, in virtual milliseconds. The relay resets it to null when it ends the sleep. */
+  /**
+   * The duration of the `pg_sleep` that the backend is in, in virtual milliseconds. The relay
+   * resets it to null when it ends the sleep.
+   */
   sleepMs: number | null = null;
   readonly #host: PostgresHost;
   readonly #socket: Socket;
   #buffer: Buffer = Buffer.alloc(0);
   #messages: PostgresMessage[] = [];
-  /** Whether a message type completes the response to the current request. Null if no response is pending. */
+  /**
+   * Whether a message type completes the response to the current request. Null if no response is
+   * pending.
+   */
   #isFinalReply: ((type: string) => boolean) | null = null;
   /** Whether the backend ignores all messages up to the next `Sync`, as it does after an error. */
   #isSkipping = false;
   #wake: () => void = () => undefined;
 
-  /** Connects to a server and requests a session. `parameters` are those of the startup message, such as `user`. */
+  /**
+   * Connects to a server and requests a session. `parameters` are those of the startup message,
+   * such as `user`.
+   */
   constructor(
     host: PostgresHost,
     address: NetConnectOpts,
@@ -58,7 +70,8 @@ export class PostgresBackend {
     }
     const types = messages.map(messageType);
     if (types.at(-1) === 'H') {
-      // No message marks the end of the response to a `Flush`. Each message before it gets one final reply, unless one of them fails.
+      // No message marks the end of the response to a `Flush`. Each message before it gets one
+      // final reply, unless one of them fails.
       let pendingReplies = this.#isSkipping ? 0 : types.filter((type) => 'PBCDE'.includes(type)).length;
       this.status = null;
       const isFinalReply = (type: string): boolean => {
@@ -75,7 +88,10 @@ export class PostgresBackend {
     this.#host.afterPending(() => this.#socket.write(Buffer.concat(messages)));
   }
 
-  /** Resolves to true once the response is complete or the backend has exited, or to false after `timeoutMs` of real time. */
+  /**
+   * Resolves to true once the response is complete or the backend has exited, or to false after
+   * `timeoutMs` of real time.
+   */
   respondsWithin(timeoutMs: number): Promise<boolean> {
     if (this.#isFinalReply === null) {
       return Promise.resolve(true);
@@ -89,7 +105,10 @@ export class PostgresBackend {
     });
   }
 
-  /** Resolves to the messages that have arrived since the last call, once the response is complete or the backend has exited. */
+  /**
+   * Resolves to the messages that have arrived since the last call, once the response is complete
+   * or the backend has exited.
+   */
   async readResponse(): Promise<readonly PostgresMessage[]> {
     if (this.#isFinalReply !== null) {
       await new Promise<void>((resolve) => {

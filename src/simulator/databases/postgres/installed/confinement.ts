@@ -1,16 +1,20 @@
 /**
- * A real server could reach the real machine's files, programs and network. This module closes the ways that SQL takes by accident.
+ * A real server could reach the real machine's files, programs and network. This module closes the
+ * ways that SQL takes by accident.
  *
- * Privileges cannot do it: migrations need a superuser for extensions, owners and roles, and a superuser passes every check. So functions and
- * foreign-data wrappers are replaced in the catalog, which also covers dynamic SQL. Only `COPY` has no entry there, and is found in the text.
+ * Privileges cannot do it: migrations need a superuser for extensions, owners and roles, and a
+ * superuser passes every check. So functions and foreign-data wrappers are replaced in the catalog,
+ * which also covers dynamic SQL. Only `COPY` has no entry there, and is found in the text.
  */
 import { UsageError } from '../../../../base/errors.ts';
 
 const unsupportedPrefix = 'not simulated: ';
 
 /**
- * Returns SQL that makes the built-in functions whose names match `pattern` fail. They are replaced in the catalog, so that calls from other functions
- * and from triggers are seen too. `assert_failure` is an error that `exception when others` does not catch. The originals get the prefix `real_`.
+ * Returns SQL that makes the built-in functions whose names match `pattern` fail. They are replaced
+ * in the catalog, so that calls from other functions and from triggers are seen too.
+ * `assert_failure` is an error that `exception when others` does not catch. The originals get the
+ * prefix `real_`.
  */
 function refuseFunctionsSql(pattern: string): string {
   return `do $$ declare f record; begin
@@ -26,7 +30,10 @@ function refuseFunctionsSql(pattern: string): string {
 
 const raise = `begin raise assert_failure using message = '${unsupportedPrefix}%s'; end`;
 
-/** SQL that confines a new database. Extensions and foreign servers can still be created, so that schema dumps load, but they cannot be used. */
+/**
+ * SQL that confines a new database. Extensions and foreign servers can still be created, so that
+ * schema dumps load, but they cannot be used.
+ */
 export const confinementSql = `
   ${refuseFunctionsSql('^(pg_(read_file|read_binary_file|stat_file|ls_dir)|lo_(import|export))$')};
   create function pg_catalog.confine_extensions() returns event_trigger language plpgsql security definer as $$ begin
@@ -49,7 +56,10 @@ function confinementError(feature: string): UsageError {
   });
 }
 
-/** Throws `not-simulated` if an error message of the server comes from the confinement, so that the system is not blamed for it. */
+/**
+ * Throws `not-simulated` if an error message of the server comes from the confinement, so that the
+ * system is not blamed for it.
+ */
 export function rejectConfinedError(message: string): void {
   if (message.startsWith(unsupportedPrefix)) {
     throw confinementError(message.slice(unsupportedPrefix.length));
@@ -59,7 +69,10 @@ export function rejectConfinedError(message: string): void {
   }
 }
 
-/** Matches comments and quoted text. Quoted text is `code` if it is the body of a function, or looks like dynamic SQL. */
+/**
+ * Matches comments and quoted text. Quoted text is `code` if it is the body of a function, or looks
+ * like dynamic SQL.
+ */
 const quotedPattern = new RegExp(
   String.raw`--.*|/\*[\s\S]*?\*/|(?<name>"[^"]*")|(?<code>(?:\b(?:as|do|plpgsql|execute|format)|:=)(?:[\s(]|--.*\n|/\*[^*]*\*/)*)?` +
     String.raw`(?:\be'(?<escaped>(?:[^'\\]|\\[\s\S]|'')*)'|'(?<plain>[^']*(?:''[^']*)*)'|(?<quote>\$(?:[a-z_]\w*)?\$)(?<body>[\s\S]*?)\k<quote>)`,
@@ -71,7 +84,10 @@ const concatenationPattern = /'\s*\|\|(?:[^';]*\|\|)?\s*'/g;
 const copyPattern =
   /(?:^|;|\b(?:begin|then|else|loop)\b)\s*copy\b(?![^;]*\b(?:to|from)\s+std(?:in|out)\b)[^;]*\b(?:to|from)\b\s*(?:program\b|(?:u&)?'|%|$)/i;
 
-/** Throws `not-simulated` if the SQL, or a function that it defines, has a `COPY` with a file or a program. */
+/**
+ * Throws `not-simulated` if the SQL, or a function that it defines, has a `COPY` with a file or a
+ * program.
+ */
 export function rejectServerSideCopy(sql: string): void {
   if (!/\bcopy\b/i.test(sql)) {
     return;

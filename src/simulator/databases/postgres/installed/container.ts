@@ -5,7 +5,10 @@ import { present } from '../../../../base/assert.ts';
 import { shellQuote } from '../../../../base/escape.ts';
 import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgram } from './host.ts';
 
-/** The container's ports. Each running server takes one, and the servers of the previous run may still be shutting down. */
+/**
+ * The container's ports. Each running server takes one, and the servers of the previous run may
+ * still be shutting down.
+ */
 const ports = [5432, 5433, 5434, 5435, 5436, 5437];
 
 /** Debian's packages put the programs in a folder that is not on the PATH. */
@@ -17,13 +20,17 @@ interface Reply {
 }
 
 /**
- * Runs the programs of PostgreSQL in a container, whose main process is a shell that reads commands from this thread. When the thread ends, that
- * input closes and the engine removes the container. So testcontainers' reaper, which is another image to pull, is not needed.
+ * Runs the programs of PostgreSQL in a container, whose main process is a shell that reads commands
+ * from this thread. When the thread ends, that input closes and the engine removes the container.
+ * So testcontainers' reaper, which is another image to pull, is not needed.
  */
 export class ContainerHost implements PostgresHost {
   readonly folder = '/tmp';
   readonly #shell: Socket;
-  /** The unused ports of the container, each with the port of this machine's loopback address at which it is published. */
+  /**
+   * The unused ports of the container, each with the port of this machine's loopback address at
+   * which it is published.
+   */
   readonly #freePorts: (readonly [inner: number, published: number])[];
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   #lastId = 0;
@@ -45,7 +52,10 @@ export class ContainerHost implements PostgresHost {
     });
   }
 
-  /** Starts a container, and pulls its image if necessary. Rejects if that fails, or if the image has no PostgreSQL that is new enough. */
+  /**
+   * Starts a container, and pulls its image if necessary. Rejects if that fails, or if the image
+   * has no PostgreSQL that is new enough.
+   */
   static async create(image: string): Promise<ContainerHost> {
     // Without this, testcontainers may run another image to find the host's address.
     process.env['TESTCONTAINERS_HOST_OVERRIDE'] ??= 'localhost';
@@ -74,7 +84,8 @@ export class ContainerHost implements PostgresHost {
       const { Ports } = (await container.inspect()).NetworkSettings;
       const published = ports.map((port) => [port, Number(Ports[`${port}/tcp`]?.[0]?.HostPort)] as const);
       const host = new ContainerHost(shell, output, published);
-      // The first line break ends the options of `attach`, which dockerode also writes to the input.
+      // The first line break ends the options of `attach`, which dockerode also writes to the
+      // input.
       const { text } = await host.#run(`\n${setUpScript}`, '$(postgres --version)');
       if (Number(/\d+/.exec(text)?.[0]) >= minVersion) {
         return host;

@@ -1,9 +1,15 @@
 import type { NetConnectOpts } from 'node:net';
 
-/** The oldest major version of PostgreSQL that signals listeners before it acknowledges the commit of a `NOTIFY`. */
+/**
+ * The oldest major version of PostgreSQL that signals listeners before it acknowledges the commit
+ * of a `NOTIFY`.
+ */
 export const minVersion = 14;
 
-/** The place where a real server runs: this machine, or a container. Nothing on it outlasts this thread. */
+/**
+ * The place where a real server runs: this machine, or a container. Nothing on it outlasts this
+ * thread.
+ */
 export interface PostgresHost {
   /** A temporary folder, which is private to the programs. */
   readonly folder: string;
@@ -15,7 +21,10 @@ export interface PostgresHost {
   signal(pid: number, signal: NodeJS.Signals): void;
   /** Writes over the beginning of an existing file. */
   overwrite(path: string, text: string): void;
-  /** Calls `action` once all earlier calls of `signal` and `overwrite` have taken effect. Actions keep their order. */
+  /**
+   * Calls `action` once all earlier calls of `signal` and `overwrite` have taken effect. Actions
+   * keep their order.
+   */
   afterPending(action: () => void): void;
   remove(directory: string): Promise<void>;
 }

@@ -25,7 +25,10 @@ type Settings = Readonly<Record<string, string>>;
 /** How long the server may take to start, in milliseconds of real time. */
 const startTimeoutMs = 60_000;
 
-/** Settings that keep the server private, and keep it from acting on its own in real time. They override the user's settings. */
+/**
+ * Settings that keep the server private, and keep it from acting on its own in real time. They
+ * override the user's settings.
+ */
 const forcedSettings = {
   archive_mode: 'off',
   dynamic_shared_memory_type: 'mmap',
@@ -37,7 +40,8 @@ const forcedSettings = {
   max_worker_processes: '0',
   max_logical_replication_workers: '0',
   jit: 'off',
-  // Syncs are unnecessary, because power cuts are only simulated and the real machine never loses its page cache.
+  // Syncs are unnecessary, because power cuts are only simulated and the real machine never loses
+  // its page cache.
   fsync: 'off',
   logging_collector: 'off',
   log_min_messages: 'fatal',
@@ -49,7 +53,10 @@ const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --w
 const serverScript =
   'data=$1 first=$2; shift 2; [ -d "$data" ] || cp -Rp "$first" "$data" && exec postgres -D "$data" -k "$data" "$@"';
 
-/** Dumps the other roles, the database and its default settings. Rows become `INSERT` statements, which need no psql. */
+/**
+ * Dumps the other roles, the database and its default settings. Rows become `INSERT` statements,
+ * which need no psql.
+ */
 const dumpScript = `set -e; export PGHOST="$1" PGPORT="$2" PGUSER="$3" PGDATABASE="$4"; exec > "$1/dump.sql"
   pg_dumpall --roles-only | grep -vxF -e "CREATE ROLE $3;" -e "CREATE ROLE \\"$3\\";"
   pg_dump --rows-per-insert 100
@@ -57,7 +64,10 @@ const dumpScript = `set -e; export PGHOST="$1" PGPORT="$2" PGUSER="$3" PGDATABAS
 
 /** This thread's hosts, keyed by their image, or by null for this machine. */
 const hosts = new Map<string | null, Promise<PostgresHost>>();
-/** The data directories from which new servers are copied, keyed by their image and content. They are built once per thread. */
+/**
+ * The data directories from which new servers are copied, keyed by their image and content. They
+ * are built once per thread.
+ */
 const templates = new Map<string, Promise<string>>();
 let directoryCount = 0;
 
@@ -65,7 +75,10 @@ function hostFor(image: string | null): Promise<PostgresHost> {
   return getOrCreate(hosts, image, () => (image === null ? InstalledHost.create() : ContainerHost.create(image)));
 }
 
-/** A real PostgreSQL server with a data directory of its own. Each run gets a new one, so even the IDs of tables and transactions repeat. */
+/**
+ * A real PostgreSQL server with a data directory of its own. Each run gets a new one, so even the
+ * IDs of tables and transactions repeat.
+ */
 export class PostgresInstance {
   readonly #host: PostgresHost;
   readonly #content: InitialContent;
@@ -86,7 +99,10 @@ export class PostgresInstance {
     this.#template = template;
   }
 
-  /** Creates a server that has not been started, in a container if `image` is given. Rejects if it is unavailable, or if the content's SQL fails. */
+  /**
+   * Creates a server that has not been started, in a container if `image` is given. Rejects if it
+   * is unavailable, or if the content's SQL fails.
+   */
   static async create(content: InitialContent, image: string | null = null): Promise<PostgresInstance> {
     for (const { sql } of [...(content.migrations ?? []), content]) {
       rejectServerSideCopy(sql);
@@ -98,7 +114,9 @@ export class PostgresInstance {
     return new PostgresInstance(host, content, await template);
   }
 
-  /** Lets `fill` use an empty server with the real clock, and resolves to a SQL dump of the result. */
+  /**
+   * Lets `fill` use an empty server with the real clock, and resolves to a SQL dump of the result.
+   */
   static async dump(
     content: InitialContent,
     image: string | null,
@@ -167,8 +185,9 @@ export class PostgresInstance {
   }
 
   /**
-   * Starts the server. If it is running, it crashes first, and recovers from its write-ahead log. The log is flushed before the crash, because real
-   * time would otherwise decide how much of it survives.
+   * Starts the server. If it is running, it crashes first, and recovers from its write-ahead log.
+   * The log is flushed before the crash, because real time would otherwise decide how much of it
+   * survives.
    */
   async restart(settings: Settings): Promise<void> {
     if (this.#running !== null) {
@@ -207,7 +226,10 @@ export class PostgresInstance {
     this.#host.overwrite(`${this.#directory}/${clockFile}`, formatClockFile(times));
   }
 
-  /** Stops a backend process, so that it does not continue on its own when it gets the lock that it is waiting for. */
+  /**
+   * Stops a backend process, so that it does not continue on its own when it gets the lock that it
+   * is waiting for.
+   */
   stop(backend: PostgresBackend): void {
     this.#stopped.add(backend);
     backend.signal('SIGSTOP');

@@ -7,24 +7,31 @@ import { delimiter, dirname, join } from 'node:path';
 import { UsageError } from '../../../../base/errors.ts';
 import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgram } from './host.ts';
 
-/** Debian and Ubuntu install each version in a folder below this one, and none of them on the PATH. */
+/**
+ * Debian and Ubuntu install each version in a folder below this one, and none of them on the PATH.
+ */
 const debianFolder = '/usr/lib/postgresql';
 
 /**
- * Creates a temporary folder, and removes it when the standard input ends. This thread and every program that it starts hold the other end of that
- * pipe. So the folder is removed once they have all ended, even if the harness was killed.
+ * Creates a temporary folder, and removes it when the standard input ends. This thread and every
+ * program that it starts hold the other end of that pipe. So the folder is removed once they have
+ * all ended, even if the harness was killed.
  */
 const cleanupScript =
   'folder=$(mktemp -d /tmp/raft-chaos-postgres-XXXXXX) || exit; echo "$folder"; read _; rm -rf "$folder"';
 
 /**
- * A prefix for shell scripts that terminates the script's program when stdin closes without a line, which means that this thread has died. It also
- * sends SIGCONT to stopped child processes, so that they can exit.
+ * A prefix for shell scripts that terminates the script's program when stdin closes without a line,
+ * which means that this thread has died. It also sends SIGCONT to stopped child processes, so that
+ * they can exit.
  */
 const watchdogScript = `ulimit -c 0; exec 4<&0
 (read _ <&4 || { kill -QUIT $$; pkill -CONT -P $$; }) >/dev/null 2>&1 &`;
 
-/** Returns the folder with PostgreSQL's server programs. Throws a UsageError if none of `folders` has a version that is new enough. */
+/**
+ * Returns the folder with PostgreSQL's server programs. Throws a UsageError if none of `folders`
+ * has a version that is new enough.
+ */
 export function findPrograms(folders: readonly string[] = defaultSearchPath()): string {
   let problem = 'none is installed';
   for (const folder of folders) {
@@ -56,7 +63,10 @@ function defaultSearchPath(): readonly string[] {
   ];
 }
 
-/** Runs the installed programs of PostgreSQL in a temporary folder. Neither they nor the folder outlast this thread. */
+/**
+ * Runs the installed programs of PostgreSQL in a temporary folder. Neither they nor the folder
+ * outlast this thread.
+ */
 export class InstalledHost implements PostgresHost {
   readonly folder: string;
   readonly #cleanupProcess: ChildProcess;
@@ -151,7 +161,10 @@ export class InstalledHost implements PostgresHost {
   }
 }
 
-/** PostgreSQL refuses to run as root, so root starts it as `nobody`. It gets its own process group, which Ctrl-C does not reach. */
+/**
+ * PostgreSQL refuses to run as root, so root starts it as `nobody`. It gets its own process group,
+ * which Ctrl-C does not reach.
+ */
 function spawnOptions(programs: string) {
   const idOf = (flag: string): number => Number(execFileSync('id', [flag, 'nobody'], { encoding: 'utf8' }));
   const user = process.getuid?.() === 0 ? { uid: idOf('-u'), gid: idOf('-g') } : {};

@@ -42,18 +42,22 @@ export interface RelayDeps {
 }
 
 /**
- * Connects simulated clients to a real PostgreSQL server. Each client has a backend process of its own, so transactions overlap as they do in
- * production.
+ * Connects simulated clients to a real PostgreSQL server. Each client has a backend process of its
+ * own, so transactions overlap as they do in production.
  *
- * Only one backend runs at a time, and virtual time stands still meanwhile. It runs until it has responded or waits for a lock. A waiting backend is
- * stopped, and those that have got their locks continue one after the other. So the order of everything follows from the seed.
+ * Only one backend runs at a time, and virtual time stands still meanwhile. It runs until it has
+ * responded or waits for a lock. A waiting backend is stopped, and those that have got their locks
+ * continue one after the other. So the order of everything follows from the seed.
  */
 export class PostgresRelay {
   readonly #deps: RelayDeps;
   readonly #sessions = new Map<PostgresConnection, RelayedSession>();
   /** The sessions that wait for a lock or sleep, in the order in which they began to. */
   readonly #waiting = new Set<RelayedSession>();
-  /** Queued tasks that must all finish before virtual time may advance. The first one is in progress. */
+  /**
+   * Queued tasks that must all finish before virtual time may advance. The first one is in
+   * progress.
+   */
   readonly #steps: (() => Promise<void>)[] = [];
 
   constructor(deps: RelayDeps) {
@@ -117,7 +121,10 @@ export class PostgresRelay {
     await this.#serve(session);
   }
 
-  /** Runs a session's queued requests. Like a real server, it does not notice that a client has left while the client's request is waiting. */
+  /**
+   * Runs a session's queued requests. Like a real server, it does not notice that a client has left
+   * while the client's request is waiting.
+   */
   async #serve(session: RelayedSession): Promise<void> {
     const { instance, machine } = this.#deps;
     const { backend, connection, requests } = session;
@@ -210,7 +217,10 @@ export class PostgresRelay {
     return [...this.#waiting].find(({ backend }) => backend.pid === pid);
   }
 
-  /** Starts the timeouts of a session that has begun to wait. As in PostgreSQL, each wait is checked for a deadlock once. */
+  /**
+   * Starts the timeouts of a session that has begun to wait. As in PostgreSQL, each wait is checked
+   * for a deadlock once.
+   */
   #startWaitTimeouts(session: RelayedSession): void {
     const elapsedMs = (wallClockUs(this.#deps.machine.clock) - session.requestUs) / 1000;
     const statementMs = session.timeoutMs('statement_timeout');
@@ -238,7 +248,10 @@ export class PostgresRelay {
     });
   }
 
-  /** Queues `step` after `timeoutMs` of virtual time. A timeout of zero is disabled, as in PostgreSQL. */
+  /**
+   * Queues `step` after `timeoutMs` of virtual time. A timeout of zero is disabled, as in
+   * PostgreSQL.
+   */
   #setTimeout(session: RelayedSession, timeoutMs: number, step: () => Promise<void>): void {
     if (timeoutMs > 0) {
       session.timers.push(this.#deps.machine.clock.setTimer(timeoutMs, () => this.#enqueue(step)));
@@ -260,7 +273,10 @@ export class PostgresRelay {
     await this.#serve(session);
   }
 
-  /** Forwards notifications, which the server sends on its own. An idle listener has sent them all once it has answered a `Sync`. */
+  /**
+   * Forwards notifications, which the server sends on its own. An idle listener has sent them all
+   * once it has answered a `Sync`.
+   */
   async #deliverNotifications(sender: RelayedSession): Promise<void> {
     for (const session of this.#sessions.values()) {
       const { backend, connection, mayListen } = session;
@@ -279,7 +295,8 @@ export class PostgresRelay {
     const { instance, machine } = this.#deps;
     const { backend, connection, requests } = session;
     const replies = requests.release(received, backend.isClosed);
-    // A backend may end with the whole server, which is not the fault of the system under test. In that case this query fails.
+    // A backend may end with the whole server, which is not the fault of the system under test. In
+    // that case this query fails.
     if (backend.isClosed) {
       await instance.query('select');
     }
@@ -287,7 +304,8 @@ export class PostgresRelay {
       rejectConfinedError(fields.get('M') ?? '');
       machine.log(`${fields.get('V')}:  ${fields.get('M')}`);
     }
-    // Drop the server's `CopyInResponse` (type `G`), because the simulated connection has already sent one to the client.
+    // Drop the server's `CopyInResponse` (type `G`), because the simulated connection has already
+    // sent one to the client.
     const forwarded = replies.filter((item) => messageType(item) !== 'G');
     if (forwarded.length < replies.length && messageType(replies.at(-1) ?? encodeMessage('Z')) === 'G') {
       throw new Error('COPY FROM STDIN is only simulated as a separate simple query');

@@ -5,8 +5,9 @@ import { isWriteStatement } from '../statements.ts';
 type Request = readonly PostgresMessage[];
 
 /**
- * A client's requests that have not been sent to the server yet. A late write waits here, either as a whole or between its execution and its `Sync`,
- * which commits it if it is outside a transaction. The client gets the same response as without the delay.
+ * A client's requests that have not been sent to the server yet. A late write waits here, either as
+ * a whole or between its execution and its `Sync`, which commits it if it is outside a transaction.
+ * The client gets the same response as without the delay.
  */
 export class RequestQueue {
   readonly #machine: Pick<SimulatedMachine, 'clock' | 'nextWriteDelay'>;
@@ -77,7 +78,8 @@ export class RequestQueue {
     if (!isSimpleQuery) {
       return all;
     }
-    // A simple query gets no `ParseComplete`, `BindComplete` or `NoData`, and no `CommandComplete` if its commit fails.
+    // A simple query gets no `ParseComplete`, `BindComplete` or `NoData`, and no `CommandComplete`
+    // if its commit fails.
     const omitted = all.map(messageType).includes('E') ? '12nC' : '12n';
     return all.filter((reply) => !omitted.includes(messageType(reply)));
   }
@@ -103,7 +105,10 @@ export class RequestQueue {
   }
 }
 
-/** Returns messages that execute a request and leave its commit to a later `Sync`. Null if there are none with the same meaning. */
+/**
+ * Returns messages that execute a request and leave its commit to a later `Sync`. Null if there are
+ * none with the same meaning.
+ */
 function withoutCommit(request: Request): Request | null {
   const last = request.at(-1);
   const flush = encodeMessage('H');

@@ -13,14 +13,22 @@ export class RelayedSession {
   readonly requests: RequestQueue;
   /** Whether the session may be listening for notifications. */
   mayListen = false;
-  /** The virtual times at which the transaction and the request began, in microseconds since the Unix epoch. */
+  /**
+   * The virtual times at which the transaction and the request began, in microseconds since the
+   * Unix epoch.
+   */
   transactionUs = 0;
   requestUs = 0;
-  /** The timeouts that are running, while the session waits for a lock or is idle in a transaction. */
+  /**
+   * The timeouts that are running, while the session waits for a lock or is idle in a transaction.
+   */
   readonly timers: Timer[] = [];
   readonly #initialSettings: Readonly<Record<string, string>>;
   #changes: readonly TimeoutChange[] = [];
-  /** The `SET` and `RESET` commands for timeouts in each prepared statement, keyed by the statement's name. */
+  /**
+   * The `SET` and `RESET` commands for timeouts in each prepared statement, keyed by the
+   * statement's name.
+   */
   readonly #prepared = new Map<string, readonly TimeoutChange[]>();
 
   /** `settings` has the initial values of the session's timeouts. */

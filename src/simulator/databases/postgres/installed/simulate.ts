@@ -7,9 +7,11 @@ import { PostgresInstance } from './instance.ts';
 import { PostgresRelay } from './relay.ts';
 
 /**
- * Starts a real PostgreSQL server for a simulated machine, in a container unless `image` is null. Resolves once the server is accepting connections.
+ * Starts a real PostgreSQL server for a simulated machine, in a container unless `image` is null.
+ * Resolves once the server is accepting connections.
  *
- * The files are on the real disk. After a kill or a power cut, the server recovers from a real crash in which it has lost no commit.
+ * The files are on the real disk. After a kill or a power cut, the server recovers from a real
+ * crash in which it has lost no commit.
  */
 export async function simulateRealPostgres(
   machine: SimulatedMachine,
@@ -48,7 +50,10 @@ export async function simulateRealPostgres(
   });
 }
 
-/** A failure of the real server is not a bug in the system under test, so it must end the run without a verdict. */
+/**
+ * A failure of the real server is not a bug in the system under test, so it must end the run
+ * without a verdict.
+ */
 function toUsageError(error: Error): Error {
   if (error instanceof ChaosError) {
     return error;

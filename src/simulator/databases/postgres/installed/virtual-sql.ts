@@ -1,6 +1,6 @@
 /**
- * A real server knows only the real clock and real randomness. This module replaces the parts of SQL that would show them, so that a seed
- * always gives the same history.
+ * A real server knows only the real clock and real randomness. This module replaces the parts of
+ * SQL that would show them, so that a seed always gives the same history.
  */
 
 /** The file in the data directory that holds the virtual time. */
@@ -8,7 +8,10 @@ export const clockFile = 'raft-chaos-clock';
 
 const timeDigits = 20;
 
-/** Three readings of the virtual clock, in microseconds since the Unix epoch: the start of the transaction, the start of the statement, and now. */
+/**
+ * Three readings of the virtual clock, in microseconds since the Unix epoch: the start of the
+ * transaction, the start of the statement, and now.
+ */
 export type SqlTimes = readonly [transactionUs: number, statementUs: number, nowUs: number];
 
 export function formatClockFile(times: SqlTimes): string {
@@ -18,7 +21,10 @@ export function formatClockFile(times: SqlTimes): string {
 /** The functions that read the clock, each with the position of its reading in `SqlTimes`. */
 const timeFunctions = { now: 0, transaction_timestamp: 0, statement_timestamp: 1, clock_timestamp: 2 };
 
-/** The keywords that read the clock, each with its type. They cannot be redefined, so `rewriteSql` turns them into calls of functions. */
+/**
+ * The keywords that read the clock, each with its type. They cannot be redefined, so `rewriteSql`
+ * turns them into calls of functions.
+ */
 const timeKeywords = {
   current_timestamp: 'timestamptz',
   localtimestamp: 'timestamp',
@@ -27,17 +33,29 @@ const timeKeywords = {
   current_date: 'date',
 };
 
-/** The SQL body of the UUID functions. It hashes `random()` with the virtual time, so that UUIDs stay unique even if an application calls `setseed`. */
+/**
+ * The SQL body of the UUID functions. It hashes `random()` with the virtual time, so that UUIDs
+ * stay unique even if an application calls `setseed`.
+ */
 const uuidBody = `returns uuid language sql volatile security definer as $body$ select overlay(overlay(
   md5(random()::text || random()::text || real_pg_read_file('${clockFile}')) placing '4' from 13) placing '8' from 17)::uuid $body$`;
 
-/** The SQLSTATE of the notice by which `pg_sleep` asks to be woken. Its message is a duration in milliseconds. */
+/**
+ * The SQLSTATE of the notice by which `pg_sleep` asks to be woken. Its message is a duration in
+ * milliseconds.
+ */
 export const sleepCode = 'RC002';
 
-/** The setting that marks the simulation's own session. Virtual time stands still for that session, so it never sleeps. */
+/**
+ * The setting that marks the simulation's own session. Virtual time stands still for that session,
+ * so it never sleeps.
+ */
 export const monitorSetting = 'virtual.is_monitor';
 
-/** `pg_sleep` sleeps until it is cancelled. A cancellation after the virtual deadline is the relay's way to wake it. */
+/**
+ * `pg_sleep` sleeps until it is cancelled. A cancellation after the virtual deadline is the relay's
+ * way to wake it.
+ */
 const sleepFunctions = [
   'alter function pg_catalog.pg_sleep(float8) rename to real_pg_sleep',
   `create function pg_catalog.pg_sleep(float8) returns void language plpgsql strict as $$
@@ -58,7 +76,10 @@ const sleepFunctions = [
   ),
 ];
 
-/** SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is seeded in each session. It follows `confinementSql`. */
+/**
+ * SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is
+ * seeded in each session. It follows `confinementSql`.
+ */
 export const virtualFunctions = [
   ...Object.entries(timeFunctions).flatMap(([name, index]) => [
     `alter function pg_catalog.${name}() rename to real_${name}`,
@@ -97,20 +118,29 @@ export const defaultTimeouts = {
 
 export type TimeoutName = keyof typeof defaultTimeouts;
 
-/** Returns the name under which the real server knows a setting. A timeout gets a name without a meaning, so that it never expires in real time. */
+/**
+ * Returns the name under which the real server knows a setting. A timeout gets a name without a
+ * meaning, so that it never expires in real time.
+ */
 export function realSettingName(name: string): string {
   return Object.hasOwn(defaultTimeouts, name) ? `virtual.${name}` : name;
 }
 
 const unitsMs: Readonly<Record<string, number>> = { us: 0.001, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** Converts the value of a timeout, such as `'2s'`, to milliseconds. Zero means that there is no timeout. */
+/**
+ * Converts the value of a timeout, such as `'2s'`, to milliseconds. Zero means that there is no
+ * timeout.
+ */
 export function parseTimeoutMs(value: string): number {
   const [, amount = '0', unit = ''] = /(\d*\.?\d+)\s*([a-z]*)/.exec(value) ?? [];
   return Number(amount) * (unitsMs[unit] ?? 1);
 }
 
-/** A `SET` or `RESET` of a timeout. `value` is null if the timeout returns to the session's initial value. */
+/**
+ * A `SET` or `RESET` of a timeout. `value` is null if the timeout returns to the session's initial
+ * value.
+ */
 export interface TimeoutChange {
   readonly name: string;
   readonly value: string | null;
@@ -118,7 +148,10 @@ export interface TimeoutChange {
   readonly isLocal: boolean;
 }
 
-/** Matches the parts of SQL that `rewriteSql` replaces, as well as comments and quoted text, so that nothing inside them is matched. */
+/**
+ * Matches the parts of SQL that `rewriteSql` replaces, as well as comments and quoted text, so that
+ * nothing inside them is matched.
+ */
 const tokenPattern = new RegExp(
   [
     String.raw`--.*|/\*[\s\S]*?\*/|\be'(?:[^'\\]|\\[\s\S]|'')*'|'[^']*'|"[^"]*"`,
@@ -132,7 +165,10 @@ const tokenPattern = new RegExp(
   'gi',
 );
 
-/** Rewrites SQL so that it does not depend on real time. Also returns the changes of timeouts that it makes. */
+/**
+ * Rewrites SQL so that it does not depend on real time. Also returns the changes of timeouts that
+ * it makes.
+ */
 export function rewriteSql(original: string): { readonly sql: string; readonly changes: readonly TimeoutChange[] } {
   const changes: TimeoutChange[] = [];
   const sql = original.replace(tokenPattern, (token, ...rest) => {
