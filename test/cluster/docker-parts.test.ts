@@ -17,7 +17,6 @@ import {
   formatSubnet,
   overlaps,
   parseSubnet,
-  type Subnet,
   subnetOfAddress,
   subnetSizeFor,
 } from '../../src/cluster/docker/network.ts';

@@ -1,4 +1,3 @@
-import type { ChaosError } from '../../src/base/errors.ts';
 import type { Random } from '../../src/base/random.ts';
 import type { Write } from '../../src/raft/protocol/events.ts';
 import type { SnapshotMeta } from '../../src/raft/protocol/messages.ts';

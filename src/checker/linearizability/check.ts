@@ -1,5 +1,5 @@
 import { unknownNameError } from '../../base/errors.ts';
-import type { Operation, Pair } from '../../history/operation.ts';
+import type { Operation } from '../../history/operation.ts';
 import { type Budget, describeLimit, unlimited, withDeadline, withinBudget, withPollLimit } from '../budget.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult, pluralize } from '../verdict.ts';
 import { type ObjectCalls, partitionHistory } from './calls.ts';

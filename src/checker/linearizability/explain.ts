@@ -10,7 +10,7 @@ import {
 import { type Anomaly, formatList, pluralize } from '../verdict.ts';
 import type { ObjectCalls } from './calls.ts';
 import { describeDoubleAcquire } from './double-acquire.ts';
-import type { Call, Problem } from './model.ts';
+import type { Problem } from './model.ts';
 import { findWriters, none, observedStateKey, operationIndex, reportedOrder } from './search/reported-order.ts';
 import { stringify } from './values.ts';
 import type { Witness } from './witness.ts';

@@ -1,4 +1,3 @@
-import type { Pair } from '../../history/operation.ts';
 import type { ObjectCalls } from './calls.ts';
 import type { Problem, SequentialModel } from './model.ts';
 

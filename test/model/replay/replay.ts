@@ -13,7 +13,6 @@ import { configsOf, decodeChoice, transfereesOf } from '../../../src/model/raft/
 import type { RaftModel } from '../../../src/model/raft/raft-model.ts';
 import { initialClusterOf, type Protocol, type RaftScope } from '../../../src/model/raft/scope.ts';
 import type { Message } from '../../../src/raft/protocol/messages.ts';
-import type { ProtocolConfig } from '../../../src/raft/protocol/state.ts';
 import { RequestNames } from './request-names.ts';
 import { ScriptedNode } from './scripted-node.ts';
 

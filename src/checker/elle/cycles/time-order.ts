@@ -1,5 +1,4 @@
 import { getOrCreate } from '../../../base/multimap.ts';
-import type { RecordedPosition } from '../../../history/operation.ts';
 import { none } from '../registers/versions.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
 import { edgeKinds, type GraphBuilder } from './graph.ts';

@@ -1,5 +1,5 @@
 import { isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
-import { describeLostUpdate, LostUpdateDetector, type Update } from '../lost-updates.ts';
+import { describeLostUpdate, LostUpdateDetector } from '../lost-updates.ts';
 import type { Transactions } from '../transactions.ts';
 import { none } from './versions.ts';
 

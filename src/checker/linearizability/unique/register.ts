@@ -1,7 +1,7 @@
 import { binarySearch } from '../../../base/binary-search.ts';
 import { buildGraph } from '../../elle/cycles/graph.ts';
 import { IntList } from '../../int-list.ts';
-import type { BudgetCheck, Call, Decision, Problem, RegisterAction } from '../model.ts';
+import type { BudgetCheck, Decision, Problem, RegisterAction } from '../model.ts';
 import { areCompletedCallsRequired, selectCalls } from './common.ts';
 
 /**

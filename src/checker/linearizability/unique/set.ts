@@ -1,4 +1,4 @@
-import type { BudgetCheck, Call, CallRef, Decision, Problem, SetAction } from '../model.ts';
+import type { BudgetCheck, CallRef, Decision, Problem, SetAction } from '../model.ts';
 import { areCompletedCallsRequired, selectCalls } from './common.ts';
 import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { defaultCompaction, type Raft, type RaftConfig } from '../../src/raft/index.ts';
+import { defaultCompaction, type RaftConfig } from '../../src/raft/index.ts';
 import { isLong } from '../support/long.ts';
 import { aloneInMemory, bytes, configs, eventually, newDirectory, node, received, recorder, started } from './rafts.ts';
 
