@@ -1,15 +1,15 @@
 import { nowMs } from '../base/ports/clock.ts';
 import { ClusterView } from '../raft-rules/explanation/cluster-view.ts';
 import { RaftExplainer } from '../raft-rules/explanation/raft-explainer.ts';
+import { TraceMonitor } from '../raft-rules/monitors/trace-monitor.ts';
 import { parseTraceLine } from '../raft-rules/parse-trace.ts';
-import { ProtocolMonitor } from '../raft-rules/rules/protocol-monitor.ts';
-import { TraceMonitor } from '../raft-rules/rules/trace-monitor.ts';
 import { TraceCollector } from '../raft-rules/trace-summary.ts';
 import type { SystemObserver } from '../system/observer.ts';
-import { AvailabilityMonitor } from './availability-monitor.ts';
 import { isKnownToPeers } from './identities.ts';
+import { AvailabilityMonitor } from './monitors/availability-monitor.ts';
+import { ProtocolMonitor } from './monitors/protocol-monitor.ts';
+import { allRareStates } from './monitors/rare-states.ts';
 import { raftSettings } from './options.ts';
-import { allRareStates } from './rare-states.ts';
 import { hasFullSegment, logCorruption, storedLog } from './simulated-log.ts';
 import { withStepListener } from './steps.ts';
 

@@ -2,7 +2,7 @@ import { ChaosError } from '../base/errors.ts';
 import { sectorBytes } from '../raft/storage/fragments.ts';
 import { LogReplay, liveSegmentNumbers } from '../raft/storage/log-replay.ts';
 import { segmentHeaderBytes, segmentNameOf, segmentNumbers } from '../raft/storage/segments.ts';
-import type { LogView } from '../raft-rules/rules/rules.ts';
+import type { LogView } from '../raft-rules/invariants.ts';
 import type { CorruptionObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
 
 /** The log directory on a simulated node's disk. */

@@ -3,9 +3,9 @@ import { checkElectionSafety, type ProtocolRule, type RuleViolation } from '../c
 import type { TraceChecker, TraceObserver } from '../system/observer.ts';
 import { ClusterView } from './explanation/cluster-view.ts';
 import { RaftExplainer } from './explanation/raft-explainer.ts';
+import { checkSingleVote } from './invariants.ts';
+import { TraceMonitor } from './monitors/trace-monitor.ts';
 import { type InvalidLine, parseForeignLine } from './parse-trace.ts';
-import { checkSingleVote } from './rules/rules.ts';
-import { TraceMonitor } from './rules/trace-monitor.ts';
 import type { TraceEvent } from './trace.ts';
 import { TraceCollector } from './trace-summary.ts';
 

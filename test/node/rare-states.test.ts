@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { allRareStates } from '../../src/node/rare-states.ts';
+import { allRareStates } from '../../src/node/monitors/rare-states.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
 const reachedBy = async (overrides: Partial<TestRequest>) => {

@@ -5,8 +5,8 @@ import type { ProtocolRule, RuleViolation } from '../../src/checker/protocol.ts'
 import { Tracer } from '../../src/node/program/tracer.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
 import type { NodeId } from '../../src/raft/protocol/messages.ts';
+import { TraceMonitor } from '../../src/raft-rules/monitors/trace-monitor.ts';
 import { parseTraceLine } from '../../src/raft-rules/parse-trace.ts';
-import { TraceMonitor } from '../../src/raft-rules/rules/trace-monitor.ts';
 import type { TraceEvent } from '../../src/raft-rules/trace.ts';
 import { mutants } from '../raft/protocol/mutants.ts';
 import { Player, type Schedule, schedules } from '../raft/protocol/schedules.ts';

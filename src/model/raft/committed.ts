@@ -1,6 +1,6 @@
 import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
-import { sameStamp } from '../../raft-rules/rules/entries.ts';
-import type { CommittedEntry } from '../../raft-rules/rules/rules.ts';
+import { sameStamp } from '../../raft-rules/entries.ts';
+import type { CommittedEntry } from '../../raft-rules/invariants.ts';
 import { messageNumberOf } from './deliveries.ts';
 import { PlainLog } from './logs.ts';
 

@@ -1,7 +1,7 @@
 import type { Delivery } from '../../raft/protocol/events.ts';
 import type { RequestReply, SnapshotMeta } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
-import { sameBytes } from '../../raft-rules/rules/entries.ts';
+import { sameBytes } from '../../raft-rules/entries.ts';
 import { decodeMessages, type StoredSnapshot } from './disk.ts';
 
 /**

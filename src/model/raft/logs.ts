@@ -1,6 +1,6 @@
 import type { Entry } from '../../raft/protocol/messages.ts';
-import { sameEntry } from '../../raft-rules/rules/entries.ts';
-import { checkLogMatching, type LoggedEntry, type LogView } from '../../raft-rules/rules/rules.ts';
+import { sameEntry } from '../../raft-rules/entries.ts';
+import { checkLogMatching, type LoggedEntry, type LogView } from '../../raft-rules/invariants.ts';
 import type { PlainState } from './local-state.ts';
 
 /**

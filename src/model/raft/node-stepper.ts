@@ -4,8 +4,8 @@ import type { Effect, Event, TimerName } from '../../raft/protocol/events.ts';
 import type { Message, RequestReply } from '../../raft/protocol/messages.ts';
 import { snapshotOf } from '../../raft/protocol/snapshots.ts';
 import type { LogStart, State } from '../../raft/protocol/state.ts';
-import { checkLeaderAppendOnly } from '../../raft-rules/rules/rules.ts';
-import { StateLog } from '../../raft-rules/rules/state-log.ts';
+import { checkLeaderAppendOnly } from '../../raft-rules/invariants.ts';
+import { StateLog } from '../../raft-rules/state-log.ts';
 import type { Command, Reaction } from '../actors/actor.ts';
 import {
   checkAllDelivered,

@@ -1,6 +1,6 @@
 import type { Entry } from '../../raft/protocol/messages.ts';
-import { sameEntry } from '../../raft-rules/rules/entries.ts';
-import { checkLeaderCompleteness } from '../../raft-rules/rules/rules.ts';
+import { sameEntry } from '../../raft-rules/entries.ts';
+import { checkLeaderCompleteness } from '../../raft-rules/invariants.ts';
 import type { ActorProperty, ActorView, SystemView } from '../actors/actor.ts';
 import { expectedDeliveries } from './committed.ts';
 import { type HistoryProperty, hasAtMostOnceDelivery, type RaftHistory } from './history.ts';

@@ -1,5 +1,6 @@
 import { assert, present } from '../../../src/base/assert.ts';
 import type { RuleViolation } from '../../../src/checker/protocol.ts';
+import { ProtocolMonitor } from '../../../src/node/monitors/protocol-monitor.ts';
 import type { ProtocolObserver } from '../../../src/node/program/node-observer.ts';
 import type { DriverTrace } from '../../../src/raft/driver/driver-ports.ts';
 import type { RequestResult } from '../../../src/raft/member.ts';
@@ -19,7 +20,6 @@ import { isPlausible } from '../../../src/raft/protocol/plausibility.ts';
 import { snapshotOf } from '../../../src/raft/protocol/snapshots.ts';
 import type { ProtocolConfig, State } from '../../../src/raft/protocol/state.ts';
 import { step as protocolStep, recover } from '../../../src/raft/protocol/step.ts';
-import { ProtocolMonitor } from '../../../src/raft-rules/rules/protocol-monitor.ts';
 import { ProtocolDisk } from './disk.ts';
 import { perform } from './effects.ts';
 import { check, Invariants } from './invariants.ts';

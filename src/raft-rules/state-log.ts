@@ -1,5 +1,5 @@
-import type { State } from '../../raft/protocol/state.ts';
-import type { LogView } from './rules.ts';
+import type { State } from '../raft/protocol/state.ts';
+import type { LogView } from './invariants.ts';
 
 /** Adapts the log in a node's state to the interface that the rules use. */
 export class StateLog implements LogView {

@@ -3,8 +3,8 @@ import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Configuration, Message, NodeId, RequestReply } from '../../raft/protocol/messages.ts';
 import type { Leader, State } from '../../raft/protocol/state.ts';
-import { missingMajority } from './rules.ts';
-import { StateLog } from './state-log.ts';
+import { missingMajority } from '../invariants.ts';
+import { StateLog } from '../state-log.ts';
 import type { ObservedStep } from './step-monitor.ts';
 
 export function hasMajority(configuration: Configuration, nodes: Iterable<NodeId>): boolean {

@@ -1,15 +1,15 @@
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
-import type { ProtocolObserver } from '../../node/program/node-observer.ts';
-import { StateCoverage } from '../../node/rare-states.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
 import type { Progress, State } from '../../raft/protocol/state.ts';
-import { CallerMonitor } from './caller-monitor.ts';
-import { sameEntry } from './entries.ts';
-import { ProtocolHistory } from './facts.ts';
-import { checkSessionAckMonotonic, checkSessionEviction, overlappingLeaseViolation } from './guarantees.ts';
-import { LivenessMonitor } from './liveness-monitor.ts';
+import { sameEntry } from '../../raft-rules/entries.ts';
+import { ProtocolHistory } from '../../raft-rules/facts.ts';
+import {
+  checkSessionAckMonotonic,
+  checkSessionEviction,
+  overlappingLeaseViolation,
+} from '../../raft-rules/guarantees.ts';
 import {
   checkAcknowledgedRetained,
   checkAppendRejection,
@@ -25,9 +25,13 @@ import {
   checkVoteQuorum,
   checkVoteRejection,
   type LogView,
-} from './rules.ts';
-import { StateLog } from './state-log.ts';
-import { StepMonitor } from './step-monitor.ts';
+} from '../../raft-rules/invariants.ts';
+import { CallerMonitor } from '../../raft-rules/monitors/caller-monitor.ts';
+import { LivenessMonitor } from '../../raft-rules/monitors/liveness-monitor.ts';
+import { StepMonitor } from '../../raft-rules/monitors/step-monitor.ts';
+import { StateLog } from '../../raft-rules/state-log.ts';
+import type { ProtocolObserver } from '../program/node-observer.ts';
+import { StateCoverage } from './rare-states.ts';
 
 /**
  * Compares the nodes of a simulated cluster after every step and reports the first step that breaks

@@ -1,6 +1,6 @@
-import type { RuleViolation } from '../../checker/protocol.ts';
-import { formatList } from '../../checker/verdict.ts';
-import { formatTracedMembers, type TracedMember } from '../trace.ts';
+import type { RuleViolation } from '../checker/protocol.ts';
+import { formatList } from '../checker/verdict.ts';
+import { formatTracedMembers, type TracedMember } from './trace.ts';
 
 /*
  * Raft's invariants. Each function takes an observation and the relevant history, and returns the

@@ -1,5 +1,4 @@
-import { checkElectionSafety, type ProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
-import type { TracedMember } from '../trace.ts';
+import { checkElectionSafety, type ProtocolRule, type RuleViolation } from '../checker/protocol.ts';
 import {
   type CommittedEntry,
   checkDeliveryCount,
@@ -12,7 +11,8 @@ import {
   type LoggedEntry,
   type LogView,
   type SameEntry,
-} from './rules.ts';
+} from './invariants.ts';
+import type { TracedMember } from './trace.ts';
 
 /**
  * Functions for inspecting one representation of log entries. There are two: full entries from a

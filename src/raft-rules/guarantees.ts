@@ -1,7 +1,7 @@
-import { formatList } from '../../checker/verdict.ts';
-import type { TracedMember } from '../trace.ts';
-import type { Verdict } from './rules.ts';
-import { missingMajority } from './rules.ts';
+import { formatList } from '../checker/verdict.ts';
+import type { Verdict } from './invariants.ts';
+import { missingMajority } from './invariants.ts';
+import type { TracedMember } from './trace.ts';
 
 /*
  * The Raft library's guarantees to its callers. As in rules.ts, each function takes an observation

@@ -1,16 +1,16 @@
-import { getOrCreate } from '../base/multimap.ts';
-import type { RuleViolation } from '../checker/protocol.ts';
-import type { RaftError } from '../raft/errors.ts';
-import { latestConfiguration } from '../raft/protocol/configuration.ts';
-import { type Message, type NodeId, payloadBytesOf } from '../raft/protocol/messages.ts';
-import type { Leader, State } from '../raft/protocol/state.ts';
-import { linkTimeouts, maxReconnectDelayMs, pingIntervalMs } from '../raft/transport/limits.ts';
-import { isUrgent } from '../raft/transport/transport.ts';
-import { hasMajority } from '../raft-rules/rules/liveness-monitor.ts';
-import type { ObservedStep } from '../raft-rules/rules/step-monitor.ts';
-import type { ActiveFaults, MonitorContext } from '../system/observer.ts';
-import type { NodeObserver, ProtocolObserver } from './program/node-observer.ts';
-import { adminTimeoutMs, type NodeTiming, requestTimeoutMs } from './program/settings.ts';
+import { getOrCreate } from '../../base/multimap.ts';
+import type { RuleViolation } from '../../checker/protocol.ts';
+import type { RaftError } from '../../raft/errors.ts';
+import { latestConfiguration } from '../../raft/protocol/configuration.ts';
+import { type Message, type NodeId, payloadBytesOf } from '../../raft/protocol/messages.ts';
+import type { Leader, State } from '../../raft/protocol/state.ts';
+import { linkTimeouts, maxReconnectDelayMs, pingIntervalMs } from '../../raft/transport/limits.ts';
+import { isUrgent } from '../../raft/transport/transport.ts';
+import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
+import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import type { ActiveFaults, MonitorContext } from '../../system/observer.ts';
+import type { NodeObserver, ProtocolObserver } from '../program/node-observer.ts';
+import { adminTimeoutMs, type NodeTiming, requestTimeoutMs } from '../program/settings.ts';
 
 /**
  * The error codes on which the Raft library retries a request. A caller sees them only when its

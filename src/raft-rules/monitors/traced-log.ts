@@ -1,5 +1,5 @@
+import type { LogView } from '../invariants.ts';
 import type { RecoveredTrace, TracedEntry } from '../trace.ts';
-import type { LogView } from './rules.ts';
 
 /**
  * A node's log, reconstructed from its trace. The log begins after index `start`, which is covered

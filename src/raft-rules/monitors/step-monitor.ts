@@ -2,7 +2,7 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Message, NodeId } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
-import { checkLeaseExpired, checkNoLeaseAfterTransfer } from './guarantees.ts';
+import { checkLeaseExpired, checkNoLeaseAfterTransfer } from '../guarantees.ts';
 import {
   checkDurableIndex,
   checkLogOnDisk,
@@ -12,8 +12,8 @@ import {
   electionTimerViolation,
   type LogView,
   staleTermViolation,
-} from './rules.ts';
-import { StateLog } from './state-log.ts';
+} from '../invariants.ts';
+import { StateLog } from '../state-log.ts';
 
 export interface ObservedStep {
   readonly before: State;

@@ -16,7 +16,7 @@ import {
   checkRequestIdUnique,
   checkStopsAfterFailure,
   stuckRequestViolation,
-} from './guarantees.ts';
+} from '../guarantees.ts';
 
 /** Checks the Raft library's responses to its callers against what the nodes actually do. */
 export class CallerMonitor {

@@ -1,4 +1,4 @@
-import type { Configuration, Entry, SessionStamp } from '../../raft/protocol/messages.ts';
+import type { Configuration, Entry, SessionStamp } from '../raft/protocol/messages.ts';
 
 /** Whether two log entries have the same term and content. */
 export function sameEntry(a: Entry, b: Entry | undefined): boolean {

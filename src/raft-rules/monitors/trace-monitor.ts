@@ -1,4 +1,6 @@
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
+import { ProtocolHistory } from '../facts.ts';
+import { checkAckInLog, checkAcknowledgedRetained, checkCommitQuorum, checkDurableLog } from '../invariants.ts';
 import type {
   AppendTrace,
   CommitTrace,
@@ -10,8 +12,6 @@ import type {
   TracedMember,
   TraceEvent,
 } from '../trace.ts';
-import { ProtocolHistory } from './facts.ts';
-import { checkAckInLog, checkAcknowledgedRetained, checkCommitQuorum, checkDurableLog } from './rules.ts';
 import { TracedLog } from './traced-log.ts';
 
 /**

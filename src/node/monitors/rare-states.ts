@@ -1,8 +1,8 @@
-import type { NoticeCode } from '../raft/notices.ts';
-import { isJoint, latestConfiguration } from '../raft/protocol/configuration.ts';
-import type { Event } from '../raft/protocol/events.ts';
-import type { Entry, NodeId } from '../raft/protocol/messages.ts';
-import type { Role, State } from '../raft/protocol/state.ts';
+import type { NoticeCode } from '../../raft/notices.ts';
+import { isJoint, latestConfiguration } from '../../raft/protocol/configuration.ts';
+import type { Event } from '../../raft/protocol/events.ts';
+import type { Entry, NodeId } from '../../raft/protocol/messages.ts';
+import type { Role, State } from '../../raft/protocol/state.ts';
 
 /** A single step taken by a node, along with the latest state of every node. */
 export interface NodeStep {
