@@ -24,6 +24,26 @@ export function escapeControlLines(text: string): string {
  */
 const controlCharacters = /[^\P{Cc}\t]|[\p{Cf}\p{Zl}\p{Zp}]/gu;
 
+const htmlEntities: Readonly<Record<string, string>> = {
+  '&': '&amp;',
+  '<': '&lt;',
+  '>': '&gt;',
+  '"': '&quot;',
+  "'": '&#39;',
+};
+
+/** Escapes text for HTML. Control characters and bidirectional overrides are made visible. */
+export function escapeHtml(text: string): string {
+  return escapeControlLines(text).replace(/[&<>"']/g, (character) => htmlEntities[character]!);
+}
+
+/** Escapes text for an XML element or attribute, and replaces the characters that XML forbids. */
+export function escapeXml(text: string): string {
+  const sanitized = escapeHtml(text).replace(/[\ufffe\uffff]|\p{Surrogate}/gu, '\ufffd');
+  // In an attribute, a parser would turn these into spaces.
+  return sanitized.replace(/[\t\n\r]/g, (character) => `&#${character.charCodeAt(0)};`);
+}
+
 /** Quotes a word for a POSIX shell, if necessary. */
 export function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;

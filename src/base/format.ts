@@ -30,6 +30,11 @@ export function formatDuration(ns: number): string {
   return `${formatDecimal(ms / 60_000, 1)} min`;
 }
 
+/** Formats seconds without trailing zeros, such as `12.345 s` or `12 s`. */
+export function formatSeconds(seconds: number, maxDecimals = 3): string {
+  return `${formatDecimal(seconds, maxDecimals)} s`;
+}
+
 /** A time of a run to a tenth of a second, such as `15.0 s`. */
 export function formatElapsed(ns: number): string {
   return `${(ns / 1e9).toFixed(1)} s`;

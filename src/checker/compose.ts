@@ -1,15 +1,9 @@
 import { asChaosError, ChaosError, UsageError } from '../base/errors.ts';
+import { plural } from '../base/format.ts';
 import { getOrCreate } from '../base/multimap.ts';
 import type { Operation } from '../history/operation.ts';
 import { validateResult } from './result-shape.ts';
-import {
-  type Anomaly,
-  AnomalyCollector,
-  type CheckerResult,
-  mergeValidity,
-  pluralize,
-  type Validity,
-} from './verdict.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult, mergeValidity, type Validity } from './verdict.ts';
 
 /** A checker: a pure function from a history to a result. */
 export type Checker = (history: readonly Operation[]) => CheckerResult;
@@ -139,7 +133,7 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
 function mergeKeyResults(all: readonly KeyResult[], idleKeys: ReadonlySet<Key>): CheckerResult {
   const relevant = all.filter(([key, result]) => result.valid !== 'unknown' || !idleKeys.has(key));
   const ignoredCount = relevant.length === 0 ? 0 : all.length - relevant.length;
-  const rest = ignoredCount === 0 ? '' : `; nothing was acknowledged on ${pluralize(ignoredCount, 'other key')}`;
+  const rest = ignoredCount === 0 ? '' : `; nothing was acknowledged on ${plural(ignoredCount, 'other key')}`;
   const withValidity = (validity: Validity) => all.filter(([, result]) => result.valid === validity);
   const valid = mergeValidity((ignoredCount === 0 ? all : relevant).map(([, result]) => result.valid));
   const statOf = ([, { stats }]: KeyResult, name: string): number => Number(stats?.[name] ?? 0);
@@ -176,5 +170,5 @@ function withKey(key: Key, anomaly: Anomaly): Anomaly {
 
 function describeKeyCount(valid: Validity, count: number, keys: number): string {
   const verdict = valid === 'unknown' ? 'could not be checked' : valid ? 'are valid' : 'are invalid';
-  return `${count} of ${pluralize(keys, 'key')} ${verdict}`;
+  return `${count} of ${plural(keys, 'key')} ${verdict}`;
 }

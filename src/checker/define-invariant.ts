@@ -1,7 +1,8 @@
 import { UsageError } from '../base/errors.ts';
+import { plural } from '../base/format.ts';
 import { foundText, isRecord, isText } from '../base/value-checks.ts';
 import { clientPairs, indicesOf, type Operation } from '../history/operation.ts';
-import { type CheckerResult, pluralize } from './verdict.ts';
+import { type CheckerResult } from './verdict.ts';
 
 /** A client call, with everything known about it. */
 export interface ClientCall {
@@ -86,14 +87,14 @@ export function defineInvariant(
     });
     const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
     if (anomalies.length > 0) {
-      return { valid: false, reason: pluralize(anomalies.length, 'invariant violation'), anomalies };
+      return { valid: false, reason: plural(anomalies.length, 'invariant violation'), anomalies };
     }
     if (succeeded === 0) {
       return { valid: 'unknown', reason: 'no call succeeded', anomalies };
     }
     return {
       valid: true,
-      reason: `${pluralize(succeeded, 'call')} succeeded, and none violated the invariant`,
+      reason: `${plural(succeeded, 'call')} succeeded, and none violated the invariant`,
       anomalies,
     };
   };

@@ -1,6 +1,7 @@
+import { plural } from '../base/format.ts';
 import { nemesisEvents, type Operation } from '../history/operation.ts';
 import type { NodeRole } from './health/fault-coverage.ts';
-import { type Anomaly, type CheckerResult, formatList, pluralize } from './verdict.ts';
+import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
 
 /**
  * A Raft invariant that spans several nodes, or one node across a restart:
@@ -171,7 +172,7 @@ function describeTraces({ nodes, incomplete, missingEvents }: CheckedTraces): st
   const checked = Object.entries(missingEvents ?? {}).flatMap(([rule, events]) => (events.length === 0 ? [rule] : []));
   const rules = missingEvents === undefined ? 'a Raft safety invariant' : checked.join(', ');
   const gaps = `, but ${incomplete.length === nodes.length ? 'all of them' : `those of ${formatList(incomplete)}`} have gaps`;
-  return `the traces of ${pluralize(nodes.length, 'node')} show no violation of ${rules}${incomplete.length === 0 ? '' : gaps}`;
+  return `the traces of ${plural(nodes.length, 'node')} show no violation of ${rules}${incomplete.length === 0 ? '' : gaps}`;
 }
 
 /**

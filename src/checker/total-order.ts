@@ -1,3 +1,4 @@
+import { plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { indicesOf, type Operation, type Pair, RejectedOperationError } from '../history/operation.ts';
@@ -12,7 +13,6 @@ import {
   abbreviate,
   type CheckerResult,
   formatList,
-  pluralize,
   sortedIndices,
 } from './verdict.ts';
 import { validatedCalls } from './vocabulary.ts';
@@ -84,14 +84,14 @@ function unknownReason(
   }
   const nodeList = formatList(uncheckedNodes);
   const first = `"${example.message}" at position ${example.position}`;
-  return `${unchecked} of ${pluralize(acks.length, 'acknowledged message')} could not be checked: no read shows what ${nodeList} delivered at their positions (the first is ${first})`;
+  return `${unchecked} of ${plural(acks.length, 'acknowledged message')} could not be checked: no read shows what ${nodeList} delivered at their positions (the first is ${first})`;
 }
 
 function validReason({ acks, reads, nodes }: Observations, { restored }: DurabilityResult): string {
   const boots = new Set(reads.map((read) => `${read.boot} ${read.node}`)).size;
-  const order = `in one order over ${pluralize(nodes.length, 'node')} and ${pluralize(boots, 'boot')}`;
+  const order = `in one order over ${plural(nodes.length, 'node')} and ${plural(boots, 'boot')}`;
   const snapshotNote =
-    restored === 0 ? '' : `; ${pluralize(restored, 'delivery', 'deliveries')} via snapshot could not be observed`;
+    restored === 0 ? '' : `; ${plural(restored, 'delivery', 'deliveries')} via snapshot could not be observed`;
   const subject =
     acks.length === 1 ? 'the one acknowledged message was' : `all ${acks.length} acknowledged messages were`;
   return `${subject} delivered everywhere, ${order}${snapshotNote}`;

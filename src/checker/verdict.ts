@@ -266,11 +266,6 @@ export function abbreviate<Item>(items: readonly Item[], max: number, format: (i
   return items.length > max ? [...listed, `${items.length - max} more`] : listed;
 }
 
-/** Formats a count with the singular or plural noun, such as `1 message` or `2 messages`. */
-export function pluralize(count: number, noun: string, plural = `${noun}s`): string {
-  return `${count} ${count === 1 ? noun : plural}`;
-}
-
 /** Turns a reason or an error message into a sentence by capitalizing it and adding a period. */
 export function asSentence(text: string): string {
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;

@@ -3,7 +3,8 @@ import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
-import { abbreviate, pluralize } from '../checker/verdict.ts';
+import { plural } from '../base/format.ts';
+import { abbreviate } from '../checker/verdict.ts';
 import { formatFailedRuns, formatRate } from '../nightly/report/format.ts';
 import type { NightlyResult } from '../nightly/result.ts';
 import { describeSize } from '../search/shrink/trial.ts';
@@ -80,7 +81,7 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
     notes.push(['unknown', `seeds ${seeds}; ${swarm.unknownReason ?? 'too few to affect the exit status'}`]);
   }
   for (const { sentence, runs: count, seed } of swarm.warnings) {
-    notes.push(['warning', `${sentence} (${pluralize(count, 'run')}, such as seed ${seed})`]);
+    notes.push(['warning', `${sentence} (${plural(count, 'run')}, such as seed ${seed})`]);
   }
   // Coverage matters only if nothing was found.
   const coverage = status === exitStatus.invalid ? [] : describeCoverage(swarm);
@@ -130,7 +131,7 @@ function describeCoverage({
   const rarelyReached = states
     .filter(({ runs }) => runs > 0 && 5 * runs <= completed)
     .sort((a, b) => a.runs - b.runs)
-    .map(({ state, runs }) => `in ${pluralize(runs, 'run')}: ${state}`);
+    .map(({ state, runs }) => `in ${plural(runs, 'run')}: ${state}`);
   return [unreached.length === 0 ? count : `${count}; not reached: ${unreached.join('; ')}`, ...rarelyReached];
 }
 
@@ -142,7 +143,7 @@ function describeShrinking(result: ShrinkResult, budgetFlag: string): Note[] {
   if (result.to === null) {
     notes.push(['not shrunk', result.reason]);
   } else if ('history' in result) {
-    notes.push(['shrunk', `from ${pluralize(result.from, 'operation')} to ${result.to}`]);
+    notes.push(['shrunk', `from ${plural(result.from, 'operation')} to ${result.to}`]);
   } else {
     const sizes = `from ${describeSize(result.from)}\nto ${describeSize(result.to)}, after ${result.attempts} runs`;
     notes.push(['shrunk', `${sizes}\n${result.noReturnSentence}`]);
@@ -185,7 +186,7 @@ export function printNightly(terminal: Terminal, { report, record }: NightlyResu
   }
   terminal.print('');
   for (const { code, runs, sentence } of record.inconclusive) {
-    terminal.printCheck('unknown', '', `no verdict: ${pluralize(runs, 'run')} (${code}): ${sentence}`);
+    terminal.printCheck('unknown', '', `no verdict: ${plural(runs, 'run')} (${code}): ${sentence}`);
   }
   printReportPath(terminal, report);
 }

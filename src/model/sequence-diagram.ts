@@ -1,4 +1,5 @@
 import { present } from '../base/assert.ts';
+import { escapeXml } from '../base/escape.ts';
 import {
   type Arrow,
   type DiagramLayout,
@@ -137,11 +138,4 @@ function drawLabel({ kind, x, y, anchor, text, width }: Label): string {
     return element;
   }
   return `<rect class="note-box" x="${x - 5}" y="${y - 13}" width="${width + 10}" height="18" rx="3"/>${element}`;
-}
-
-function escapeXml(text: string): string {
-  const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: XML does not allow them
-  const specialChars = /[&<>"\u0000-\u001f\ufffe\uffff]/g;
-  return text.toWellFormed().replace(specialChars, (character) => entities[character] ?? '\ufffd');
 }

@@ -6,8 +6,8 @@ import { type NightlyOptions, nightlyOptions } from '../api/options.ts';
 import { type Context, loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
 import { shellQuote } from '../base/escape.ts';
+import { plural } from '../base/format.ts';
 import { argsOf, optionNames, parseOptions, type WithDefaults, withDefaults } from '../base/options.ts';
-import { pluralize } from '../checker/verdict.ts';
 import { detectBackend } from '../controller/backend.ts';
 import { optionsOfCommand } from '../controller/spec/command.ts';
 import { type RunOptions, runOptions } from '../controller/spec/run-options.ts';
@@ -65,7 +65,7 @@ export async function runNightly(
     const nightly = readNightly(folder);
     writeBatches(nightly);
     if (unfinished !== null) {
-      log(`resuming a nightly run after ${pluralize(nightly.batches.length, 'batch', 'batches')}`);
+      log(`resuming a nightly run after ${plural(nightly.batches.length, 'batch', 'batches')}`);
     } else if (resume) {
       log('no nightly run to resume, starting a new one');
     }
@@ -223,7 +223,7 @@ export async function executeBatches(
   const deadlineMs = Date.now() + budgetMs - timeUsedMs(batches);
   let failure: unknown = null;
   const until = new Date(deadlineMs).toLocaleTimeString();
-  emit({ type: 'log', message: `${pluralize(tests.length, 'test')} until ${until}: ${nightly.folder}` });
+  emit({ type: 'log', message: `${plural(tests.length, 'test')} until ${until}: ${nightly.folder}` });
   await executeSchedule({
     scheduler,
     folder: nightly.folder,

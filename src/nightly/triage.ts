@@ -2,7 +2,7 @@ import { present } from '../base/assert.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { quantile } from '../base/quantile.ts';
 import { isProtocolRule, nodeRules } from '../checker/protocol.ts';
-import { formatList, pluralize, type Validity } from '../checker/verdict.ts';
+import { formatList, type Validity } from '../checker/verdict.ts';
 import { wilsonInterval } from '../controller/store/replay.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { BatchRecord } from './outcome.ts';
@@ -289,18 +289,18 @@ function summaryOf(
     return 'The only run passed.';
   }
   const unknown = counts.inconclusive;
-  const others = unknown === 0 ? '' : ` ${pluralize(unknown, 'other run has', 'other runs have')} no verdict.`;
+  const others = unknown === 0 ? '' : ` ${plural(unknown, 'other run has', 'other runs have')} no verdict.`;
   if (valid === true) {
-    return `All ${checked} runs of ${pluralize(tests.length, 'test')} passed.${others}`;
+    return `All ${checked} runs of ${plural(tests.length, 'test')} passed.${others}`;
   }
   if (tests.length === 0) {
     return 'No runs were executed.';
   }
   if (valid === 'unknown') {
-    return `${pluralize(unknownCount, 'test')} had no verdict. ${reason?.sentence ?? ''}`.trim();
+    return `${plural(unknownCount, 'test')} had no verdict. ${reason?.sentence ?? ''}`.trim();
   }
   const failed = groups.reduce((sum, { failedRuns }) => sum + failedRuns, 0);
-  return `${pluralize(groups.length, 'failure')} in ${formatCount(failed)} of ${plural(checked, 'run')}.${others}`;
+  return `${plural(groups.length, 'failure')} in ${formatCount(failed)} of ${plural(checked, 'run')}.${others}`;
 }
 
 /**
@@ -313,7 +313,7 @@ function describeGaps(
 ): readonly string[] {
   return [
     ...(wasInterrupted ? ['The nightly run was interrupted.'] : []),
-    ...(skippedTests.length === 0 ? [] : [`${pluralize(skippedTests.length, 'test')} did not run.`]),
+    ...(skippedTests.length === 0 ? [] : [`${plural(skippedTests.length, 'test')} did not run.`]),
     ...(missingShards.length > 0 ? [`Missing shards: ${formatList(missingShards)}.`] : []),
   ];
 }

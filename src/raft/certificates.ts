@@ -1,4 +1,5 @@
 import { asChaosError, type Outcome } from '../base/errors.ts';
+import { plural } from '../base/format.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import { type TlsNetwork, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
 import { NoticeFilter, type NoticeListener } from './notices.ts';
@@ -67,10 +68,10 @@ export class Certificates {
     const remainingMs = untilMs - this.#clock.wallMs();
     const date = new Date(untilMs).toISOString();
     if (remainingMs <= 0) {
-      const message = `certificate expired ${formatDuration(-remainingMs)} ago, on ${date}: new peer connections will fail until it is renewed`;
+      const message = `certificate expired ${formatHoursOrDays(-remainingMs)} ago, on ${date}: new peer connections will fail until it is renewed`;
       this.#notices.report(message, 'expired-certificate');
     } else if (remainingMs < Math.min(maxExpiryWarningDays * dayMs, expiryWarningFraction * (untilMs - fromMs))) {
-      const message = `certificate expires in ${formatDuration(remainingMs)}, on ${date}: renew it before then`;
+      const message = `certificate expires in ${formatHoursOrDays(remainingMs)}, on ${date}: renew it before then`;
       this.#notices.report(message, 'expiring-certificate');
     }
   }
@@ -80,10 +81,9 @@ export class Certificates {
  * Formats a duration for a notice, in whole days or hours. A notice is repeated only when its text
  * changes, so this coarse rounding limits an expiry warning to once per day or hour.
  */
-function formatDuration(ms: number): string {
-  const [count, unit] = ms < 2 * dayMs ? [Math.floor(ms / hourMs), 'hour'] : [Math.floor(ms / dayMs), 'day'];
-  if (count === 0) {
+function formatHoursOrDays(ms: number): string {
+  if (ms < hourMs) {
     return 'less than an hour';
   }
-  return `${count} ${unit}${count === 1 ? '' : 's'}`;
+  return ms < 2 * dayMs ? plural(Math.floor(ms / hourMs), 'hour') : plural(Math.floor(ms / dayMs), 'day');
 }

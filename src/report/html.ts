@@ -1,4 +1,4 @@
-import { escapeControlLines } from '../base/escape.ts';
+import { escapeHtml } from '../base/escape.ts';
 
 /**
  * Text that is already HTML. Only this module creates instances, which guarantees that all other
@@ -36,14 +36,6 @@ export function rawHtml(text: string): Html {
 }
 
 /**
- * Escapes text for HTML. Control characters and bidirectional formatting characters are made
- * visible.
- */
-export function escapeHtml(text: string): string {
-  return escapeControlLines(text).replace(/[&<>"']/g, (character) => escapes[character] ?? '');
-}
-
-/**
  * Serializes a value as JSON for a `script` element. `<` is escaped so that the JSON cannot close
  * the element.
  */
@@ -58,14 +50,6 @@ export function scriptJson(value: unknown, replacer?: (key: string, value: unkno
 export function linkTo(path: string): string {
   return `./${path.split('/').map(encodeURIComponent).join('/')}`;
 }
-
-const escapes: Readonly<Record<string, string>> = {
-  '&': '&amp;',
-  '<': '&lt;',
-  '>': '&gt;',
-  '"': '&quot;',
-  "'": '&#39;',
-};
 
 function render(part: Content): string {
   if (part === null || part === false) {

@@ -1,5 +1,5 @@
+import { escapeXml } from '../base/escape.ts';
 import type { Validity } from '../checker/verdict.ts';
-import { escapeHtml } from './html.ts';
 
 export interface JunitSuite {
   readonly name: string;
@@ -45,15 +45,6 @@ ${cases.map(testCase).join('\n')}
   </testsuite>
 </testsuites>
 `;
-}
-
-/**
- * Escapes text for XML 1.0. Control characters are made visible. Lone surrogates are replaced,
- * because XML does not allow them.
- */
-export function escapeXml(text: string): string {
-  const sanitized = escapeHtml(text).replace(/[\ufffe\uffff]|\p{Surrogate}/gu, '\ufffd');
-  return sanitized.replace(/[\t\n\r]/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
 function attribute(text: string): string {

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { plural } from '../../src/base/format.ts';
 import { checkProtocol, type ProtocolRule, type RuleViolation } from '../../src/checker/protocol.ts';
-import { pluralize } from '../../src/checker/verdict.ts';
 import { recordRuleViolations } from '../../src/controller/check/check-traces.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import { traceFilesIn } from '../../src/controller/store/trace-files.ts';
@@ -53,7 +53,7 @@ it.each(isLong ? [smallSpec, ...randomSpecs] : [smallSpec])(
     const { valid, reason } = checkProtocol(traced);
     expect(valid).toBe(true);
     expect(reason).toBe(
-      `the traces of ${pluralize(options.nodes.length, 'node')} show no violation of a Raft safety invariant`,
+      `the traces of ${plural(options.nodes.length, 'node')} show no violation of a Raft safety invariant`,
     );
   },
 );

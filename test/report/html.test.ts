@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { escapeHtml, html, rawHtml, scriptJson } from '../../src/report/html.ts';
+import { escapeHtml } from '../../src/base/escape.ts';
+import { html, rawHtml, scriptJson } from '../../src/report/html.ts';
 
 const HOSTILE = `</script><img src=x onerror="alert('1')">&`;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { escapeXml } from '../../src/base/escape.ts';
 import { renderJunit } from '../../src/report/junit.ts';
-import { escapeXml } from '../../src/report/junit-document.ts';
 import { escapeMarkdown } from '../../src/report/markdown.ts';
 import { renderSummary } from '../../src/report/summary.ts';
 import { emptyRun, hostileRun, lostRun, validRun } from './fixture-run.ts';

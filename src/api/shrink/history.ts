@@ -1,7 +1,8 @@
 import { basename, join } from 'node:path';
 import { writeError } from '../../base/errors.ts';
+import { plural } from '../../base/format.ts';
 import { listDirectory, writeOutput } from '../../base/real/folder-files.ts';
-import { pluralize, type Results } from '../../checker/verdict.ts';
+import { type Results } from '../../checker/verdict.ts';
 import {
   makeDirectories,
   runFiles,
@@ -53,7 +54,7 @@ export async function shrinkHistory(
   const { path, test, operations, check } = request;
   const endMs = performance.now() + request.budgetMs;
   const from = clientPairs(operations).length;
-  emit({ type: 'log', message: `shrinking a history of ${pluralize(from, 'operation')}` });
+  emit({ type: 'log', message: `shrinking a history of ${plural(from, 'operation')}` });
   let isMinimal = true;
   const shrunk = await minimizeHistory(operations, check, () => {
     isMinimal &&= !interrupt.requested && performance.now() <= endMs;

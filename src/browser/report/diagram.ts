@@ -1,9 +1,8 @@
-import { formatDuration, plural } from '../../base/format.ts';
+import { formatDuration, formatSeconds, plural } from '../../base/format.ts';
 import { type DiagramData, isRoutine, type ShownExplanation } from '../../report/explanation/diagram-data.ts';
 import { type Html, html } from '../../report/html.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import { byId, unpack } from '../dom.ts';
-import { formatSeconds } from './data.ts';
 import { type Drawing, drawArrows, stepRows } from './diagram-drawing.ts';
 import { currentSelection, onSelect, type Selection, select, setUrlParameters, urlParameters } from './selection.ts';
 

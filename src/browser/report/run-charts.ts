@@ -1,5 +1,5 @@
 import type { Plugin, TooltipItem } from 'chart.js';
-import { formatDuration } from '../../base/format.ts';
+import { formatDuration, formatSeconds } from '../../base/format.ts';
 import { type LatencyPoint, outcomes, quantileNames } from '../../report/page-data.ts';
 import {
   type ChartKind,
@@ -11,7 +11,7 @@ import {
   type Series,
 } from '../charts.ts';
 import { onClick } from '../dom.ts';
-import { data, formatSeconds } from './data.ts';
+import { data } from './data.ts';
 import { enablePointer } from './drag.ts';
 import { overlay } from './overlay.ts';
 import { roundTime, select } from './selection.ts';

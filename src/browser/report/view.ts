@@ -1,8 +1,9 @@
+import { formatSeconds } from '../../base/format.ts';
 import { html } from '../../report/html.ts';
 import { charts } from '../charts.ts';
 import { byId, onClick } from '../dom.ts';
 import { linearTicks } from '../ticks.ts';
-import { data, formatSeconds } from './data.ts';
+import { data } from './data.ts';
 import { enablePointer } from './drag.ts';
 import { selectLink } from './navigation.ts';
 import { currentSelection, onSelect, roundTime, type Selection, select } from './selection.ts';

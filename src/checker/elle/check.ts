@@ -1,6 +1,7 @@
+import { plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { describeLimit } from '../budget.ts';
-import { AnomalyCollector, type CheckerResult, pluralize } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import { type Analysis, completionIndex, type OrderVerdict, operationIndices, type ReportAnomaly } from './analysis.ts';
 import { type Cycle, type Cycles, describeCycle, findCycles, isRedundant, noCycles } from './cycles/cycles.ts';
 import { checkDurability } from './durability.ts';
@@ -105,7 +106,7 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   if (unknownText !== null) {
     return { valid: 'unknown', reason: `${unknownText}${suffix}`, anomalies: [], stats };
   }
-  const committed = pluralize(stats.ok, 'committed transaction');
+  const committed = plural(stats.ok, 'committed transaction');
   return {
     valid: true,
     reason: `no violation of ${request.description} found in ${committed}${durability?.summary ?? ''}${suffix}`,
@@ -165,7 +166,7 @@ function unknownReason(
   }
   const [first, ...more] = analysis.uncheckedReasons();
   if (first !== undefined) {
-    return more.length === 0 ? first : `${first}; likewise for ${pluralize(more.length, 'more key')}`;
+    return more.length === 0 ? first : `${first}; likewise for ${plural(more.length, 'more key')}`;
   }
   const undecided = [...cycles.undecided].filter((kind) => request.targets.has(kind));
   if (orderVerdict === null && undecided.length > 0) {

@@ -1,5 +1,6 @@
+import { plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
-import { AnomalyCollector, pluralize } from '../verdict.ts';
+import { AnomalyCollector } from '../verdict.ts';
 import { type Analysis, completionIndex, isCommitted, operationIndices, txnName } from './analysis.ts';
 import { markWriters } from './cycles/cycles.ts';
 import { none } from './registers/versions.ts';
@@ -63,8 +64,8 @@ export function checkDurability(analysis: Analysis): Durability {
       };
     });
   }
-  const checkedText = checked === 0 ? '' : `; none of ${pluralize(checked, 'acknowledged write')} was lost`;
-  const uncheckedText = unchecked === 0 ? '' : `; no final read covers ${pluralize(unchecked, 'acknowledged write')}`;
+  const checkedText = checked === 0 ? '' : `; none of ${plural(checked, 'acknowledged write')} was lost`;
+  const uncheckedText = unchecked === 0 ? '' : `; no final read covers ${plural(unchecked, 'acknowledged write')}`;
   return { findings, acknowledged: checked + unchecked, summary: `${checkedText}${uncheckedText}` };
 }
 

@@ -1,6 +1,7 @@
+import { plural } from '../../base/format.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { isOk, type Success } from '../invariants/values.ts';
-import { AnomalyCollector, type CheckerResult, type FaultRecord, pluralize } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, type FaultRecord } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
 import { isUnsent } from './unsent.ts';
 
@@ -68,7 +69,7 @@ export function checkAvailability(history: readonly Operation[], options: Availa
     if (longOutages.length > 0) {
       return ['unknown', 'clients were disconnected for longer than the outage limit'];
     }
-    const summary = `${pluralize(successes.length, 'operation')} of ${pairs.length}${pairs.length < all.length ? ' sent' : ''} succeeded`;
+    const summary = `${plural(successes.length, 'operation')} of ${pairs.length}${pairs.length < all.length ? ' sent' : ''} succeeded`;
     return [true, `${summary}, and the longest outage took ${Math.round(stats.longestOutageMs)} ms`];
   });
 }

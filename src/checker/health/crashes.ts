@@ -1,5 +1,6 @@
+import { plural } from '../../base/format.ts';
 import { nemesisEvents, type Operation } from '../../history/operation.ts';
-import { type Anomaly, type CheckerResult, formatList, lastOutputLine, pluralize, type Results } from '../verdict.ts';
+import { type Anomaly, type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
 
 /**
@@ -97,7 +98,7 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
     }
   }
   if (anomalies.length > 0) {
-    return { valid: false, reason: pluralize(anomalies.length, 'node crash', 'node crashes'), anomalies };
+    return { valid: false, reason: plural(anomalies.length, 'node crash', 'node crashes'), anomalies };
   }
   if (externalKills.length > 0) {
     return { valid: 'unknown', reason: externalKills.join('; '), anomalies };
@@ -105,7 +106,7 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
   if (restarted.length === 0) {
     return { valid: true, reason: 'no node crashed', anomalies };
   }
-  const times = `${pluralize(restarted.length, 'node crash', 'node crashes')} followed by a restart`;
+  const times = `${plural(restarted.length, 'node crash', 'node crashes')} followed by a restart`;
   return {
     valid: true,
     reason: `${times} (${formatList([...new Set(restarted)].sort())})`,
@@ -158,7 +159,7 @@ export function restartWarnings(history: readonly Operation[]): readonly string[
   }
   const nodes = formatList([...new Set(crashes.map(({ node }) => node))].sort());
   return [
-    `${pluralize(crashes.length, 'crash', 'crashes')} of ${nodes}, each followed by a restart. ${describeCrash(last)}`,
+    `${plural(crashes.length, 'crash', 'crashes')} of ${nodes}, each followed by a restart. ${describeCrash(last)}`,
   ];
 }
 

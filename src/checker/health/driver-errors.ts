@@ -1,5 +1,6 @@
+import { plural } from '../../base/format.ts';
 import { nemesisEvents, type Operation } from '../../history/operation.ts';
-import { type CheckerResult, pluralize } from '../verdict.ts';
+import { type CheckerResult } from '../verdict.ts';
 
 /**
  * The value of a `driver-error` nemesis operation, which records an error that a database driver
@@ -29,6 +30,6 @@ export function checkDriverErrors(history: readonly Operation[]): CheckerResult 
   const codes = [...counts]
     .map(([code, count]) => `${count} ${code === 'unknown' ? 'without a code' : code}`)
     .join(', ');
-  const reason = `drivers raised ${pluralize(errors.length, 'error')} outside of operations (${codes})`;
+  const reason = `drivers raised ${plural(errors.length, 'error')} outside of operations (${codes})`;
   return { valid: true, reason, anomalies: [], stats: { errors: errors.length } };
 }

@@ -1,5 +1,6 @@
+import { plural } from '../../base/format.ts';
 import { nemesisEvents, type Operation } from '../../history/operation.ts';
-import { type CheckerResult, formatList, pluralize } from '../verdict.ts';
+import { type CheckerResult, formatList } from '../verdict.ts';
 import { finalRestartIndex } from './final-restart.ts';
 
 /**
@@ -31,11 +32,11 @@ export function checkFinalChecks(history: readonly Operation[]): CheckerResult {
     if (violations === null || violations === 0) {
       return [];
     }
-    const sentence = `The final check "${name}" found ${pluralize(violations, 'violation')}: ${detail}.`;
+    const sentence = `The final check "${name}" found ${plural(violations, 'violation')}: ${detail}.`;
     return [{ kind: 'final-check', sentence, operations: [operation.index], details: { check: name, violations } }];
   });
   if (anomalies.length > 0) {
-    return { valid: false, reason: `${pluralize(anomalies.length, 'final check')} failed`, anomalies };
+    return { valid: false, reason: `${plural(anomalies.length, 'final check')} failed`, anomalies };
   }
   const errors = outcomes
     .filter(({ violations }) => violations === null)

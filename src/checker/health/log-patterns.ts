@@ -1,4 +1,5 @@
-import { type Anomaly, AnomalyCollector, type CheckerResult, pluralize } from '../verdict.ts';
+import { plural } from '../../base/format.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.ts';
 
 /** A node's output or log file. */
 export interface NodeLog {
@@ -145,7 +146,7 @@ export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValu
   const reason =
     lines === 0
       ? 'no node has logged anything'
-      : `no error patterns in ${pluralize(lines, 'line')} of ${pluralize(logs, 'log')}`;
+      : `no error patterns in ${plural(lines, 'line')} of ${plural(logs, 'log')}`;
   return { valid: true, reason, anomalies: [], stats };
 }
 

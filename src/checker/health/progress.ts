@@ -1,7 +1,7 @@
-import { formatElapsed } from '../../base/format.ts';
+import { formatElapsed, plural } from '../../base/format.ts';
 import { clientPairs, nemesisEvents, type Operation, type Pair } from '../../history/operation.ts';
 import { isLocal } from '../overview.ts';
-import { AnomalyCollector, type CheckerResult, formatList, pluralize } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts';
 import { describeRole, type NodeRole } from './fault-coverage.ts';
 import { type HealthyWindow, healthyWindows } from './healthy-windows.ts';
 import type { MachineLoad } from './machine.ts';
@@ -70,7 +70,7 @@ export function checkProgress(
   if (findings.total > 0) {
     return result(
       false,
-      `no progress in ${findings.total} of ${pluralize(windows.length, 'window')} with a healthy majority`,
+      `no progress in ${findings.total} of ${plural(windows.length, 'window')} with a healthy majority`,
     );
   }
   // Look for outages again, first counting the time lost to machine overload, and then also the
@@ -96,14 +96,14 @@ export function checkProgress(
   // A failed compare-and-set shows progress too, but is not among the operations that other figures
   // count as successes.
   const verb = attempts.some(({ outcome }) => outcome === 'refused') ? 'got a result' : 'succeeded';
-  const formatWindows = (times: number) => `${pluralize(times, 'window')} in which faults left a majority healthy`;
+  const formatWindows = (times: number) => `${plural(times, 'window')} in which faults left a majority healthy`;
   if (underFault.length > 0 && servedUnderFault.length === 0) {
     return result('unknown', `no operation succeeded in ${formatWindows(underFault.length)}`);
   }
   if (underFault.length > 0) {
     return result(
       true,
-      `${pluralize(servedUnderFault.length, 'operation')} ${verb} in ${formatWindows(underFault.length)}`,
+      `${plural(servedUnderFault.length, 'operation')} ${verb} in ${formatWindows(underFault.length)}`,
     );
   }
   // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter
@@ -116,7 +116,7 @@ export function checkProgress(
     return { ...result(true, reason), untested: true };
   }
   const total = served.reduce((sum, count) => sum + count, 0);
-  return result(true, `${pluralize(total, 'operation')} ${verb} in ${formatWindows(served.length)}`);
+  return result(true, `${plural(total, 'operation')} ${verb} in ${formatWindows(served.length)}`);
 }
 
 /**
@@ -320,7 +320,7 @@ function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: Healt
   return {
     sentence:
       `No ${f} succeeded for ${formatElapsed(endNs - beginNs)}, from ${formatElapsed(beginNs)} to ${formatElapsed(endNs)}, ${faultContext}: ` +
-      `${pluralize(denied.length, 'operation')} at ${formatList(nodes)} failed or got no response.`,
+      `${plural(denied.length, 'operation')} at ${formatList(nodes)} failed or got no response.`,
     operations: denied.slice(0, 10).map(({ invocation }) => invocation.index),
     nodes,
     details: { f, beginNs, endNs, denied: denied.length },

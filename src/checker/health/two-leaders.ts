@@ -1,7 +1,6 @@
-import { formatElapsed } from '../../base/format.ts';
+import { formatElapsed, plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { nemesisEvents, type Operation } from '../../history/operation.ts';
-import { pluralize } from '../verdict.ts';
 import { type NodeRole, rolePollMs, roleTimeoutMs } from './fault-coverage.ts';
 
 /** A period in which a node answered every poll by saying that it was the leader. */
@@ -36,7 +35,7 @@ export function twoLeaderWarnings(history: readonly Operation[]): string[] {
   const { first, second, toNs } = overlap;
   const role = first.term === null ? 'the leader' : `the leader of term ${first.term}`;
   const period = `from ${formatElapsed(second.fromNs)} until at least ${formatElapsed(toNs)}`;
-  const more = overlaps.length === 1 ? '' : ` (and ${pluralize(overlaps.length - 1, 'more such overlap')})`;
+  const more = overlaps.length === 1 ? '' : ` (and ${plural(overlaps.length - 1, 'more such overlap')})`;
   const caveat = first.term === null ? '; they report no terms, so one may have been deposed without knowing it' : '';
   return [`${first.node} and ${second.node} both reported being ${role} ${period}${more}${caveat}`];
 }

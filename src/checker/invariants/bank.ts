@@ -1,13 +1,7 @@
+import { plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import {
-  type Anomaly,
-  AnomalyCollector,
-  type CheckerResult,
-  formatList,
-  pluralize,
-  sortedIndices,
-} from '../verdict.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
@@ -110,7 +104,7 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   const isComplete = (read: Success): boolean => !problems.has(read);
   return convergence.verdict(stats, isComplete, () => {
     const observed = reads.length === 1 ? 'the only read shows' : `all ${reads.length} reads show`;
-    return [true, `${observed} the total ${expected.total} over ${pluralize(expected.accounts.size, 'account')}`];
+    return [true, `${observed} the total ${expected.total} over ${plural(expected.accounts.size, 'account')}`];
   });
 }
 
@@ -253,7 +247,7 @@ function wrongBalances(
     const problem =
       found < lower || found > upper
         ? `According to the acknowledged transfers, account ${account} has ${expected} ${when}, but ${readLabel} shows ${found}`
-        : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${pluralize(possible.length, 'indeterminate one')}`;
+        : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${plural(possible.length, 'indeterminate one')}`;
     const sentence = `${problem} (operation #${index}): some are missing, or were applied twice.`;
     const gapOf = (name: string): number => Math.abs(Number(balances.get(name) ?? 0) - Number(observed.get(name) ?? 0));
     const missing = accounts.reduce((sum, name) => sum + gapOf(name), 0);

@@ -1,6 +1,7 @@
 import { binarySearch } from '../../base/binary-search.ts';
+import { plural } from '../../base/format.ts';
 import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
-import { type Anomaly, AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
@@ -104,7 +105,7 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
     if (additions.acknowledged === 0) {
       return ['unknown', 'no operation on the counter succeeded'];
     }
-    const added = `${pluralize(additions.acknowledged, 'addition')} were acknowledged`;
+    const added = `${plural(additions.acknowledged, 'addition')} were acknowledged`;
     return [true, `the counter was never read, so no bound was violated; ${added}`];
   });
 }
@@ -151,7 +152,7 @@ function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initi
       continue;
     }
     const { index } = read.completion;
-    const sentence = `A read returned ${found} (operation #${index}), but ${certain} had definitely been added, and no subset of ${pluralize(possible.length, 'other addition')} makes up the difference.`;
+    const sentence = `A read returned ${found} (operation #${index}), but ${certain} had definitely been added, and no subset of ${plural(possible.length, 'other addition')} makes up the difference.`;
     anomalies.set(read, { kind: 'impossible-sum', sentence, operations: [index] });
   }
   return anomalies;

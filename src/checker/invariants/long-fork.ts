@@ -1,6 +1,7 @@
+import { plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import {
   displayValue,
@@ -60,7 +61,7 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
     reads++;
     if (groupSize !== undefined && read.keys.length !== groupSize) {
       problems.push(
-        `operation #${pair.completion.index} reads ${pluralize(read.keys.length, 'key')}, but the group size is ${groupSize}`,
+        `operation #${pair.completion.index} reads ${plural(read.keys.length, 'key')}, but the group size is ${groupSize}`,
       );
     }
     checkValues(read, writes, firstValues, findings, problems);
@@ -76,7 +77,7 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
     if (problem !== undefined) {
       return ['unknown', `the history is not a long-fork test: ${problem}`];
     }
-    return [true, `${pluralize(reads, 'read')} agree on one order of the writes`];
+    return [true, `${plural(reads, 'read')} agree on one order of the writes`];
   });
 }
 

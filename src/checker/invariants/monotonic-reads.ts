@@ -1,5 +1,6 @@
+import { plural } from '../../base/format.ts';
 import { type Operation, sessionOf } from '../../history/operation.ts';
-import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { filterCalls, isNumeric, isOk, malformedError, type Numeric, type Success } from './values.ts';
 
@@ -47,8 +48,8 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
     if (compared === 0) {
       return ['unknown', 'no process read more than once'];
     }
-    const processes = pluralize(highest.size, 'process', 'processes');
-    return [true, `reads by ${processes} never decreased (${pluralize(reads.length, 'read')})`];
+    const processes = plural(highest.size, 'process', 'processes');
+    return [true, `reads by ${processes} never decreased (${plural(reads.length, 'read')})`];
   });
 }
 

@@ -1,6 +1,7 @@
+import { plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
@@ -85,10 +86,10 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
     if (count === 0) {
       return queueVerdict(stats, `every acknowledged element was dequeued, each ${times}`);
     }
-    const consumers = queue.uncertain === Number.POSITIVE_INFINITY ? 'a drain' : pluralize(queue.uncertain, 'dequeue');
+    const consumers = queue.uncertain === Number.POSITIVE_INFINITY ? 'a drain' : plural(queue.uncertain, 'dequeue');
     return [
       'unknown',
-      `${pluralize(count, 'element')} never got dequeued, but ${consumers} with an unknown outcome may have removed them`,
+      `${plural(count, 'element')} never got dequeued, but ${consumers} with an unknown outcome may have removed them`,
     ];
   });
 }

@@ -1,8 +1,9 @@
+import { plural } from '../../base/format.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { type Operation, type Pair, sessionOf } from '../../history/operation.ts';
 import { findVersionCycles, followsAll } from '../elle/registers/version-order.ts';
 import { initialAt } from '../linearizability/model.ts';
-import { AnomalyCollector, type CheckerResult, formatList, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { displayValue, type Identity, identityOf, isOk, operationOutcome, recoveryIndex } from './values.ts';
 
@@ -79,7 +80,7 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
     if (steps === 0) {
       return ['unknown', 'no session did more than one operation on a key'];
     }
-    const summary = `${pluralize(steps, 'step')} on ${pluralize(registers.size, 'key')}`;
+    const summary = `${plural(steps, 'step')} on ${plural(registers.size, 'key')}`;
     return [true, `no session went back to an older version (${summary})`];
   });
 }

@@ -1,6 +1,7 @@
+import { plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
 import type { Operation } from '../../history/operation.ts';
-import { AnomalyCollector, abbreviate, type CheckerResult, formatList, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, abbreviate, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
 import { validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
@@ -127,7 +128,7 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
     }
     const late = neverRead === 0 ? '' : `; ${neverRead} were acknowledged too late to be read`;
     const vanishedNote = vanished === 0 ? '' : `; ${vanished} that were read, but never acknowledged, are gone`;
-    const subject = stable === 1 ? `the one ${labels.noun}` : `all ${pluralize(stable, labels.noun)}`;
+    const subject = stable === 1 ? `the one ${labels.noun}` : `all ${plural(stable, labels.noun)}`;
     return [true, `${subject} observable by a read ${labels.stayed}${late}${vanishedNote}`];
   });
 }
@@ -297,7 +298,7 @@ function describeMissing({ completion }: Success, missing: readonly TrackedEleme
   const elements = missing.slice(0, 5).map(({ attempt }) => attempt.element);
   const listed = abbreviate(missing, 5, ({ attempt }) => displayValue(attempt.element));
   const presentIndex = missing[0]?.present?.completion.index ?? completion.index;
-  const sentence = `It is missing ${pluralize(missing.length, noun)} (operation #${completion.index}) that other reads returned (operation #${presentIndex}): ${formatList(listed)}.`;
+  const sentence = `It is missing ${plural(missing.length, noun)} (operation #${completion.index}) that other reads returned (operation #${presentIndex}): ${formatList(listed)}.`;
   return {
     sentence,
     operations: sortedIndices(presentIndex, completion.index),

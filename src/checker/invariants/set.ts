@@ -1,5 +1,6 @@
+import { plural } from '../../base/format.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import {
   describeAck,
@@ -62,7 +63,7 @@ export function checkSet(history: readonly Operation[], { initial }: SetOptions 
   const stats = { attempted: attempts.size, acknowledged, read: seen.size, recovered, ...findings.counts() };
   return findings.verdict(stats, () => {
     if (concurrent > 0) {
-      const subject = `${pluralize(concurrent, 'element')} acknowledged during the last read`;
+      const subject = `${plural(concurrent, 'element')} acknowledged during the last read`;
       return ['unknown', `${subject} could not be checked: the read is not required to contain them`];
     }
     if (acknowledged === 0 && seen.size === 0) {

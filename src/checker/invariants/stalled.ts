@@ -1,5 +1,6 @@
+import { plural } from '../../base/format.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
-import { type CheckerResult, pluralize } from '../verdict.ts';
+import { type CheckerResult } from '../verdict.ts';
 import { isOk } from './values.ts';
 
 /**
@@ -24,7 +25,7 @@ export function withStalledWork(result: CheckerResult, history: readonly Operati
   if (requests.length === 0 || requests.some(({ invocation }) => effects.has(invocation.value))) {
     return result;
   }
-  const sentence = `Work did not resume: ${pluralize(requests.length, 'request')} got an acknowledgement after all faults were healed, and none took effect.`;
+  const sentence = `Work did not resume: ${plural(requests.length, 'request')} got an acknowledgement after all faults were healed, and none took effect.`;
   const operations = requests.map(({ completion }) => completion.index);
   const anomalies = [{ kind: 'not-resumed', sentence, operations }, ...result.anomalies];
   return { ...result, anomalies, marks: { 'not-resumed': operations.slice(0, 1), ...result.marks } };

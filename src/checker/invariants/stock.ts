@@ -1,6 +1,7 @@
+import { plural } from '../../base/format.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { splitByKey } from '../compose.ts';
-import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { validatedCalls } from '../vocabulary.ts';
 import { filterCalls, isOk } from './values.ts';
 
@@ -37,7 +38,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
     }
     const indices = sortedIndices(...sales.map(({ completion }) => completion.index));
     findings.add('oversold', indices[quantity], () => ({
-      sentence: `Item ${item} has ${pluralize(quantity, 'unit')} (operation #${create.invocation.index}), but ${sales.length} takes succeeded.`,
+      sentence: `Item ${item} has ${plural(quantity, 'unit')} (operation #${create.invocation.index}), but ${sales.length} takes succeeded.`,
       operations: [create.invocation.index, ...indices.slice(0, quantity + 1)],
       details: { item, quantity, taken: sales.length },
     }));
@@ -47,8 +48,8 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
       return ['unknown', 'no item was seen to sell out, so its limit was not tested'];
     }
     if (stuck > 0) {
-      return ['unknown', `every take of ${pluralize(stuck, 'item')} failed after the faults were healed`];
+      return ['unknown', `every take of ${plural(stuck, 'item')} failed after the faults were healed`];
     }
-    return [true, `${pluralize(soldOut, 'item')} sold out, and none was oversold`];
+    return [true, `${plural(soldOut, 'item')} sold out, and none was oversold`];
   });
 }

@@ -1,5 +1,6 @@
+import { plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
-import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { displayValue, type Identity, identityOf, isOk, malformedError } from './values.ts';
 
@@ -36,6 +37,6 @@ export function checkUniqueIds(history: readonly Operation[]): CheckerResult {
   return findings.verdict(stats, () =>
     successes.length === 0
       ? ['unknown', 'no id was generated']
-      : [true, `${pluralize(firstIndexById.size, 'id')}, all unique`],
+      : [true, `${plural(firstIndexById.size, 'id')}, all unique`],
   );
 }

@@ -1,7 +1,8 @@
 import { unknownNameError } from '../../base/errors.ts';
+import { plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type Budget, describeLimit, unlimited, withDeadline, withinBudget, withPollLimit } from '../budget.ts';
-import { type Anomaly, AnomalyCollector, type CheckerResult, pluralize } from '../verdict.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import { type ObjectCalls, partitionHistory } from './calls.ts';
 import { decide } from './decide.ts';
 import { findDoubleAcquire } from './double-acquire.ts';
@@ -72,7 +73,7 @@ function check(
   const undecided = verdicts.flatMap((verdict) => (verdict.kind === 'undecided' ? [verdict] : []));
   const stats = { model: model.name, operations, checked: required, keys, undecided: undecided.length };
   if (invalid.length > 0) {
-    const subject = parts.length === 1 ? 'the history is' : `${invalid.length} of ${pluralize(parts.length, noun)} are`;
+    const subject = parts.length === 1 ? 'the history is' : `${invalid.length} of ${plural(parts.length, noun)} are`;
     const found = new AnomalyCollector();
     for (const { anomaly } of invalid) {
       if (anomaly !== undefined) {
@@ -84,20 +85,20 @@ function check(
         found.add(unlisted.kind, unlisted.mark);
       }
     }
-    const suffix = undecided.length === 0 ? '' : `; the search stopped early for ${pluralize(undecided.length, noun)}`;
+    const suffix = undecided.length === 0 ? '' : `; the search stopped early for ${plural(undecided.length, noun)}`;
     return { valid: false, reason: `${subject} not linearizable${suffix}`, ...found.result(), stats };
   }
   const [first] = undecided;
   if (first !== undefined) {
-    const prefix = `${undecided.length} of ${pluralize(parts.length, noun)} could not be checked; for the first, `;
+    const prefix = `${undecided.length} of ${plural(parts.length, noun)} could not be checked; for the first, `;
     const reason = `${parts.length === 1 ? '' : prefix}${first.reason()}`;
     return { valid: 'unknown', reason, anomalies: [], stats };
   }
   if (required === 0) {
     return { valid: 'unknown', reason: 'no operation succeeded with a result to check', anomalies: [], stats };
   }
-  const keySuffix = keys === 1 ? formatKeySuffix(parts[0]!) : ` on ${pluralize(keys, 'key')}`;
-  const subject = operations === 1 ? 'the one operation' : `all ${pluralize(operations, 'operation')}`;
+  const keySuffix = keys === 1 ? formatKeySuffix(parts[0]!) : ` on ${plural(keys, 'key')}`;
+  const subject = operations === 1 ? 'the one operation' : `all ${plural(operations, 'operation')}`;
   const reason = `${subject}${keySuffix} ${operations === 1 ? 'is' : 'are'} linearizable`;
   return { valid: true, reason, anomalies: [], stats };
 }

@@ -1,3 +1,4 @@
+import { plural } from '../../base/format.ts';
 import {
   indicesOf,
   nodeOf,
@@ -7,7 +8,7 @@ import {
   sessionOf,
   writtenValue,
 } from '../../history/operation.ts';
-import { type Anomaly, formatList, pluralize } from '../verdict.ts';
+import { type Anomaly, formatList } from '../verdict.ts';
 import type { ObjectCalls } from './calls.ts';
 import { describeDoubleAcquire } from './double-acquire.ts';
 import type { Problem } from './model.ts';
@@ -108,7 +109,7 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
     .sort();
   const describeAt = (index: number): string => describeCall(part, part.problem, index, index);
   const time = ends[explained];
-  const first = `the first ${pluralize(explained, 'operation')}${formatKeySuffix(part)} of ${ends.length} are linearizable`;
+  const first = `the first ${plural(explained, 'operation')}${formatKeySuffix(part)} of ${ends.length} are linearizable`;
   if (time === undefined) {
     return first;
   }
@@ -118,7 +119,7 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
   );
   const blocked =
     explained === 0
-      ? `none of ${pluralize(ends.length, 'operation')}${formatKeySuffix(part)} was linearized yet; the first to complete is ${describeAt(next)}`
+      ? `none of ${plural(ends.length, 'operation')}${formatKeySuffix(part)} was linearized yet; the first to complete is ${describeAt(next)}`
       : `${first}, ${describeAt(next)} could not be linearized yet`;
   if (pending.length === 0) {
     return blocked;

@@ -1,7 +1,8 @@
 import { UsageError } from '../../base/errors.ts';
+import { plural } from '../../base/format.ts';
 import { analyzeHistory, analyzeStream } from '../../checker/analyze.ts';
 import { describeValueOrigin, dropPreexistingValues } from '../../checker/partial.ts';
-import { pluralize, type Results } from '../../checker/verdict.ts';
+import { type Results } from '../../checker/verdict.ts';
 import { UnknownOperationError } from '../../checker/vocabulary.ts';
 import type { Operation } from '../../history/operation.ts';
 import {
@@ -27,7 +28,7 @@ export function checkHistory(history: Iterable<Operation>, request: CheckerOptio
     if (preexistingCount === 0) {
       return results;
     }
-    const note = `${pluralize(preexistingCount, 'operation')} returned values that were not written in this file; these values were not checked.`;
+    const note = `${plural(preexistingCount, 'operation')} returned values that were not written in this file; these values were not checked.`;
     return { ...results, summary: `${results.summary} ${note}`, stats: { ...results.stats, older: preexistingCount } };
   } catch (thrown) {
     throw thrown instanceof UnknownOperationError ? thrown.with(checkersSupporting(thrown.f)) : thrown;

@@ -1,4 +1,4 @@
-import { formatElapsed } from '../../base/format.ts';
+import { formatElapsed, plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
 import {
@@ -19,7 +19,7 @@ import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress
 import { checkRecovery } from '../../checker/health/recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
-import { type CheckerResult, pluralize, type Results } from '../../checker/verdict.ts';
+import { type CheckerResult, type Results } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
 import { delayToleranceOf } from '../load-monitor.ts';
@@ -185,15 +185,15 @@ function checkFaultsInjected(options: RunSpec, history: readonly Operation[]): C
     .filter((stoppedAt) => stoppedAt !== undefined);
   const missedCount = crashPoints.filter((stoppedAt) => stoppedAt === null).length;
   if (requested !== null && count < requested) {
-    const reason = `only ${count} of ${pluralize(requested, 'fault')} were injected, because time ran out or the nodes accepted no writes`;
+    const reason = `only ${count} of ${plural(requested, 'fault')} were injected, because time ran out or the nodes accepted no writes`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
   if (options.script === null && missedCount > 0) {
-    const reason = `${missedCount} of ${pluralize(crashPoints.length, 'crash point')} were not reached in time, because the node made too few disk calls`;
+    const reason = `${missedCount} of ${plural(crashPoints.length, 'crash point')} were not reached in time, because the node made too few disk calls`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
   if (count > 0) {
-    const reason = `${pluralize(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`;
+    const reason = `${plural(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`;
     return { valid: true, reason, anomalies: [] };
   }
   const reason = `${formatNemeses(options.nemeses)} was requested, but the run was stopped before the first fault`;

@@ -1,4 +1,5 @@
 import { type Callback, ChaosError, success } from '../../base/errors.ts';
+import { formatSeconds } from '../../base/format.ts';
 import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
 import type { DirectoryLock, Disk, DiskFile } from '../../base/ports/disk.ts';
 import type { NoticeCode } from '../notices.ts';
@@ -94,7 +95,10 @@ export class DiskWatchdog {
       }
       if (this.#reported?.call === call) {
         this.#reported = null;
-        this.#notify(`slow disk: ${formatCall(call)} completed after ${formatSeconds(this.#ageMs(call))}`, 'slow-disk');
+        this.#notify(
+          `slow disk: ${formatCall(call)} completed after ${formatSeconds(this.#ageMs(call) / 1000, 0)}`,
+          'slow-disk',
+        );
         this.#cancelTimer();
         this.#checkForStall();
       } else if (this.#pending.size === 0) {
@@ -131,7 +135,10 @@ export class DiskWatchdog {
     const ageMs = this.#ageMs(oldest);
     if (ageMs >= (this.#reported?.nextReportMs ?? stallThresholdMs)) {
       this.#reported = { call: oldest, nextReportMs: 2 * ageMs };
-      this.#notify(`disk stalled: ${formatCall(oldest)} has taken ${formatSeconds(ageMs)} so far`, 'hanging-disk');
+      this.#notify(
+        `disk stalled: ${formatCall(oldest)} has taken ${formatSeconds(ageMs / 1000, 0)} so far`,
+        'hanging-disk',
+      );
     }
     if (ageMs >= stallThresholdMs) {
       for (const reject of this.#stallListeners) {
@@ -146,10 +153,6 @@ export class DiskWatchdog {
 
 function formatCall({ operation, path }: PendingCall): string {
   return `"${operation} ${path}"`;
-}
-
-function formatSeconds(ms: number): string {
-  return `${Math.round(ms / 1000)} s`;
 }
 
 function stalledDiskError(call: PendingCall): ChaosError {

@@ -1,7 +1,8 @@
 import { present } from '../../base/assert.ts';
+import { formatElapsed, plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { CheckerResult } from '../../checker/verdict.ts';
-import { AnomalyCollector, pluralize } from '../../checker/verdict.ts';
+import { AnomalyCollector } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { LockClient } from '../../system/typed-clients.ts';
 import type { Workload } from '../workload.ts';
@@ -74,10 +75,10 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   return anomalies.verdict({ updates }, () =>
     updates === 0
       ? ['unknown', 'no client acquired a lock']
-      : [true, `none of ${pluralize(updates, 'update')} under locks was lost`],
+      : [true, `none of ${plural(updates, 'update')} under locks was lost`],
   );
 }
 
 function formatTime({ time = 0 }: Operation): string {
-  return `${(time / 1e9).toFixed(1)} s`;
+  return formatElapsed(time);
 }
