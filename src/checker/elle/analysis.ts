@@ -1,9 +1,9 @@
 import type { Anomaly } from '../verdict.ts';
 import type { EdgeKindName, GraphBuilder, Subgraph } from './cycles/graph.ts';
-import type { UnreadOrder, UnreadWriters } from './registers/unread-order.ts';
-import { none } from './registers/versions.ts';
+import type { UnreadOrder, UnreadWriters } from './cycles/unread-order.ts';
 import type { ResolvedOptions } from './request.ts';
 import { outcomes, type Transactions } from './transactions.ts';
+import { none } from './versions.ts';
 
 /**
  * Adds an anomaly to the result. `describe` is called only if the anomaly will be listed rather

@@ -8,9 +8,9 @@ import { checkDurability } from './durability.ts';
 import { analyzeLists } from './lists/list-append.ts';
 import { boundaryOf, modelsRuledOutBy } from './models.ts';
 import { analyzeRegisters } from './registers/rw-register.ts';
-import { none } from './registers/versions.ts';
 import { type ResolvedOptions, resolveOptions, type TransactionOptions } from './request.ts';
 import { outcomes, type Transactions } from './transactions.ts';
+import { none } from './versions.ts';
 
 export interface RegisterOptions extends TransactionOptions {
   /**

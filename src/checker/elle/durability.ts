@@ -3,8 +3,8 @@ import { addToList } from '../../base/multimap.ts';
 import { AnomalyCollector } from '../verdict.ts';
 import { type Analysis, completionIndex, isCommitted, operationIndices, txnName } from './analysis.ts';
 import { markWriters } from './cycles/cycles.ts';
-import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
+import { none } from './versions.ts';
 
 export interface Durability {
   /** The acknowledged writes that are missing at the end, reported as `lost` anomalies. */

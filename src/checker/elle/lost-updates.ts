@@ -1,7 +1,7 @@
 import { type Anomaly, abbreviate, formatList } from '../verdict.ts';
 import { operationIndices, txnName } from './analysis.ts';
-import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
+import { none } from './versions.ts';
 
 /**
  * A read of a key followed by a write to that key in the same transaction. The fields identify the

@@ -2,8 +2,8 @@ import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { type Operation, type RecordedPosition, RejectedOperationError, sessionOf } from '../../history/operation.ts';
 import { IntList } from '../int-list.ts';
 import { stringify } from '../linearizability/values.ts';
-import { parseRevision, type Revision } from './registers/revision.ts';
-import { none, toValue, Versions } from './registers/versions.ts';
+import { parseRevision, type Revision } from './revision.ts';
+import { none, toValue, Versions } from './versions.ts';
 
 /**
  * Transaction outcomes. An `info` transaction may have taken effect, and definitely did if another

@@ -1,6 +1,6 @@
 import { UsageError } from '../../base/errors.ts';
 import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
-import { toValue, type Value } from '../elle/registers/versions.ts';
+import { toValue, type Value } from '../elle/versions.ts';
 import { stringify, truncateMiddle } from '../linearizability/values.ts';
 
 /** A value in a form that can be used as a Map or Set key. Equal values have equal identities. */

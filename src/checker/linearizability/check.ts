@@ -18,7 +18,7 @@ import { mutex } from './models/mutex.ts';
 import { casRegister, register } from './models/register.ts';
 import { set } from './models/set.ts';
 import { withRecordedOrder } from './recorded-order.ts';
-import { operationIndex } from './search/reported-order.ts';
+import { operationIndex } from './reported-order.ts';
 import { verifyLinearization } from './verify.ts';
 import { findUnplaced, findWitness, type Refutation, type Witness } from './witness.ts';
 

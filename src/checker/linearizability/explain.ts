@@ -12,7 +12,7 @@ import { type Anomaly, formatList } from '../verdict.ts';
 import type { ObjectCalls } from './calls.ts';
 import { describeDoubleAcquire } from './double-acquire.ts';
 import type { Problem } from './model.ts';
-import { findWriters, none, observedStateKey, operationIndex, reportedOrder } from './search/reported-order.ts';
+import { findWriters, none, observedStateKey, operationIndex, reportedOrder } from './reported-order.ts';
 import { stringify } from './values.ts';
 import type { Witness } from './witness.ts';
 

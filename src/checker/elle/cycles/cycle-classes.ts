@@ -29,7 +29,7 @@ export interface CycleClass {
   readonly updatesOnly: boolean;
   /**
    * Whether the cycle's nodes are individual operations rather than transactions (see
-   * `unfolded.ts`).
+   * `operation-graph.ts`).
    */
   readonly isOperationLevel: boolean;
   /**

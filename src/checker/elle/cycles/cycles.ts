@@ -2,15 +2,15 @@ import { unlimited } from '../../budget.ts';
 import { type Anomaly, abbreviate, formatList } from '../../verdict.ts';
 import { type Analysis, explainTimeEdge, operationIndices, transactionId, txnName } from '../analysis.ts';
 import { withImplied } from '../anomalies.ts';
-import { tryOrders, type UnreadOrder } from '../registers/unread-order.ts';
-import { none } from '../registers/versions.ts';
 import type { ResolvedOptions } from '../request.ts';
 import type { Transactions } from '../transactions.ts';
+import { none } from '../versions.ts';
 import { findComponents, nodesOfComponents } from './components.ts';
 import { type CycleClass, cycleClasses, type Scope, withScope } from './cycle-classes.ts';
 import { CycleSearch, type CycleStep } from './cycle-search.ts';
 import { GraphBuilder, type Subgraph, subgraphExtractor } from './graph.ts';
 import { addProcessOrder, addRealtimeOrder } from './time-order.ts';
+import { tryOrders, type UnreadOrder } from './unread-order.ts';
 
 export interface Cycle {
   readonly kind: string;

@@ -1,5 +1,5 @@
 import { IntList } from '../../int-list.ts';
-import { none } from '../registers/versions.ts';
+import { none } from '../versions.ts';
 
 /**
  * The kinds of edges from one transaction to a later one:
@@ -13,7 +13,7 @@ import { none } from '../registers/versions.ts';
  * For example, linking m transactions to n others through one helper node takes m + n edges instead
  * of m * n. The edge into the first helper node has the real kind, the following edges have kind
  * `via`, and the whole path counts as one edge. `back` and `onward` are like `via`, but only some
- * searches may follow them (see `unfolded.ts`).
+ * searches may follow them (see `operation-graph.ts`).
  */
 export const edgeKinds = { ww: 0, wr: 1, rw: 2, process: 3, realtime: 4, via: 5, back: 6, onward: 7 } as const;
 

@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../../base/multimap.ts';
-import { none } from '../registers/versions.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
+import { none } from '../versions.ts';
 import { edgeKinds, type GraphBuilder } from './graph.ts';
 
 /**

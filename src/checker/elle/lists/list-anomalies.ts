@@ -1,7 +1,7 @@
 import { isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector, type Update } from '../lost-updates.ts';
-import { formatElements, formatValue, none } from '../registers/versions.ts';
 import { intermediateWrites, type Transactions } from '../transactions.ts';
+import { formatElements, formatValue, none } from '../versions.ts';
 import { findLongerRead, formatRead, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
 
 /**

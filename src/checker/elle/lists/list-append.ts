@@ -2,11 +2,9 @@ import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { type Analysis, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { edgeKinds, type GraphBuilder, type Subgraph } from '../cycles/graph.ts';
-import { buildOperationGraph } from '../registers/unfolded.ts';
-import type { UnreadOrder, UnreadWriters } from '../registers/unread-order.ts';
-import { none } from '../registers/versions.ts';
-import { reportSessionAnomalies } from '../sessions.ts';
+import type { UnreadOrder, UnreadWriters } from '../cycles/unread-order.ts';
 import { readTransactions, type Transactions } from '../transactions.ts';
+import { none } from '../versions.ts';
 import { reportListAnomalies } from './list-anomalies.ts';
 import {
   formatRead,
@@ -16,7 +14,9 @@ import {
   type ListOrder,
   lastExternalVersion,
 } from './list-order.ts';
+import { reportSessionAnomalies } from './list-sessions.ts';
 import { ReadLists } from './lists.ts';
+import { buildOperationGraph } from './operation-graph.ts';
 import { reportReversedAppends } from './reversed-appends.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { addToSet } from '../../../base/multimap.ts';
 import { writerOf } from '../analysis.ts';
-import { formatElements, none, type Versions } from '../registers/versions.ts';
 import type { Transactions } from '../transactions.ts';
+import { formatElements, none, type Versions } from '../versions.ts';
 import type { ReadLists } from './lists.ts';
 
 /** Each key's version order, to the extent that reads reveal it. */

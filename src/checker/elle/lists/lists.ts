@@ -1,6 +1,6 @@
 import { IntList } from '../../int-list.ts';
-import { none, toValue, type Value, type Versions } from '../registers/versions.ts';
 import { InvalidValueError } from '../transactions.ts';
+import { none, toValue, type Value, type Versions } from '../versions.ts';
 
 /**
  * A stored list that represents one read of a key, and also all reads of that key that returned a

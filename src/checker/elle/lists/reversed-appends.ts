@@ -1,6 +1,6 @@
 import { operationIndices, type ReportAnomaly, txnName } from '../analysis.ts';
-import { none } from '../registers/versions.ts';
 import { outcomes } from '../transactions.ts';
+import { none } from '../versions.ts';
 import { findLongerRead, formatRead, isAmbiguous, type ListOrder } from './list-order.ts';
 
 /**

@@ -1,9 +1,9 @@
 import { IntList } from '../../int-list.ts';
-import type { Accesses } from '../accesses.ts';
 import { buildGraph, type Graph, targetOf } from '../cycles/graph.ts';
+import { none } from '../versions.ts';
+import type { Accesses } from './accesses.ts';
 import type { SearchBudget } from './order-search.ts';
 import { WriteOrders } from './read-axioms.ts';
-import { none } from './versions.ts';
 
 /**
  * The maximum number of chains (sequences of causally ordered transactions) handled in one pass

@@ -1,6 +1,6 @@
 import { IntList } from '../../int-list.ts';
 import { type Edge, edgeKindOf, type Graph, packEdge, targetOf, withEdges } from '../cycles/graph.ts';
-import { none } from './versions.ts';
+import { none } from '../versions.ts';
 
 /**
  * A set of guesses made by the order search. A guess is an edge that the search added although the

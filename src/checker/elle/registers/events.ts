@@ -1,5 +1,5 @@
-import type { Accesses } from '../accesses.ts';
 import { edgeKinds, forEachEdge, type Graph, GraphBuilder } from '../cycles/graph.ts';
+import type { Accesses } from './accesses.ts';
 
 /**
  * The rule that a transaction order must obey:

@@ -1,9 +1,9 @@
 import { abbreviate, formatList } from '../../verdict.ts';
 import { explainTimeEdge, txnName } from '../analysis.ts';
-import type { Inference } from '../cycles/cycle-edges.ts';
 import { edgeKinds } from '../cycles/graph.ts';
 import type { Transactions } from '../transactions.ts';
-import { none } from './versions.ts';
+import { none } from '../versions.ts';
+import type { Inference } from './cycle-edges.ts';
 
 /**
  * The maximum number of intermediate transactions named in a sentence. Any others are only counted.

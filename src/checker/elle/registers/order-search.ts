@@ -1,9 +1,9 @@
 import { IntList } from '../../int-list.ts';
-import { type CycleEdge, type InferredEdge, toCycleEdges } from '../cycles/cycle-edges.ts';
 import { edgeKinds, shortestPath } from '../cycles/graph.ts';
+import { none } from '../versions.ts';
+import { type CycleEdge, type InferredEdge, toCycleEdges } from './cycle-edges.ts';
 import { type Choices, EventOrder } from './event-order.ts';
 import type { EventGraph } from './events.ts';
-import { none } from './versions.ts';
 
 export type OrderDecision =
   | { readonly kind: 'holds' }

@@ -1,7 +1,7 @@
 import { binarySearch } from '../../../base/binary-search.ts';
 import { IntList } from '../../int-list.ts';
-import type { Accesses } from '../accesses.ts';
-import { none } from './versions.ts';
+import { none } from '../versions.ts';
+import type { Accesses } from './accesses.ts';
 
 /**
  * Consistency models that can be checked without a search (Biswas and Enea 2019). Each defines

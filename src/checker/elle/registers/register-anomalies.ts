@@ -1,7 +1,7 @@
 import { isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector } from '../lost-updates.ts';
 import type { Transactions } from '../transactions.ts';
-import { none } from './versions.ts';
+import { none } from '../versions.ts';
 
 /**
  * Reports anomalies within a single read (G1a, garbage-read, G1b) or a single transaction

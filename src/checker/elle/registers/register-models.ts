@@ -1,6 +1,6 @@
 import { sessionAnomalies } from '../anomalies.ts';
 import { withScope } from '../cycles/cycle-classes.ts';
-import type { IsolationLevel } from '../levels.ts';
+import type { IsolationLevel } from './levels.ts';
 
 /**
  * How to check that a requested model holds or a requested anomaly is absent, in terms of the

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';
 import type { Transactions } from '../transactions.ts';
-import { none } from './versions.ts';
+import { none } from '../versions.ts';
 
 /**
  * One process's last read and last write of one key. Each is `none` if there has been no such

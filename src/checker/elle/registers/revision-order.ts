@@ -1,10 +1,10 @@
 import { addToList } from '../../../base/multimap.ts';
 import type { Anomaly } from '../../verdict.ts';
 import { operationIndices, txnName } from '../analysis.ts';
+import { compareRevisions, type Revision } from '../revision.ts';
 import type { Transactions } from '../transactions.ts';
-import { compareRevisions, type Revision } from './revision.ts';
+import { none } from '../versions.ts';
 import type { VersionEdge } from './version-order.ts';
-import { none } from './versions.ts';
 
 /** A version number (a revision or timestamp) that the database reported for one read or write. */
 interface RevisionReport {

@@ -1,23 +1,23 @@
 import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { initialAt } from '../../linearizability/model.ts';
-import { extractAccesses } from '../accesses.ts';
 import { type Analysis, type OrderVerdict, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
-import type { CycleEdge } from '../cycles/cycle-edges.ts';
 import { describeCycle } from '../cycles/cycles.ts';
 import { edgeKinds, type GraphBuilder } from '../cycles/graph.ts';
-import { decideLevels } from '../level-verdicts.ts';
-import { IsolationChecker } from '../levels.ts';
+import type { UnreadWriters } from '../cycles/unread-order.ts';
 import { describeAmbiguities } from '../lists/list-append.ts';
 import type { ResolvedOptions } from '../request.ts';
 import { intermediateWrites, type OperandParser, readTransactions, type Transactions } from '../transactions.ts';
+import { none, toValue, type Value, type Versions } from '../versions.ts';
+import { extractAccesses } from './accesses.ts';
+import type { CycleEdge } from './cycle-edges.ts';
 import { explainInference } from './inferred-reasons.ts';
+import { decideLevels } from './level-verdicts.ts';
+import { IsolationChecker } from './levels.ts';
 import { reportRegisterAnomalies } from './register-anomalies.ts';
 import { reportRegisterSessions } from './register-sessions.ts';
 import { describeMismatch, type Mismatch, revisionOrder } from './revision-order.ts';
-import type { UnreadWriters } from './unread-order.ts';
 import { followsAll, knownVersionOrder, type VersionEdge } from './version-order.ts';
-import { none, toValue, type Value, type Versions } from './versions.ts';
 
 /** For each key, the version pairs whose order is known, earlier version first. */
 type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;

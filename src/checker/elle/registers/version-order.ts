@@ -2,7 +2,7 @@ import { addToList, getOrCreate } from '../../../base/multimap.ts';
 import { findComponents } from '../cycles/components.ts';
 import { buildGraph, type Edge, edgeKinds, packEdge, shortestPath } from '../cycles/graph.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
-import { none } from './versions.ts';
+import { none } from '../versions.ts';
 
 /** An edge from one version of a key to a later version. `none` represents the initial state. */
 export interface VersionEdge {

@@ -1,8 +1,8 @@
-import { IntList } from '../int-list.ts';
-import { isCommitted } from './analysis.ts';
-import { buildGraph } from './cycles/graph.ts';
-import { none } from './registers/versions.ts';
-import type { Transactions } from './transactions.ts';
+import { IntList } from '../../int-list.ts';
+import { isCommitted } from '../analysis.ts';
+import { buildGraph } from '../cycles/graph.ts';
+import type { Transactions } from '../transactions.ts';
+import { none } from '../versions.ts';
 
 /**
  * The reads and writes through which register transactions affect each other, stored as flat

@@ -1,7 +1,7 @@
-import { getOrCreate } from '../../base/multimap.ts';
-import { describeSession, isCommitted, type ReportAnomaly } from './analysis.ts';
-import { formatRead, isAmbiguous, isCompatible, type ListOrder } from './lists/list-order.ts';
-import { none } from './registers/versions.ts';
+import { getOrCreate } from '../../../base/multimap.ts';
+import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';
+import { none } from '../versions.ts';
+import { formatRead, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
 
 /**
  * One process's view of one key: the longest list it has read so far, and the last element it has

@@ -1,8 +1,8 @@
-import type { OrderVerdict } from './analysis.ts';
-import type { CycleEdge } from './cycles/cycle-edges.ts';
+import type { OrderVerdict } from '../analysis.ts';
+import type { CycleEdge } from './cycle-edges.ts';
 import type { IsolationChecker, IsolationLevel } from './levels.ts';
-import type { OrderDecision, SearchBudget } from './registers/order-search.ts';
-import { levelBoundsFor, weakestAnomalyOf } from './registers/register-models.ts';
+import type { OrderDecision, SearchBudget } from './order-search.ts';
+import { levelBoundsFor, weakestAnomalyOf } from './register-models.ts';
 
 /** An isolation level violation: the anomaly's name (`kind`) and the cycle that proves it. */
 export interface Violation {

@@ -1,7 +1,7 @@
-import type { EventGraph } from '../registers/events.ts';
-import { none } from '../registers/versions.ts';
-import type { CycleStep } from './cycle-search.ts';
-import { type Edge, edgeKinds, type Graph, kindNames, shortestPath } from './graph.ts';
+import type { CycleStep } from '../cycles/cycle-search.ts';
+import { type Edge, edgeKinds, type Graph, kindNames, shortestPath } from '../cycles/graph.ts';
+import { none } from '../versions.ts';
+import type { EventGraph } from './events.ts';
 
 /**
  * An edge between two transactions that no single read shows directly. It is deduced from the fact

@@ -2,9 +2,9 @@ import { binarySearch } from '../../../base/binary-search.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
 import { isCommitted, writerOf } from '../analysis.ts';
 import { edgeKinds, forEachEdge, GraphBuilder, isAuxiliaryEdge, type Subgraph } from '../cycles/graph.ts';
-import { isAmbiguous, isCompatible, type ListOrder } from '../lists/list-order.ts';
-import type { UnreadOrder } from './unread-order.ts';
-import { none } from './versions.ts';
+import type { UnreadOrder } from '../cycles/unread-order.ts';
+import { none } from '../versions.ts';
+import { isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
 
 /**
  * An operation on a key. For a write, `position` is its position in the list (`unreadPosition` if

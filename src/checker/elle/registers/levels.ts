@@ -1,7 +1,5 @@
-import { type Accesses, updatesOnly } from './accesses.ts';
-import { findComponents } from './cycles/components.ts';
-import { type Scope, scopes } from './cycles/cycle-classes.ts';
-import { type InferredEdge, toCycleEdges } from './cycles/cycle-edges.ts';
+import { findComponents } from '../cycles/components.ts';
+import { type Scope, scopes } from '../cycles/cycle-classes.ts';
 import {
   type Edge,
   edgeKinds,
@@ -10,16 +8,18 @@ import {
   GraphBuilder,
   shortestPath,
   withEdges,
-} from './cycles/graph.ts';
-import { addProcessOrder, addRealtimeOrder, recordedOrder } from './cycles/time-order.ts';
-import { causalOrders } from './registers/causal-orders.ts';
-import { buildEventGraph, type EventGraph, type OrderRule } from './registers/events.ts';
-import { closestOrder, initialOrder, topologicalSort } from './registers/initial-order.ts';
-import { type OrderDecision, OrderSearch, type SearchBudget } from './registers/order-search.ts';
-import { type DirectAxiom, directOrders, type WriteOrders } from './registers/read-axioms.ts';
-import type { VersionEdge } from './registers/version-order.ts';
-import { none } from './registers/versions.ts';
-import { outcomes, type Transactions } from './transactions.ts';
+} from '../cycles/graph.ts';
+import { addProcessOrder, addRealtimeOrder, recordedOrder } from '../cycles/time-order.ts';
+import { outcomes, type Transactions } from '../transactions.ts';
+import { none } from '../versions.ts';
+import { type Accesses, updatesOnly } from './accesses.ts';
+import { causalOrders } from './causal-orders.ts';
+import { type InferredEdge, toCycleEdges } from './cycle-edges.ts';
+import { buildEventGraph, type EventGraph, type OrderRule } from './events.ts';
+import { closestOrder, initialOrder, topologicalSort } from './initial-order.ts';
+import { type OrderDecision, OrderSearch, type SearchBudget } from './order-search.ts';
+import { type DirectAxiom, directOrders, type WriteOrders } from './read-axioms.ts';
+import type { VersionEdge } from './version-order.ts';
 
 /**
  * An isolation level for which the checker has a decision procedure. The rules are:

@@ -1,4 +1,4 @@
-import { edgeKinds, type Subgraph, withEdges } from '../cycles/graph.ts';
+import { edgeKinds, type Subgraph, withEdges } from './graph.ts';
 
 /** For each key, the assumed order of the transactions whose writes no read observed. */
 export type UnreadOrder = ReadonlyMap<number, readonly number[]>;

@@ -1,7 +1,7 @@
-import type { Pair } from '../../../history/operation.ts';
-import type { ObjectCalls } from '../calls.ts';
-import type { Call, SequentialModel } from '../model.ts';
-import type { Witness } from '../witness.ts';
+import type { Pair } from '../../history/operation.ts';
+import type { ObjectCalls } from './calls.ts';
+import type { Call, SequentialModel } from './model.ts';
+import type { Witness } from './witness.ts';
 
 /**
  * The maximum number of steps shown when an order is reported. The last steps are kept, because
