@@ -45,8 +45,8 @@ async function assemble(part, folder) {
     ...code.files,
     ...declarations,
     entry.require.default,
-    'commonjs/load.cjs',
-    'types/package.json',
+    'dist/commonjs/load.cjs',
+    'dist/types/package.json',
     'LICENSE',
   ];
   for (const file of files) {
@@ -126,7 +126,7 @@ function declarationFiles(entry) {
   const args = ['--ignoreConfig', '--listFilesOnly', '--module', 'nodenext', '--types', '', entry];
   const listing = execFileSync('npm', ['run', '--silent', 'tsc', '--', ...args], { cwd: root, encoding: 'utf8' });
   const paths = listing.trim().split('\n');
-  return paths.map((path) => relative(root, resolve(root, path))).filter((path) => path.startsWith('types/'));
+  return paths.map((path) => relative(root, resolve(root, path))).filter((path) => path.startsWith('dist/types/'));
 }
 
 function versionOf(name) {

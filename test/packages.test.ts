@@ -55,7 +55,7 @@ it('Jest can require the package, although its `require` does not support ES mod
     vm.runInNewContext(wrapper, { process: {} })(module, require, path);
     return module.exports;
   };
-  expect(requireInJest(join(root, 'commonjs', 'index.cjs'))).toHaveProperty('runChaos');
+  expect(requireInJest(join(root, 'dist/commonjs/index.cjs'))).toHaveProperty('runChaos');
 });
 
 describe.runIf(isLong)('the installed packages', () => {

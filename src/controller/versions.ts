@@ -31,8 +31,8 @@ function buildDigest(): string {
 
 function hashSourceFiles(): string {
   const root = fileURLToPath(new URL('..', import.meta.url));
-  // The package lacks the examples, but is the same build as the clone that it was packed from.
-  const isProgram = (name: string): boolean => /\.[jt]s$/.test(name) && !name.startsWith('examples');
+  // The package lacks the examples and some types, but is the same build as its clone.
+  const isProgram = (name: string): boolean => /\.[jt]s$/.test(name) && !/^(examples|types)/.test(name);
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(isProgram);
   const hash = createHash('sha256');
   for (const name of files.sort()) {

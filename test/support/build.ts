@@ -2,16 +2,13 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 
 const root = join(import.meta.dirname, '../..');
-const compiler = 'node_modules/typescript-native/bin/tsc';
 
 /**
  * Compiles the package, the scripts of its pages and the examples into `dist`, for tests that run
  * them in containers or child processes. Fast if nothing has changed.
  */
 export async function buildProgram(): Promise<void> {
-  await run(compiler, '--build', 'tsconfig.build.json');
-  await run('src/browser/build.mjs');
-  await run(compiler, '--build', 'examples');
+  await run('scripts/build.mjs');
 }
 
 function run(...args: readonly string[]): Promise<void> {
