@@ -43,7 +43,7 @@ const statusFields = fieldsOf('node/program/client-api.ts', 'StatusResponse');
 const [, effects = ''] = sourceOf('raft/protocol/events.ts').split('export type Effect =');
 const traceFields = captured(sourceOf('raft-rules/trace.ts'), /readonly (\w+)\??:/g);
 const historyFields = matchSources('history', /const \{ (.*) \} = fields;/g).flatMap((fields) => fields.split(', '));
-const plantedFile = join(root, 'bench/sim/planted.mjs');
+const plantedFile = join(root, 'scripts/mutants/planted.mjs');
 const variables = matchSources('cluster', /environment\['(\w+)'\]/g);
 const raftErrors = [
   ...matchSources('raft', /new RaftError\(\s*'([\w-]+)'/g),

@@ -9,7 +9,7 @@ interface Replacement {
 }
 
 const root = join(import.meta.dirname, '..');
-const { mistakes } = (await import(join(root, 'bench/sim/planted.mjs'))) as {
+const { mistakes } = (await import(join(root, 'scripts/mutants/planted.mjs'))) as {
   readonly mistakes: readonly (Replacement & { readonly name: string; readonly also?: Replacement })[];
 };
 

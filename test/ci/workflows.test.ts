@@ -112,7 +112,7 @@ it.runIf(isFull)('mutation testing lists each mutant in the table, and fails if 
   await withDirectory(async (directory) => {
     const page = join(directory, 'mistakes.md');
     const plant = (...args: readonly string[]) =>
-      spawnSync(process.execPath, ['bench/sim/mistakes.mjs', '--control', '2', '--page', page, ...args], {
+      spawnSync(process.execPath, ['scripts/mutants/mistakes.mjs', '--control', '2', '--page', page, ...args], {
         cwd: join(import.meta.dirname, '../..'),
       });
     const found = plant('--runs', '20', '--shrink', '5s', 'accepts-before-durable');

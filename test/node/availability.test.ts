@@ -12,7 +12,7 @@ interface Mutation {
 }
 
 const root = join(import.meta.dirname, '../..');
-const { mistakes, plant } = (await import(join(root, 'bench/sim/planted.mjs'))) as {
+const { mistakes, plant } = (await import(join(root, 'scripts/mutants/planted.mjs'))) as {
   readonly mistakes: readonly Mutation[];
   readonly plant: (mutation: Mutation | undefined, folder: string) => string;
 };

@@ -5,7 +5,7 @@
 // invocation stopped. `--keep-shrunk` does not shrink, which takes most of the time, and keeps that
 // column of the page. Needs `npm run build`; exits with 1 if neither swarm finds one.
 //
-//   node bench/sim/mistakes.mjs [--runs 300] [--control 100] [--shrink 2m] [--keep-shrunk] [--seed 1] [--page FILE] [--from NAME] [NAME...]
+//   node scripts/mutants/mistakes.mjs [--runs 300] [--control 100] [--shrink 2m] [--keep-shrunk] [--seed 1] [--page FILE] [--from NAME] [NAME...]
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
