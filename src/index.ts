@@ -5,7 +5,7 @@
 export type { ChaosResult } from './api/chaos-result.ts';
 export type { CheckResult } from './api/check/check.ts';
 export type { CheckOptions } from './api/check/options.ts';
-export { type Config, defineConfig } from './api/config.ts';
+export { type Config, defineConfig } from './config.ts';
 export { type CallOptions, check, nightly, replay, runChaos, shrink } from './api/index.ts';
 export type { ChaosOptions, Matrix, NightlyOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
 export type { ProgressEvent } from './api/progress.ts';
@@ -16,7 +16,7 @@ export type { SwarmResult } from './api/swarm.ts';
 export { UsageError } from './base/errors.ts';
 export { defineNemesis, type InjectionContext, type NemesisDefinition } from './nemesis/define-nemesis.ts';
 export { defineSchedule, type ScheduledFault } from './nemesis/schedule-file.ts';
-export type { NightlyResult } from './nightly/result.ts';
+export type { NightlyResult } from './nightly/finalize.ts';
 export type { MigrationCommand } from './simulator/databases/postgres/content.ts';
 export { type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
 export { type RedisSettings, redis } from './simulator/databases/redis.ts';

@@ -1,7 +1,7 @@
 import { ChaosError } from '../base/errors.ts';
 import { escapeControlLines } from '../base/escape.ts';
 import { Interrupt } from '../base/interrupt.ts';
-import type { NightlyResult } from '../nightly/result.ts';
+import type { NightlyResult } from '../nightly/finalize.ts';
 import type { ApiCall } from './call.ts';
 import type { ChaosResult } from './chaos-result.ts';
 import type { CheckResult } from './check/check.ts';

@@ -1,6 +1,6 @@
 import type { TaskContext } from '../base/subprocess/subprocess.ts';
 import type { RunProgress } from '../controller/store/stored-run.ts';
-import type { BatchRecord, ErrorJson } from '../nightly/outcome.ts';
+import type { BatchRecord, ErrorJson } from '../nightly/batch-record.ts';
 import type { RunSize } from '../search/shrink/trial.ts';
 import type { RunResult, SwarmRunResult } from './run-result.ts';
 import type { SwarmCounts } from './swarm-tally.ts';

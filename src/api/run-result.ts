@@ -1,6 +1,6 @@
 import type { Results } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
-import type { ErrorJson } from '../nightly/outcome.ts';
+import type { ErrorJson } from '../nightly/batch-record.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 
 export type RunResult = CheckedRun | FailedRun;

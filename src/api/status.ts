@@ -1,7 +1,7 @@
 import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { isInterruptedError } from '../controller/harness-failure.ts';
-import type { ErrorJson } from '../nightly/outcome.ts';
+import type { ErrorJson } from '../nightly/batch-record.ts';
 
 /**
  * The exit statuses of the command line, which match Jepsen's. Every result of the API has one as

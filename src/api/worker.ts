@@ -20,8 +20,8 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
           call.options,
           context,
         );
-        return (await import('../nightly/kubernetes/job.ts')).runJob(job, context);
+        return (await import('../nightly/kubernetes/run-job.ts')).runJob(job, context);
       }
-      return (await import('../nightly/nightly.ts')).runNightly(call.options, context);
+      return (await import('../nightly/run-nightly.ts')).runNightly(call.options, context);
   }
 }

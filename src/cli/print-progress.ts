@@ -4,7 +4,7 @@ import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
 import { describeOutcomes } from '../checker/figures.ts';
-import type { BatchRecord } from '../nightly/outcome.ts';
+import type { BatchRecord } from '../nightly/batch-record.ts';
 import { describeSize } from '../search/shrink/trial.ts';
 import { printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';

@@ -6,7 +6,7 @@ import type { SwarmResult } from '../api/swarm.ts';
 import { plural } from '../base/format.ts';
 import { abbreviate } from '../checker/verdict.ts';
 import { formatFailedRuns, formatRate } from '../nightly/report/format.ts';
-import type { NightlyResult } from '../nightly/result.ts';
+import type { NightlyResult } from '../nightly/finalize.ts';
 import { describeSize } from '../search/shrink/trial.ts';
 import { describeCounts } from './print-progress.ts';
 import { printRun } from './print-run.ts';

@@ -8,7 +8,7 @@ import type { Interrupt } from '../base/interrupt.ts';
 import { interruptedError } from '../controller/harness-failure.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
 import { wilsonInterval } from '../controller/store/replay.ts';
-import { type BatchOptions, type BatchResult, summarizeBatch } from './outcome.ts';
+import { type BatchOptions, type BatchResult, summarizeBatch } from './batch-record.ts';
 import { cleanRunsNeeded } from './triage.ts';
 
 export interface BisectRequest {

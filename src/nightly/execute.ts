@@ -1,6 +1,6 @@
 import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
 import type { Interrupt } from '../base/interrupt.ts';
-import { type BatchOptions, type BatchRecord, type BatchResult, summarizeBatch } from './outcome.ts';
+import { type BatchOptions, type BatchRecord, type BatchResult, summarizeBatch } from './batch-record.ts';
 import type { Batch, BatchScheduler, TestCase } from './scheduler.ts';
 
 export interface NightlyExecution {

@@ -6,8 +6,8 @@ import type { DirectoryLock } from '../base/ports/disk.ts';
 import { lockDirectory } from '../base/real/directory-lock.ts';
 import { listFilesRecursive, replaceFile, resolveFile } from '../base/real/folder-files.ts';
 import { makeDirectories } from '../controller/store/run-folder.ts';
-import type { BatchRecord } from './outcome.ts';
-import type { NightlyRecord } from './record.ts';
+import type { BatchRecord } from './batch-record.ts';
+import type { NightlyRecord } from './nightly-record.ts';
 import type { Shard, TestCase } from './scheduler.ts';
 import type { NightlyMetadata } from './triage.ts';
 

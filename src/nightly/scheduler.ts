@@ -1,8 +1,8 @@
 import { present } from '../base/assert.ts';
 import { seededRandom } from '../base/random.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
-import type { BatchRecord } from './outcome.ts';
-import type { NightlyTest } from './record.ts';
+import type { BatchRecord } from './batch-record.ts';
+import type { NightlyTest } from './nightly-record.ts';
 
 /** One combination of workload, faults and nodes, with the options of its runs. */
 export interface TestCase extends Omit<NightlyTest, 'counts' | 'recoveryMs' | 'duringFaults' | 'reports'> {

@@ -5,7 +5,7 @@ import { isProtocolRule, nodeRules } from '../checker/protocol.ts';
 import { formatList, type Validity } from '../checker/verdict.ts';
 import { wilsonInterval } from '../controller/store/replay.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
-import type { BatchRecord } from './outcome.ts';
+import type { BatchRecord } from './batch-record.ts';
 import type {
   FailureGroup,
   FailureRate,
@@ -17,7 +17,7 @@ import type {
   RunCounts,
   RunSummary,
   SuccessTally,
-} from './record.ts';
+} from './nightly-record.ts';
 import type { TestCase } from './scheduler.ts';
 
 /** The properties of a nightly run that do not depend on its runs. */

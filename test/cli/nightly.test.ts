@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RunOptions } from '../../src/controller/spec/run-options.ts';
 import { createTestCase, expandTests } from '../../src/nightly/plan.ts';
-import type { NightlyRecord } from '../../src/nightly/record.ts';
+import type { NightlyRecord } from '../../src/nightly/nightly-record.ts';
 import { raftStressNemesis } from '../../src/node/tuning.ts';
 import { isLong } from '../support/long.ts';
 import { type CommandResult, run, runInProcess, start } from './command-line.ts';

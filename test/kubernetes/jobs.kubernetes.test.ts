@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Kubectl } from '../../src/cluster/kubernetes/kubectl.ts';
 import { readNightly } from '../../src/nightly/folder.ts';
-import type { NightlyRecord } from '../../src/nightly/record.ts';
+import type { NightlyRecord } from '../../src/nightly/nightly-record.ts';
 import { type RunningCommand, start, writeFiles } from '../cli/command-line.ts';
 import { root } from '../support/pages.ts';
 

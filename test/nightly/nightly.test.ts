@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { buildOverview } from '../../src/checker/overview.ts';
 import { appendBatch, createNightly, lockNightly, readNightly, writeBatches } from '../../src/nightly/folder.ts';
-import { type BatchRecord, summarizeBatch } from '../../src/nightly/outcome.ts';
+import { type BatchRecord, summarizeBatch } from '../../src/nightly/batch-record.ts';
 import {
   checkWritable,
   readKnownFailures,
@@ -12,8 +12,8 @@ import {
   saveToHistory,
   updateKnownFailures,
   writeKnownFailures,
-} from '../../src/nightly/past-results.ts';
-import type { NightlyRecord, PastNightly, RunSummary } from '../../src/nightly/record.ts';
+} from '../../src/nightly/known-failures.ts';
+import type { NightlyRecord, PastNightly, RunSummary } from '../../src/nightly/nightly-record.ts';
 import { type Batch, BatchScheduler, type Shard, type TestCase } from '../../src/nightly/scheduler.ts';
 import { toPastNightly, triage } from '../../src/nightly/triage.ts';
 import { summarizeFindings } from '../../src/search/shrink/trial.ts';

@@ -18,7 +18,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LoopbackServer } from '../../src/base/real/loopback-server.ts';
 import { findRuns } from '../../src/controller/store/run-list.ts';
-import { serveRuns } from '../../src/report/serve/server.ts';
+import { serveRuns } from '../../src/cli/serve/server.ts';
 import { runInProcess } from '../cli/command-line.ts';
 import { failingNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
 import { SharedPage } from '../support/browser.ts';

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import { executeBatch } from '../../api/batch.ts';
+import { executeBatch } from '../../nightly/batch-process.ts';
 import {
   collectOptions,
   dryRunOption,
@@ -18,12 +18,12 @@ import { optionsOfSpec } from '../../controller/spec/command.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
 import { type BisectResult, bisect } from '../../nightly/bisect.ts';
 import { readNightly, readNightlyRecord } from '../../nightly/folder.ts';
-import { collectJob } from '../../nightly/kubernetes/job.ts';
+import { collectJob } from '../../nightly/kubernetes/run-job.ts';
 import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
-import { runShard } from '../../nightly/kubernetes/shard.ts';
-import { runNightly } from '../../nightly/nightly.ts';
+import { runShard } from '../../nightly/kubernetes/run-shard.ts';
+import { runNightly } from '../../nightly/run-nightly.ts';
 import { reportFailures } from '../../nightly/report/issues.ts';
-import { mergeShards, type NightlyResult } from '../../nightly/result.ts';
+import { mergeShards, type NightlyResult } from '../../nightly/finalize.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { executeJob } from '../job.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { serveRuns } from '../../report/serve/server.ts';
+import { serveRuns } from '../serve/server.ts';
 import { parseIntegerOption } from '../option-values.ts';
 import { defaultServePort, serveUntilInterrupted } from '../terminal.ts';
 

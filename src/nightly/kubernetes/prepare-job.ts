@@ -7,10 +7,10 @@ import { argsOf, flagOf, type InputOf, parseOptions, withDefaults } from '../../
 import type { Fields } from '../../base/value-checks.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { randomSeed } from '../../controller/spec/resolve.ts';
-import { createManifest, type NightlyValues } from '../nightly.ts';
-import { readKnownFailures } from '../past-results.ts';
+import { createManifest, type NightlyValues } from '../run-nightly.ts';
+import { readKnownFailures } from '../known-failures.ts';
 import { jobManifest } from './job-manifest.ts';
-import type { ShardInput } from './shard.ts';
+import type { ShardInput } from './run-shard.ts';
 
 /** A Job whose options are valid. Preparing it does not contact the cluster. */
 export interface PreparedJob {

@@ -1,5 +1,5 @@
 import { formatCount, plural } from '../../base/format.ts';
-import type { FailureGroup, FailureRate, NightlyRef, RunCounts } from '../record.ts';
+import type { FailureGroup, FailureRate, NightlyRef, RunCounts } from '../nightly-record.ts';
 
 /**
  * The rate in the test that fails most often, such as `7 of 20 runs (95 % confidence interval 18 to

@@ -1,6 +1,6 @@
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { truncateText } from '../../base/format.ts';
-import type { FailureGroup, NightlyRecord } from '../record.ts';
+import type { FailureGroup, NightlyRecord } from '../nightly-record.ts';
 import { formatNightlyRun } from './format.ts';
 import { renderFailure } from './summary.ts';
 

@@ -1,5 +1,5 @@
 import { type JunitCase, junitDocument } from '../../report/junit-document.ts';
-import type { NightlyRecord, NightlyTest } from '../record.ts';
+import type { NightlyRecord, NightlyTest } from '../nightly-record.ts';
 import { isUnknownTest } from '../triage.ts';
 import { formatRunCounts } from './format.ts';
 

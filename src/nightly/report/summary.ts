@@ -2,7 +2,7 @@ import { plural, truncateText } from '../../base/format.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { formatTimestamp } from '../../report/format.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from '../../report/markdown.ts';
-import type { FailureGroup, InconclusiveReason, NightlyRecord } from '../record.ts';
+import type { FailureGroup, InconclusiveReason, NightlyRecord } from '../nightly-record.ts';
 import { sumCounts } from '../triage.ts';
 import { commitSuffix, formatFailedRuns, formatNightlyRun, formatRate, formatRunCounts } from './format.ts';
 

@@ -4,7 +4,7 @@ import { verdictLabel } from '../../report/format.ts';
 import { type Html, html } from '../../report/html.ts';
 import type { TrendsData } from '../../report/page-data.ts';
 import { verdictClass, verdictSymbol } from '../../report/sections/header-section.ts';
-import type { PastNightly, SuccessTally } from '../record.ts';
+import type { PastNightly, SuccessTally } from '../nightly-record.ts';
 import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { writeRunFile } from '../../controller/store/run-folder.ts';
 import { nightlyFiles } from '../folder.ts';
-import type { NightlyRecord, PastNightly } from '../record.ts';
+import type { NightlyRecord, PastNightly } from '../nightly-record.ts';
 import { renderNightlyJunit } from './junit.ts';
 import { renderNightlyReport } from './page.ts';
 import { renderNightlySummary } from './summary.ts';

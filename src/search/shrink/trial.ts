@@ -7,7 +7,7 @@ import { type Reseed, simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
-import type { FindingSummary } from '../../nightly/record.ts';
+import type { FindingSummary } from '../../nightly/nightly-record.ts';
 import type { SimulationPool } from '../pool.ts';
 
 export interface TrialTask {

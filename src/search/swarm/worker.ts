@@ -5,7 +5,7 @@ import { simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { FindingSummary } from '../../nightly/record.ts';
+import type { FindingSummary } from '../../nightly/nightly-record.ts';
 import { summarizeFindings } from '../shrink/trial.ts';
 
 export interface SwarmTask {

@@ -7,7 +7,7 @@ import type {
   NightlyTest,
   PastNightly,
   SuccessTally,
-} from '../../../src/nightly/record.ts';
+} from '../../../src/nightly/nightly-record.ts';
 import { toPastNightly } from '../../../src/nightly/triage.ts';
 
 const nemeses = ['partition', 'kill', 'pause', 'partition,kill'];

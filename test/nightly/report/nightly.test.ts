@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { NightlyRecord, PastNightly } from '../../../src/nightly/record.ts';
+import type { NightlyRecord, PastNightly } from '../../../src/nightly/nightly-record.ts';
 import { renderNightlyJunit } from '../../../src/nightly/report/junit.ts';
 import { renderNightlyReport } from '../../../src/nightly/report/page.ts';
 import { renderNightlySummary } from '../../../src/nightly/report/summary.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import { createGenerator } from 'ts-json-schema-generator';
 import { describe, expect, it } from 'vitest';
-import type { NightlyRecord } from '../../../src/nightly/record.ts';
+import type { NightlyRecord } from '../../../src/nightly/nightly-record.ts';
 import { writeNightlyReport } from '../../../src/nightly/report/write-report.ts';
 import { failingNightly, inconclusiveNightly, largeNightly, passingNightly } from './fixtures.ts';
 

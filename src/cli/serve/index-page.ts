@@ -5,11 +5,11 @@ import { resolveFile } from '../../base/real/folder-files.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { findRuns, nightlyDepth, readVerdict, runsDepth } from '../../controller/store/run-list.ts';
 import { nightlyFiles } from '../../nightly/folder.ts';
-import { readPastNightlies } from '../../nightly/past-results.ts';
+import { readPastNightlies } from '../../nightly/known-failures.ts';
 import { nightlyRunsTable } from '../../nightly/report/trends-section.ts';
-import { renderDocument } from '../document.ts';
-import { verdictLabel } from '../format.ts';
-import { type Content, type Html, html, linkTo } from '../html.ts';
+import { renderDocument } from '../../report/document.ts';
+import { verdictLabel } from '../../report/format.ts';
+import { type Content, type Html, html, linkTo } from '../../report/html.ts';
 import { isRunning } from './live-report.ts';
 
 /** The directories to serve, by the first segment of their URLs. */

@@ -2,7 +2,7 @@ import { shellQuote } from '../../base/escape.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
 import { readResults, readRunHistory, readTestRecord, runFiles } from '../../controller/store/run-folder.ts';
 import { modifiedAtMs } from '../../controller/store/run-list.ts';
-import { renderRunReport } from '../write-report.ts';
+import { renderRunReport } from '../../report/write-report.ts';
 
 /** How long a running run may leave its history unchanged. Recovery and checking take a while. */
 const maxSilenceMs = 60_000;

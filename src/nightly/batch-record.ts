@@ -4,7 +4,7 @@ import { recoveredAfterMs } from '../checker/health/recovery.ts';
 import { asSentence, firstOfEachKind, type Results, type Validity } from '../checker/verdict.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
 import { summarizeFindings } from '../search/shrink/trial.ts';
-import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './record.ts';
+import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './nightly-record.ts';
 
 /** One batch's results, stored as one line of the nightly run's `batches.jsonl`. */
 export interface BatchRecord {

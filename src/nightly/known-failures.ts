@@ -7,7 +7,7 @@ import { makeDirectories } from '../controller/store/run-folder.ts';
 import { knownFailureSchema, pastNightlySchema } from '../controller/store/schemas.ts';
 import { parseJson } from '../history/formats/json.ts';
 import { wrapWriteErrors } from './folder.ts';
-import type { KnownFailure, NightlyRecord, NightlyRef, PastNightly } from './record.ts';
+import type { KnownFailure, NightlyRecord, NightlyRef, PastNightly } from './nightly-record.ts';
 import { toPastNightly } from './triage.ts';
 
 /**

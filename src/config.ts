@@ -1,5 +1,5 @@
-import type { CheckOptions } from './check/options.ts';
-import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
+import type { CheckOptions } from './api/check/options.ts';
+import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
 
 /**
  * A project's default options. Those at the top apply to every command that has the option, and

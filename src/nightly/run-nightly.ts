@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { availableParallelism, totalmem } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
-import { executeBatch } from '../api/batch.ts';
+import { executeBatch } from './batch-process.ts';
 import { type NightlyOptions, nightlyOptions } from '../api/options.ts';
 import { type Context, loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
@@ -29,11 +29,11 @@ import {
   writeBatches,
 } from './folder.ts';
 import { investigate } from './investigate.ts';
-import type { BatchRecord } from './outcome.ts';
-import { checkWritable, readKnownFailures, regressionTestName } from './past-results.ts';
+import type { BatchRecord } from './batch-record.ts';
+import { checkWritable, readKnownFailures, regressionTestName } from './known-failures.ts';
 import { createTestCase, expandTests } from './plan.ts';
-import type { KnownFailure } from './record.ts';
-import { finalizeNightly, type NightlyResult } from './result.ts';
+import type { KnownFailure } from './nightly-record.ts';
+import { finalizeNightly, type NightlyResult } from './finalize.ts';
 import { BatchScheduler, type TestCase } from './scheduler.ts';
 
 export type NightlyValues = WithDefaults<typeof nightlyOptions>;

@@ -4,9 +4,9 @@ import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import { builtFolder } from '../base/real/package-folder.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
-import type { BatchOptions, BatchResult, ErrorJson } from '../nightly/outcome.ts';
-import type { ApiCall } from './call.ts';
-import { errorToJson } from './status.ts';
+import type { BatchOptions, BatchResult, ErrorJson } from './batch-record.ts';
+import type { ApiCall } from '../api/call.ts';
+import { errorToJson } from '../api/status.ts';
 
 interface BatchProcess {
   readonly interrupt: Interrupt;

@@ -11,8 +11,8 @@ import {
   saveToHistory,
   updateKnownFailures,
   writeKnownFailures,
-} from './past-results.ts';
-import type { NightlyRecord } from './record.ts';
+} from './known-failures.ts';
+import type { NightlyRecord } from './nightly-record.ts';
 import { writeNightlyReport } from './report/write-report.ts';
 import { triage } from './triage.ts';
 

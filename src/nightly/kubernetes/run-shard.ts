@@ -4,7 +4,7 @@ import type { Context } from '../../api/progress.ts';
 import { exitStatus, exitStatusOf } from '../../api/status.ts';
 import { ChaosError, UsageError } from '../../base/errors.ts';
 import { createNightly, type NightlyManifest } from '../folder.ts';
-import { describeStart, executeBatches } from '../nightly.ts';
+import { describeStart, executeBatches } from '../run-nightly.ts';
 import { createTestCase } from '../plan.ts';
 import { triage } from '../triage.ts';
 import { shardVariables } from './job-manifest.ts';
