@@ -1,5 +1,6 @@
 import type { CheckOptions } from './api/check/options.ts';
-import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
+import type { ChaosOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
+import type { NightlyOptions } from './nightly/options.ts';
 
 /**
  * A project's default options. Those at the top apply to every command that has the option, and

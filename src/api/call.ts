@@ -1,10 +1,138 @@
-import type { CheckOptions } from './check/options.ts';
-import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
+// Executes a call of the public API. The work happens in a subprocess, so that the tested code
+// cannot block or end the user's test runner. Only a call that contains functions, and so cannot be
+// sent there, executes in this process.
+//
+// Every file that defines a system imports this one, so it loads the harness only when called.
 
-/** A call of the API as data, which can be sent to another process. */
-export type ApiCall =
-  | { readonly name: 'run' | 'batch'; readonly options: ChaosOptions }
-  | { readonly name: 'replay'; readonly path: string; readonly options: ReplayOptions }
-  | { readonly name: 'shrink'; readonly path: string; readonly options: ShrinkOptions }
-  | { readonly name: 'check'; readonly path: string; readonly options: CheckOptions }
-  | { readonly name: 'nightly'; readonly options: NightlyOptions };
+import { ChaosError } from '../base/errors.ts';
+import { escapeControlLines } from '../base/escape.ts';
+import { Interrupt } from '../base/interrupt.ts';
+import type { TaskContext } from '../base/subprocess/subprocess.ts';
+import type { ApiEvent } from './progress.ts';
+
+/** Lets the caller of a function of the API follow its progress, and stop it. */
+export interface CallControls<Event = ApiEvent> {
+  /**
+   * Stops the call like the first Ctrl-C: a run heals its faults and checks the history so far, and
+   * is never valid. The promise resolves to what was done until then. `check` has no partial
+   * result, and rejects.
+   */
+  readonly signal?: AbortSignal | undefined;
+  /** If it throws, the call stops and rejects with that error. */
+  readonly onProgress?: ((event: Event) => void) | undefined;
+}
+
+interface WorkerCall<Task, Event> extends CallControls<Event> {
+  readonly task: Task;
+  /** The module whose default export executes the task in a subprocess. */
+  readonly workerUrl: URL;
+  /** Imports the same module into this process. */
+  readonly importWorker: () => Promise<{ default: (task: Task, context: TaskContext<Event>) => Promise<unknown> }>;
+  /**
+   * Whether the task may record or restore `process.env`, for a system's module or a stored run.
+   */
+  readonly usesEnvironment: boolean;
+  /** If false, the task has nothing to clean up and no partial result, so `signal` kills it. */
+  readonly stopsGracefully: boolean;
+  /** The stack trace for errors, from `captureCallerStack`. */
+  readonly callerStack: string;
+}
+
+/** Executes a task, and resolves to what its worker returns. */
+export async function callWorker<Task, Event>(call: WorkerCall<Task, Event>): Promise<unknown> {
+  const { signal, onProgress } = call;
+  signal?.throwIfAborted();
+  const interrupt = new Interrupt();
+  const stop = (): void => interrupt.request();
+  signal?.addEventListener('abort', stop);
+
+  const listenerErrors: unknown[] = [];
+  const emit = (event: Event): void => {
+    try {
+      onProgress?.(event);
+    } catch (thrown) {
+      listenerErrors.push(thrown);
+      stop();
+    }
+  };
+
+  // These reasons for a stop take precedence over the task's own result or error.
+  const throwStopReason = (): void => {
+    if (listenerErrors.length > 0) {
+      throw listenerErrors[0];
+    }
+    if (!call.stopsGracefully) {
+      signal?.throwIfAborted();
+    }
+  };
+
+  const execute = isCloneable(call.task) ? executeInSubprocess : executeInProcess;
+  try {
+    return await execute(call, { interrupt, emit }).finally(throwStopReason);
+  } catch (thrown) {
+    throw thrown instanceof ChaosError ? adaptForTestRunner(thrown, call.callerStack) : thrown;
+  } finally {
+    signal?.removeEventListener('abort', stop);
+  }
+}
+
+async function executeInSubprocess<Task, Event>(
+  call: WorkerCall<Task, Event>,
+  context: TaskContext<Event>,
+): Promise<unknown> {
+  const { Subprocess } = await import('../base/subprocess/subprocess.ts');
+  const subprocess = new Subprocess({ execArgv: [] });
+  if (!call.stopsGracefully) {
+    context.interrupt.onRequest(() => subprocess.child.kill('SIGKILL'));
+  }
+  return subprocess.call(call.workerUrl, call.task, context).finally(() => subprocess.end());
+}
+
+/** A process has only one `process.env`, so the calls that use it execute one after another. */
+let lastEnvironmentCall: Promise<unknown> = Promise.resolve();
+
+async function executeInProcess<Task, Event>(
+  call: WorkerCall<Task, Event>,
+  context: TaskContext<Event>,
+): Promise<unknown> {
+  const { default: execute } = await call.importWorker();
+  const { restoreEnvironment } = await import('../system/module-environment.ts');
+  if (!call.usesEnvironment) {
+    return execute(call.task, context);
+  }
+
+  const result = lastEnvironmentCall.then(() => execute(call.task, context)).finally(() => restoreEnvironment({}));
+  lastEnvironmentCall = result.catch(() => undefined);
+  return result;
+}
+
+/**
+ * Whether an API call can be sent to another process. It cannot if it contains functions, as an
+ * inline system definition does.
+ */
+function isCloneable(task: unknown): boolean {
+  try {
+    structuredClone(task);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Test runners show only an error's message and the first line of its stack. This appends the
+ * remedy, and makes the stack start in the test.
+ */
+export function adaptForTestRunner(error: ChaosError, callerStack: string): ChaosError {
+  const { message, remedy } = error;
+  error.message = escapeControlLines(remedy === undefined ? message : `${message}\n${remedy}`);
+  error.stack = `${error.name}: ${error.message}\n${callerStack}`;
+  return error;
+}
+
+/** Returns the current stack trace, beginning with the function that called `callee`. */
+export function captureCallerStack(callee: (...values: never[]) => unknown): string {
+  const holder = { stack: '' };
+  Error.captureStackTrace(holder, callee);
+  return holder.stack.replace(/^.*\n/, '');
+}

@@ -1,12 +1,12 @@
 import type { TaskContext } from '../base/subprocess/subprocess.ts';
+import type { RunSize } from '../controller/store/shrink-record.ts';
 import type { RunProgress } from '../controller/store/stored-run.ts';
-import type { BatchRecord, ErrorJson } from '../nightly/batch-record.ts';
-import type { RunSize } from '../search/shrink/trial.ts';
 import type { RunResult, SwarmRunResult } from './run-result.ts';
+import type { ErrorJson } from './status.ts';
 import type { SwarmCounts } from './swarm-tally.ts';
 
 /** A progress event from a running API call. Events are plain data. */
-export type ProgressEvent =
+export type ApiEvent =
   /** A human-readable message, for example about an image build. */
   | { readonly type: 'log' | 'warning'; readonly message: string }
   /** An error that does not end the call. */
@@ -23,12 +23,12 @@ export type ProgressEvent =
   /** A run of a swarm has ended. `failure` is that run if it was invalid or had no verdict. */
   | { readonly type: 'swarm'; readonly counts: SwarmCounts; readonly failure: SwarmRunResult | null }
   /** A smaller failing run was found. */
-  | { readonly type: 'shrink'; readonly size: RunSize; readonly attempts: number }
-  /** A batch of a nightly run has ended. */
-  | { readonly type: 'batch'; readonly batch: BatchRecord };
+  | { readonly type: 'shrink'; readonly size: RunSize; readonly attempts: number };
 
-export type Context = TaskContext<ProgressEvent>;
+/** Connects a running call to its caller: stop requests come in, and progress events go out. */
+export type Context = TaskContext<ApiEvent>;
 
+/** Returns a function that emits each message as a progress event of the given type. */
 export function loggerOf({ emit }: Context, type: 'log' | 'warning' = 'log'): (message: string) => void {
   return (message) => emit({ type, message });
 }

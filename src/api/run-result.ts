@@ -1,7 +1,7 @@
 import type { Results } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
-import type { ErrorJson } from '../nightly/batch-record.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
+import type { ErrorJson } from './status.ts';
 
 export type RunResult = CheckedRun | FailedRun;
 

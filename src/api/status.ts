@@ -1,7 +1,6 @@
 import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { isInterruptedError } from '../controller/harness-failure.ts';
-import type { ErrorJson } from '../nightly/batch-record.ts';
 
 /**
  * The exit statuses of the command line, which match Jepsen's. Every result of the API has one as
@@ -38,4 +37,11 @@ export function mergeStatuses(statuses: readonly number[]): number {
 
 export function errorToJson({ code, message, remedy }: ChaosError): ErrorJson {
   return { code, message, ...(remedy !== undefined && { remedy }) };
+}
+
+/** A ChaosError as plain data, for results and progress events. */
+export interface ErrorJson {
+  readonly code: string;
+  readonly message: string;
+  readonly remedy?: string;
 }

@@ -1,27 +1,27 @@
-import type { ApiCall } from './call.ts';
+import type { CheckOptions } from './check/options.ts';
+import type { ChaosOptions, ReplayOptions, ShrinkOptions } from './options.ts';
 import type { Context } from './progress.ts';
 
-/** Executes a call in this process. */
+/** A call of the API as data, which can be sent to another process. */
+export type ApiCall =
+  | { readonly name: 'run' | 'batch'; readonly options: ChaosOptions }
+  | { readonly name: 'replay'; readonly path: string; readonly options: ReplayOptions }
+  | { readonly name: 'shrink'; readonly path: string; readonly options: ShrinkOptions }
+  | { readonly name: 'check'; readonly path: string; readonly options: CheckOptions };
+
+/** Executes a call in this process, and loads only the code that it needs. */
 export default async function executeCall(call: ApiCall, context: Context): Promise<unknown> {
   switch (call.name) {
     case 'run':
+      return (await import('./run.ts')).executeRuns(call.options, context);
     case 'batch':
-      // Discard the traces of valid runs, because a large batch would fill the disk with them.
-      return (await import('./run.ts')).executeRuns(call.options, context, { discardTraces: call.name === 'batch' });
+      // A batch is one of many unattended calls. The traces of its valid runs would fill the disk.
+      return (await import('./run.ts')).executeRuns(call.options, context, { discardTraces: true });
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);
     case 'shrink':
       return (await import('./shrink/shrink.ts')).shrinkPath(call.path, call.options, context);
     case 'check':
       return (await import('./check/check.ts')).checkRunOrFile(call.path, call.options, context);
-    case 'nightly':
-      if ((await import('./options.ts')).wantsJob(call.options)) {
-        const job = await (await import('../nightly/kubernetes/prepare-job.ts')).prepareNightlyJob(
-          call.options,
-          context,
-        );
-        return (await import('../nightly/kubernetes/run-job.ts')).runJob(job, context);
-      }
-      return (await import('../nightly/run-nightly.ts')).runNightly(call.options, context);
   }
 }

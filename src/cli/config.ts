@@ -133,7 +133,7 @@ async function loadConfig(path = configFiles.find((name) => existsSync(name))): 
     return {};
   }
   const { loadModule } = await import('../controller/spec/load-module.ts');
-  const { configNames, configSections } = await import('../api/options.ts');
+  const { configNames, configSections } = await import('./config-names.ts');
   const config = await loadModule('--config', path);
   if (!isRecord(config)) {
     const remedy = 'End it with `export default defineConfig({ ... })`.';

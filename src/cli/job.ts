@@ -1,7 +1,7 @@
 import { stringify } from 'yaml';
 import type { Context } from '../api/progress.ts';
-import { runJob } from '../nightly/kubernetes/run-job.ts';
 import { type PreparedJob, reusableManifestOf } from '../nightly/kubernetes/prepare-job.ts';
+import { runJob } from '../nightly/kubernetes/run-job.ts';
 import { callAndPrint } from './call-api.ts';
 import { printNightly } from './print-results.ts';
 

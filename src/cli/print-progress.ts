@@ -1,11 +1,11 @@
-import type { ProgressEvent } from '../api/progress.ts';
 import type { RunResult } from '../api/run-result.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
 import { describeOutcomes } from '../checker/figures.ts';
+import { describeSize } from '../controller/store/shrink-record.ts';
 import type { BatchRecord } from '../nightly/batch-record.ts';
-import { describeSize } from '../search/shrink/trial.ts';
+import type { ProgressEvent } from '../nightly/progress.ts';
 import { printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
 

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { type ErrorJson, errorToJson } from '../api/status.ts';
+import type { ApiCall } from '../api/worker.ts';
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import { builtFolder } from '../base/real/package-folder.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
-import type { BatchOptions, BatchResult, ErrorJson } from './batch-record.ts';
-import type { ApiCall } from '../api/call.ts';
-import { errorToJson } from '../api/status.ts';
+import type { BatchOptions, BatchResult } from './batch-record.ts';
 
 interface BatchProcess {
   readonly interrupt: Interrupt;

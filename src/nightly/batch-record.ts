@@ -1,9 +1,10 @@
 import { relative, sep } from 'node:path';
+import type { ErrorJson } from '../api/status.ts';
 import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../checker/health/recovery.ts';
 import { asSentence, firstOfEachKind, type Results, type Validity } from '../checker/verdict.ts';
+import { summarizeFindings } from '../controller/failure.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
-import { summarizeFindings } from '../search/shrink/trial.ts';
 import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './nightly-record.ts';
 
 /** One batch's results, stored as one line of the nightly run's `batches.jsonl`. */
@@ -44,12 +45,6 @@ export interface RunJson extends Partial<Results> {
   readonly command?: string;
   readonly interrupted?: boolean;
   readonly error?: ErrorJson;
-}
-
-export interface ErrorJson {
-  readonly code: string;
-  readonly message: string;
-  readonly remedy?: string;
 }
 
 /** The result of a swarm. */

@@ -9,7 +9,7 @@ import { interruptedError } from '../controller/harness-failure.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
 import { wilsonInterval } from '../controller/store/replay.ts';
 import { type BatchOptions, type BatchResult, summarizeBatch } from './batch-record.ts';
-import { cleanRunsNeeded } from './triage.ts';
+import { cleanRunsNeeded } from './failure-groups.ts';
 
 export interface BisectRequest {
   /** The options of the run that failed. */

@@ -1,18 +1,13 @@
 import { join } from 'node:path';
-import type { nightlyOutputOptions } from '../api/options.ts';
 import type { Context } from '../api/progress.ts';
 import { exitStatusOf } from '../api/status.ts';
 import { UsageError } from '../base/errors.ts';
 import type { WithDefaults } from '../base/options.ts';
 import { copyShards, createNightly, dedupeBatches, nightlyFiles, type StoredNightly } from './folder.ts';
-import {
-  readKnownFailures,
-  readPastNightlies,
-  saveToHistory,
-  updateKnownFailures,
-  writeKnownFailures,
-} from './known-failures.ts';
+import { readKnownFailures, updateKnownFailures, writeKnownFailures } from './known-failures.ts';
 import type { NightlyRecord } from './nightly-record.ts';
+import type { nightlyOutputOptions } from './options.ts';
+import { readPastNightlies, saveToHistory } from './past-nightlies.ts';
 import { writeNightlyReport } from './report/write-report.ts';
 import { triage } from './triage.ts';
 

@@ -6,6 +6,7 @@ import type { DirectoryLock } from '../base/ports/disk.ts';
 import { lockDirectory } from '../base/real/directory-lock.ts';
 import { listFilesRecursive, replaceFile, resolveFile } from '../base/real/folder-files.ts';
 import { makeDirectories } from '../controller/store/run-folder.ts';
+import { parseJson } from '../history/formats/json.ts';
 import type { BatchRecord } from './batch-record.ts';
 import type { NightlyRecord } from './nightly-record.ts';
 import type { Shard, TestCase } from './scheduler.ts';
@@ -141,7 +142,7 @@ export function readNightlyRecord(folder: string): NightlyRecord {
 function readJsonFile<T>(folder: string, name: string): T {
   const path = resolveFile(folder, name);
   if (path !== null) {
-    return parseJson<T>(path, readFileSync(path, 'utf8'));
+    return parseOrThrow<T>(path, readFileSync(path, 'utf8'));
   }
   throw new UsageError('not-a-nightly-run', `${folder} is not a nightly run: ${name} is missing`, {
     remedy: 'Pass a folder created by `raft-chaos nightly`, such as nightly-runs/20261218T230000Z.',
@@ -205,10 +206,10 @@ function readJsonLines<T>(path: string | null): readonly T[] {
   }
   const lines = readFileSync(path, 'utf8').split('\n');
   lines.pop();
-  return lines.filter((line) => line !== '').map((line) => parseJson<T>(path, line));
+  return lines.filter((line) => line !== '').map((line) => parseOrThrow<T>(path, line));
 }
 
-function parseJson<T>(path: string, text: string): T {
+function parseOrThrow<T>(path: string, text: string): T {
   try {
     return JSON.parse(text) as T;
   } catch (thrown) {
@@ -233,5 +234,14 @@ export function wrapWriteErrors(
     write(path);
   } catch (thrown) {
     throw writeError(thrown, path, flag);
+  }
+}
+
+/** Parses JSON from a file that anyone may have edited. Null if it is malformed or too deep. */
+export function parseUntrustedJson(text: string): unknown {
+  try {
+    return parseJson(text);
+  } catch {
+    return null;
   }
 }

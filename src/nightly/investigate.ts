@@ -1,14 +1,14 @@
 import { join, relative, sep } from 'node:path';
-import { callInSubprocess } from './batch-process.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { UsageError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { readEmbeddedRun } from '../controller/store/report-data.ts';
 import { modulesOf, readTestRecord, runFiles } from '../controller/store/run-folder.ts';
-import type { StoredNightly } from './folder.ts';
+import { callInSubprocess } from './batch-process.ts';
 import type { BatchRecord } from './batch-record.ts';
+import { groupByCause } from './failure-groups.ts';
+import type { StoredNightly } from './folder.ts';
 import type { RunSummary } from './nightly-record.ts';
-import { groupByCause } from './triage.ts';
 
 interface Investigation {
   readonly nightly: StoredNightly;

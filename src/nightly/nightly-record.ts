@@ -1,4 +1,5 @@
 import type { Validity } from '../checker/verdict.ts';
+import type { FindingSummary } from '../controller/failure.ts';
 
 /**
  * A nightly run's results, stored as `nightly.json`. The schema is `docs/nightly.schema.json`. The
@@ -185,15 +186,6 @@ export interface RunSummary {
    * folder was not kept.
    */
   readonly folder: string | null;
-}
-
-export interface FindingSummary {
-  /**
-   * The name that runs with the same bug share: the family of the finding's kind, such as
-   * `isolation`, or the error of a crash.
-   */
-  readonly name: string;
-  readonly title: string;
 }
 
 /** A reason why runs had no verdict. */

@@ -1,4 +1,3 @@
-import type { Matrix } from '../api/options.ts';
 import { loadRequest, possibleBackends } from '../api/run.ts';
 import { UsageError } from '../base/errors.ts';
 import { flagOf, formatPairs, parseOption, parseOptions } from '../base/options.ts';
@@ -12,6 +11,7 @@ import { formatNemeses, formatNemesis } from '../nemesis/spec.ts';
 import { drawSpec } from '../search/swarm/draw.ts';
 import { canBeSimulated } from '../system/definition.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';
+import type { Matrix } from './options.ts';
 import type { TestCase } from './scheduler.ts';
 
 /**

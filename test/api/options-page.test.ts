@@ -1,14 +1,8 @@
 import { expect, it } from 'vitest';
 import { checkOptions } from '../../src/api/check/options.ts';
-import {
-  dryRunOption,
-  jobOptions,
-  nightlyOnlyOptions,
-  replayOptions,
-  runCommandOptions,
-  shrinkOptions,
-} from '../../src/api/options.ts';
+import { replayOptions, runCommandOptions, shrinkOptions } from '../../src/api/options.ts';
 import { describeDefault, flagOf, type OptionTable } from '../../src/base/options.ts';
+import { dryRunOption, jobOptions, nightlyOnlyOptions } from '../../src/nightly/options.ts';
 import { raftOptions } from '../../src/node/options.ts';
 
 const row = (...cells: readonly string[]) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;

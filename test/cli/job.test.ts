@@ -5,12 +5,12 @@ import { brotliCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { Interrupt } from '../../src/base/interrupt.ts';
+import type { BatchRecord } from '../../src/nightly/batch-record.ts';
+import { mergeShards } from '../../src/nightly/finalize.ts';
 import { mergeAttempts, type StoredNightly } from '../../src/nightly/folder.ts';
 import type { ShardInput } from '../../src/nightly/kubernetes/run-shard.ts';
 import { decodeShard, encodeShard } from '../../src/nightly/kubernetes/shard-log.ts';
-import { describeStart } from '../../src/nightly/run-nightly.ts';
-import type { BatchRecord } from '../../src/nightly/batch-record.ts';
-import { mergeShards } from '../../src/nightly/finalize.ts';
+import { describeStart } from '../../src/nightly/manifest.ts';
 import { BatchScheduler } from '../../src/nightly/scheduler.ts';
 import { runInProcess, withDirectory, writeFiles } from './command-line.ts';
 

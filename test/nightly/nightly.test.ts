@@ -3,20 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { buildOverview } from '../../src/checker/overview.ts';
-import { appendBatch, createNightly, lockNightly, readNightly, writeBatches } from '../../src/nightly/folder.ts';
+import { summarizeFindings } from '../../src/controller/failure.ts';
 import { type BatchRecord, summarizeBatch } from '../../src/nightly/batch-record.ts';
-import {
-  checkWritable,
-  readKnownFailures,
-  readPastNightlies,
-  saveToHistory,
-  updateKnownFailures,
-  writeKnownFailures,
-} from '../../src/nightly/known-failures.ts';
+import { appendBatch, createNightly, lockNightly, readNightly, writeBatches } from '../../src/nightly/folder.ts';
+import { readKnownFailures, updateKnownFailures, writeKnownFailures } from '../../src/nightly/known-failures.ts';
 import type { NightlyRecord, PastNightly, RunSummary } from '../../src/nightly/nightly-record.ts';
+import { checkWritable, readPastNightlies, saveToHistory } from '../../src/nightly/past-nightlies.ts';
 import { type Batch, BatchScheduler, type Shard, type TestCase } from '../../src/nightly/scheduler.ts';
 import { toPastNightly, triage } from '../../src/nightly/triage.ts';
-import { summarizeFindings } from '../../src/search/shrink/trial.ts';
 
 const singleShard: Shard = { number: 1, count: 1 };
 

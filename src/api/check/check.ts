@@ -8,9 +8,8 @@ import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type HistoryStream, streamHistory } from '../../history/read-file.ts';
-import type { ErrorJson } from '../../nightly/batch-record.ts';
 import { type Context, loggerOf } from '../progress.ts';
-import { exitStatus, exitStatusOf, mergeStatuses } from '../status.ts';
+import { type ErrorJson, exitStatus, exitStatusOf, mergeStatuses } from '../status.ts';
 import type { CheckedHistory } from './folder.ts';
 import {
   type CheckOptions,

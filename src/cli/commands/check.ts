@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { type CheckResult, checkRunOrFile } from '../../api/check/check.ts';
 import { type CheckOptions, checkOptions } from '../../api/check/options.ts';
-import type { ProgressEvent } from '../../api/progress.ts';
+import type { ApiEvent } from '../../api/progress.ts';
 import { exitStatus } from '../../api/status.ts';
 import { Interrupt } from '../../base/interrupt.ts';
 import { helpText } from '../help.ts';
@@ -23,7 +23,7 @@ export function configure(command: Command, exit: Exit): void {
     .action(async (path: string, { json, ...options }: WithJsonFlag<CheckOptions>) => {
       const terminal = new Terminal();
       // A check cannot stop gracefully, so Ctrl-C keeps its default action.
-      const emit = (event: ProgressEvent): void => {
+      const emit = (event: ApiEvent): void => {
         if ('message' in event) {
           terminal.logText(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}`);
         }

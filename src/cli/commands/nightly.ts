@@ -1,14 +1,5 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import { executeBatch } from '../../nightly/batch-process.ts';
-import {
-  collectOptions,
-  dryRunOption,
-  type NightlyOptions,
-  nightlyOptions,
-  nightlyOutputOptions,
-  wantsJob,
-} from '../../api/options.ts';
 import { type Context, loggerOf } from '../../api/progress.ts';
 import { exitStatus } from '../../api/status.ts';
 import { UsageError } from '../../base/errors.ts';
@@ -16,14 +7,23 @@ import { parseOptions, withDefaults } from '../../base/options.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { optionsOfSpec } from '../../controller/spec/command.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
+import { executeBatch } from '../../nightly/batch-process.ts';
 import { type BisectResult, bisect } from '../../nightly/bisect.ts';
-import { readNightly, readNightlyRecord } from '../../nightly/folder.ts';
-import { collectJob } from '../../nightly/kubernetes/run-job.ts';
-import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
-import { runShard } from '../../nightly/kubernetes/run-shard.ts';
-import { runNightly } from '../../nightly/run-nightly.ts';
-import { reportFailures } from '../../nightly/report/issues.ts';
 import { mergeShards, type NightlyResult } from '../../nightly/finalize.ts';
+import { readNightly, readNightlyRecord } from '../../nightly/folder.ts';
+import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
+import { collectJob } from '../../nightly/kubernetes/run-job.ts';
+import { runShard } from '../../nightly/kubernetes/run-shard.ts';
+import {
+  collectOptions,
+  dryRunOption,
+  type NightlyOptions,
+  nightlyOptions,
+  nightlyOutputOptions,
+  wantsJob,
+} from '../../nightly/options.ts';
+import { reportFailures } from '../../nightly/report/issues.ts';
+import { runNightly } from '../../nightly/run-nightly.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { executeJob } from '../job.ts';

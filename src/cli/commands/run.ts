@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
-import { type ChaosOptions, dryRunOption, runsDirOption, swarmJobOptions, wantsJob } from '../../api/options.ts';
+import { type ChaosOptions, runsDirOption } from '../../api/options.ts';
 import { executeRuns } from '../../api/run.ts';
 import { runOptions } from '../../controller/spec/run-options.ts';
+import { dryRunOption, swarmJobOptions, wantsJob } from '../../nightly/options.ts';
 import { callAndPrint } from '../call-api.ts';
 import { folderOptions } from '../config.ts';
 import { helpText } from '../help.ts';

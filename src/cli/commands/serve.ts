@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { serveRuns } from '../serve/server.ts';
 import { parseIntegerOption } from '../option-values.ts';
+import { serveRuns } from '../serve/server.ts';
 import { defaultServePort, serveUntilInterrupted } from '../terminal.ts';
 
 interface ServeArguments {

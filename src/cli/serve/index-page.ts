@@ -5,7 +5,7 @@ import { resolveFile } from '../../base/real/folder-files.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { findRuns, nightlyDepth, readVerdict, runsDepth } from '../../controller/store/run-list.ts';
 import { nightlyFiles } from '../../nightly/folder.ts';
-import { readPastNightlies } from '../../nightly/known-failures.ts';
+import { readPastNightlies } from '../../nightly/past-nightlies.ts';
 import { nightlyRunsTable } from '../../nightly/report/trends-section.ts';
 import { renderDocument } from '../../report/document.ts';
 import { verdictLabel } from '../../report/format.ts';

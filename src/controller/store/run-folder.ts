@@ -20,12 +20,11 @@ import type { Results } from '../../checker/verdict.ts';
 import { bigintReplacer, parseJson } from '../../history/formats/json.ts';
 import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { isModule } from '../../nemesis/spec.ts';
-import type { PointOfNoReturn } from '../../search/shrink/no-return.ts';
-import type { RunSize } from '../../search/shrink/trial.ts';
 import type { StoredEnvironment } from '../../system/module-environment.ts';
 import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { invalidFields, resultsSchema, testRecordSchema } from './schemas.ts';
+import type { PointOfNoReturn, RunSize } from './shrink-record.ts';
 
 /**
  * The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be

@@ -12,7 +12,6 @@ import type { NewOperation, Operation } from '../../history/operation.ts';
 import { HistoryWriter } from '../../history/writer.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { getNemesisKind } from '../../nemesis/spec.ts';
-import type { PointOfNoReturn } from '../../search/shrink/no-return.ts';
 import { withDriverErrors } from '../../system/driver-errors.ts';
 import { recordedEnvironment } from '../../system/module-environment.ts';
 import type { SystemObserver } from '../../system/observer.ts';
@@ -36,6 +35,7 @@ import {
   updateLatestLink,
   writeRunJson,
 } from './run-folder.ts';
+import type { PointOfNoReturn } from './shrink-record.ts';
 import { readCrashOrigins, readNodeLogs } from './stored-logs.ts';
 import { traceFilesIn } from './trace-files.ts';
 

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { type NightlyOptions, nightlyOptions, swarmJobOptions } from '../../api/options.ts';
 import { type Context, loggerOf } from '../../api/progress.ts';
 import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
@@ -7,8 +6,9 @@ import { argsOf, flagOf, type InputOf, parseOptions, withDefaults } from '../../
 import type { Fields } from '../../base/value-checks.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { randomSeed } from '../../controller/spec/resolve.ts';
-import { createManifest, type NightlyValues } from '../run-nightly.ts';
 import { readKnownFailures } from '../known-failures.ts';
+import { createManifest } from '../manifest.ts';
+import { type NightlyOptions, type NightlyValues, nightlyOptions, swarmJobOptions } from '../options.ts';
 import { jobManifest } from './job-manifest.ts';
 import type { ShardInput } from './run-shard.ts';
 

@@ -1,15 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { collectOptions } from '../../api/options.ts';
 import { type Context, loggerOf } from '../../api/progress.ts';
 import { AbortedError, asChaosError, ChaosError, errorCode } from '../../base/errors.ts';
 import type { WithDefaults } from '../../base/options.ts';
 import type { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { isDifferentBuild } from '../../controller/versions.ts';
-import { mergeAttempts, type StoredNightly } from '../folder.ts';
-import { checkWritable } from '../known-failures.ts';
 import { mergeShards, type NightlyResult } from '../finalize.ts';
+import { mergeAttempts, type StoredNightly } from '../folder.ts';
+import type { collectOptions } from '../options.ts';
+import { checkWritable } from '../past-nightlies.ts';
 import { type EndedPod, followJob } from './follow-job.ts';
 import { manifestOf, type PreparedJob } from './prepare-job.ts';
 import { decodeShard } from './shard-log.ts';

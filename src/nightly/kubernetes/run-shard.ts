@@ -1,11 +1,12 @@
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Context } from '../../api/progress.ts';
 import { exitStatus, exitStatusOf } from '../../api/status.ts';
 import { ChaosError, UsageError } from '../../base/errors.ts';
 import { createNightly, type NightlyManifest } from '../folder.ts';
-import { describeStart, executeBatches } from '../run-nightly.ts';
+import { describeStart } from '../manifest.ts';
 import { createTestCase } from '../plan.ts';
+import type { NightlyContext } from '../progress.ts';
+import { executeBatches } from '../run-nightly.ts';
 import { triage } from '../triage.ts';
 import { shardVariables } from './job-manifest.ts';
 import { encodeShard } from './shard-log.ts';
@@ -29,7 +30,7 @@ const lingerMs = 10_000;
  * Executes the shard that the environment of a Job's pod describes. Resolves to the pod's exit
  * status, and the lines to print.
  */
-export async function runShard(context: Context): Promise<{ status: number; lines: readonly string[] }> {
+export async function runShard(context: NightlyContext): Promise<{ status: number; lines: readonly string[] }> {
   const { shards, seed, ...shared } = JSON.parse(readVariable(shardVariables.input)) as ShardInput;
   const manifest = {
     ...shared,

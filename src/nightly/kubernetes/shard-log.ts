@@ -4,9 +4,9 @@ import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import * as v from 'valibot';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { listFilesRecursive } from '../../base/real/folder-files.ts';
+import { exampleRank, groupByCause } from '../failure-groups.ts';
 import { type StoredNightly, wrapWriteErrors } from '../folder.ts';
 import type { Shard } from '../scheduler.ts';
-import { exampleRank, groupByCause } from '../triage.ts';
 import { runFilesSchema, shardSchema } from './shard-schema.ts';
 
 /*

@@ -9,7 +9,14 @@ import { formatTimestamp, verdictLabel } from '../../report/format.ts';
 import { type Content, type Html, html, linkTo } from '../../report/html.ts';
 import { dataElement } from '../../report/page-data.ts';
 import { fact, verdictBadge, verdictClass, verdictSymbol } from '../../report/sections/header-section.ts';
-import type { FailureGroup, NightlyRecord, NightlyTest, PastNightly, ReportLink, RunCounts } from '../nightly-record.ts';
+import type {
+  FailureGroup,
+  NightlyRecord,
+  NightlyTest,
+  PastNightly,
+  ReportLink,
+  RunCounts,
+} from '../nightly-record.ts';
 import { sumCounts, toPastNightly } from '../triage.ts';
 import {
   commitSuffix,

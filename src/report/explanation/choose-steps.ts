@@ -1,4 +1,4 @@
-import type { PointOfNoReturn } from '../../search/shrink/no-return.ts';
+import type { PointOfNoReturn } from '../../controller/store/shrink-record.ts';
 import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
 import { decisiveStep } from './no-return.ts';
 

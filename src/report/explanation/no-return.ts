@@ -1,4 +1,4 @@
-import type { Continuations, PointOfNoReturn } from '../../search/shrink/no-return.ts';
+import type { Continuations, PointOfNoReturn } from '../../controller/store/shrink-record.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import { formatTime } from '../format.ts';
 

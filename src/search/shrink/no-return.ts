@@ -2,34 +2,11 @@ import { type SeekableRandom, seekableRandom } from '../../base/random.ts';
 import { defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
 import type { Reseed } from '../../controller/simulation.ts';
+import type { Continuations, PointOfNoReturn } from '../../controller/store/shrink-record.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import type { SimulationPool } from '../pool.ts';
 import { renameFaultNodes, type ScriptedRun, withScript } from './reductions.ts';
 import { runTrialIn } from './trial.ts';
-
-/**
- * A run's point of no return: the time after which the failure is all but inevitable. It is found
- * by trying continuations, which replay the run up to a given time and then use new random delays,
- * elections, operations and faults. Nearly all continuations from this point fail.
- */
-export interface PointOfNoReturn {
-  readonly after: Continuations;
-  /**
-   * Results for continuations that branch off one millisecond before the point of no return. Null
-   * if that point is the start of the run.
-   */
-  readonly before: Continuations | null;
-}
-
-/**
- * The results of several continuations of a run. Each continuation matches the original run up to
- * `fromMs` (milliseconds since the run started) and then diverges.
- */
-export interface Continuations {
-  readonly fromMs: number;
-  readonly count: number;
-  readonly failed: number;
-}
 
 interface NoReturnRequest {
   readonly run: ScriptedRun;

@@ -1,5 +1,6 @@
 import { firstOperations } from '../../checker/health/healthy-windows.ts';
 import type { Results } from '../../checker/verdict.ts';
+import { failureName, failureOf } from '../../controller/failure.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
 import { simulateUnchecked } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
@@ -9,7 +10,7 @@ import { formatOperation } from '../../history/writer.ts';
 import { extractFaultPlan } from '../../nemesis/plan.ts';
 import type { SimulationPool } from '../pool.ts';
 import { type ScriptedRun, toScriptedRun, withScript } from './reductions.ts';
-import { detectionTimeMs, failureName, failureOf } from './trial.ts';
+import { detectionTimeMs } from './trial.ts';
 
 interface FailedRun {
   readonly options: RunSpec;

@@ -3,6 +3,7 @@ import { present } from '../../base/assert.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ScriptEnding } from '../../controller/script.ts';
 import { simulationCost } from '../../controller/simulation.ts';
+import type { RunSize } from '../../controller/store/shrink-record.ts';
 import type { SimulationPool } from '../pool.ts';
 import {
   focusedRuns,
@@ -19,7 +20,7 @@ import {
   withSmallerTargets,
   withSystemOptions,
 } from './reductions.ts';
-import { type RunSize, runTrialIn, type Trial } from './trial.ts';
+import { runTrialIn, type Trial } from './trial.ts';
 
 export interface ShrinkRequest {
   readonly run: ScriptedRun;

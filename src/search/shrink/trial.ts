@@ -1,13 +1,12 @@
-import { formatDuration, plural } from '../../base/format.ts';
-import { familyOf } from '../../checker/findings.ts';
 import { convergenceOpName } from '../../checker/invariants/convergence.ts';
-import { type Anomaly, lastOutputLine, type Results } from '../../checker/verdict.ts';
+import type { Results } from '../../checker/verdict.ts';
 import { convergenceTimeoutMsOf } from '../../controller/convergence.ts';
+import { failureName, failureOf } from '../../controller/failure.ts';
 import { type Reseed, simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import type { RunSize } from '../../controller/store/shrink-record.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
-import type { FindingSummary } from '../../nightly/nightly-record.ts';
 import type { SimulationPool } from '../pool.ts';
 
 export interface TrialTask {
@@ -33,20 +32,6 @@ export interface Trial {
   /** Whether the failure occurred, even if alongside other failures. */
   readonly isFailing: boolean;
   readonly size: RunSize;
-}
-
-/** The size of a run, as counts of the things that a person debugging it has to keep track of. */
-export interface RunSize {
-  readonly faults: number;
-  /**
-   * The number of client operations, including the final reads. Repetitions during recovery or
-   * convergence count as one operation.
-   */
-  readonly operations: number;
-  readonly clients: number;
-  readonly keys: number;
-  readonly nodes: number;
-  readonly seconds: number;
 }
 
 /**
@@ -89,34 +74,6 @@ export default async function runTrial(task: TrialTask, definitions: Definitions
   };
 }
 
-/** A run's main anomaly, or null if there are no anomalies. */
-export function failureOf({ anomalies }: Pick<Results, 'anomalies'>): Anomaly | null {
-  return anomalies[0] ?? null;
-}
-
-/**
- * A name that identifies a failure's cause. It consists of the anomaly kind and, for a crash, the
- * last line of output with numbers masked.
- */
-export function failureName({ kind, details }: Anomaly): string {
-  if (kind !== 'node-crash') {
-    return kind;
-  }
-  return `${kind}: ${lastOutputLine(String(details?.output ?? ''))?.replaceAll(/\w*\d\w*/g, '#')}`;
-}
-
-/** Names a run's findings so that they can be compared with those of other runs. */
-export function summarizeFindings({ findings, anomalies }: Pick<Results, 'findings' | 'anomalies'>): FindingSummary[] {
-  return findings.map(({ kind, title, anomalies: [index = -1] }) => {
-    const example = anomalies[index];
-    if (example?.kind !== 'node-crash') {
-      return { name: familyOf(kind) ?? kind, title };
-    }
-    // The data that an error quotes differs from run to run.
-    return { name: failureName(example).replace(/(: .*?): [[{].*/, '$1'), title };
-  });
-}
-
 /**
  * Returns the time at which `failure` became visible, in milliseconds since the start of the run.
  * This is when the last of the operations that prove it completed. Returns null unless `failure` is
@@ -132,11 +89,6 @@ export function detectionTimeMs(failure: string, results: Results, history: read
     .filter(({ invocation, completion }) => witnesses.has(invocation.index) || witnesses.has(completion?.index ?? -1))
     .map(({ invocation, completion }) => (completion ?? invocation).time ?? 0);
   return Math.max(0, ...times) / 1e6;
-}
-
-export function describeSize({ faults, operations, nodes, seconds }: RunSize): string {
-  const parts = [plural(faults, 'fault'), plural(operations, 'operation'), plural(nodes, 'node')];
-  return `${parts.join(', ')} and ${formatDuration(seconds * 1e9)}`;
 }
 
 export function sizeOf(

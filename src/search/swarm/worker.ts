@@ -1,12 +1,11 @@
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
+import { type FindingSummary, summarizeFindings } from '../../controller/failure.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { FindingSummary } from '../../nightly/nightly-record.ts';
-import { summarizeFindings } from '../shrink/trial.ts';
 
 export interface SwarmTask {
   readonly options: RunSpec;
