@@ -1,8 +1,8 @@
+import * as v from 'valibot';
 import { UsageError } from '../base/errors.ts';
-import { isRecord, isText, recordOf } from '../base/value-checks.ts';
+import { aFunction, anyObject, aString, findProblems, objectOf, stringMatching } from '../base/schemas.ts';
 import type { Cluster, Link } from '../cluster/cluster.ts';
 import { awaitResponse } from '../cluster/status.ts';
-import { type FieldRule, fieldProblems, functionRule } from '../system/define-system.ts';
 import type { ClusterInfo, SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
@@ -52,15 +52,15 @@ export interface InjectionContext {
   };
 }
 
-const fields: Readonly<Record<keyof NemesisDefinition, FieldRule>> = {
-  name: ['lower-case letters, digits and hyphens', (value) => isText(value) && /^[a-z][a-z0-9-]*$/.test(value)],
-  summary: ['a string', isText],
-  options: ['an object', isRecord],
-  inject: functionRule,
-  heal: functionRule,
-  observe: functionRule,
-  hasEffect: functionRule,
-};
+const nemesisSchema = objectOf<NemesisDefinition>({
+  name: stringMatching(/^[a-z][a-z0-9-]*$/, 'lower-case letters, digits and hyphens'),
+  summary: v.optional(aString),
+  options: v.optional(anyObject()),
+  inject: aFunction,
+  heal: v.optional(aFunction),
+  observe: aFunction,
+  hasEffect: aFunction,
+});
 
 const observeTimeoutMs = 1000;
 const actionTimeoutMs = 10_000;
@@ -70,12 +70,7 @@ const actionTimeoutMs = 10_000;
  * missing.
  */
 export function defineNemesis<Observation>(definition: NemesisDefinition<Observation>): NemesisDefinition<Observation> {
-  const record = recordOf(definition);
-  const missing = ['name', 'inject', 'observe', 'hasEffect'].filter((name) => record[name] === undefined);
-  const problems = [
-    ...(missing.length > 0 ? [`missing ${missing.join(', ')}`] : []),
-    ...fieldProblems(record, fields, ''),
-  ];
+  const problems = findProblems(nemesisSchema, definition);
   if (problems.length === 0) {
     return definition;
   }

@@ -1,16 +1,5 @@
-import {
-  isBoolean,
-  isListOf,
-  isNullOr,
-  isNumber,
-  isOptional,
-  isPair,
-  isRecord,
-  isRecordWith,
-  isText,
-  tryParseJson,
-  type ValueCheck,
-} from '../base/value-checks.ts';
+import * as v from 'valibot';
+import { isNumber, isRecord, tryParseJson } from '../base/value-checks.ts';
 import type { TraceEvent, TraceLine } from './trace.ts';
 
 /**
@@ -54,51 +43,37 @@ function isTraceEvent(value: unknown): value is TraceEvent {
   if (!isRecord(value) || !isNumber(value['time']) || !isNumber(value['boot'])) {
     return false;
   }
-  return checks.get(value['event'])?.(value) === true;
+  const schema = eventSchemas.get(value['event']);
+  return schema !== undefined && v.is(schema, value);
 }
 
-const isMembers = isListOf(isRecordWith({ id: isText, role: isText }));
-const isRole: ValueCheck = (value) => roles.includes(value as string);
-const roles: readonly string[] = ['follower', 'pre-candidate', 'candidate', 'leader'];
-const hasIndex = isRecordWith({ index: isNumber });
-const isMessage = isRecordWith({ id: isText, from: isText, to: isText, kind: isText, term: isNumber });
+const number = v.custom<number>(isNumber);
+const members = v.array(v.object({ id: v.string(), role: v.string() }));
+const message = v.object({ id: v.string(), from: v.string(), to: v.string(), kind: v.string(), term: number });
+const logEntry = v.object({ term: number, summary: v.string(), members: v.optional(members) });
 
-const checks: ReadonlyMap<unknown, ValueCheck> = new Map<TraceEvent['event'], ValueCheck>([
-  ['start', isRecord],
-  ['send', isMessage],
-  ['receive', isMessage],
-  ['drop', isMessage],
+/** The fields of each event. Traces are long, and `v.variant` would try the events one by one. */
+const eventSchemas: ReadonlyMap<unknown, v.GenericSchema> = new Map<TraceEvent['event'], v.GenericSchema>([
+  ['start', v.object({})],
+  ['send', message],
+  ['receive', message],
+  ['drop', message],
   [
     'recovered',
-    isRecordWith({
-      term: isNumber,
-      index: isNumber,
-      snapshot: isNumber,
-      votedFor: isNullOr(isText),
-      terms: isListOf(isPair),
-      configurations: isListOf(isRecordWith({ index: isNumber, members: isMembers })),
+    v.object({
+      term: number,
+      index: number,
+      snapshot: number,
+      votedFor: v.nullable(v.string()),
+      terms: v.array(v.strictTuple([number, number])),
+      configurations: v.array(v.object({ index: number, members })),
     }),
   ],
-  [
-    'append',
-    isRecordWith({
-      index: isNumber,
-      entries: isListOf(isRecordWith({ term: isNumber, summary: isText, members: isOptional(isMembers) })),
-    }),
-  ],
-  ['truncate', hasIndex],
-  ['durable', hasIndex],
-  ['role', isRecordWith({ role: isRole, term: isNumber })],
-  ['commit', isRecordWith({ commitIndex: isNumber, position: isNumber })],
-  [
-    'snapshot',
-    isRecordWith({
-      index: isNumber,
-      installed: isBoolean,
-      term: isNumber,
-      members: isMembers,
-      position: isNumber,
-    }),
-  ],
-  ['members', isRecordWith({ members: isMembers })],
+  ['append', v.object({ index: number, entries: v.array(logEntry) })],
+  ['truncate', v.object({ index: number })],
+  ['durable', v.object({ index: number })],
+  ['role', v.object({ role: v.picklist(['follower', 'pre-candidate', 'candidate', 'leader']), term: number })],
+  ['commit', v.object({ commitIndex: number, position: number })],
+  ['snapshot', v.object({ index: number, installed: v.boolean(), term: number, members, position: number })],
+  ['members', v.object({ members })],
 ]);

@@ -1,14 +1,16 @@
+import * as v from 'valibot';
 import { UsageError } from '../base/errors.ts';
-import { foundText, isBoolean, isRecord } from '../base/value-checks.ts';
 import {
-  type FieldRule,
-  fieldProblems,
-  functionMap,
-  functionRule,
-  nameRule,
+  aFunction,
+  dictionary,
+  findProblems,
+  functionsByName,
+  nonEmptyString,
+  objectOf,
+  positiveInteger,
+  simpleName,
   stringArray,
-  stringRule,
-} from '../system/define-system.ts';
+} from '../base/schemas.ts';
 import type { Workload } from './workload.ts';
 
 /**
@@ -16,7 +18,7 @@ import type { Workload } from './workload.ts';
  * problem in the definition.
  */
 export function defineWorkload<Client extends object>(workload: Workload<Client>): Workload<Client> {
-  const problems = validateWorkload(workload);
+  const problems = findProblems(workloadSchema, workload);
   if (problems.length === 0) {
     return workload;
   }
@@ -25,27 +27,15 @@ export function defineWorkload<Client extends object>(workload: Workload<Client>
   });
 }
 
-const fields: Readonly<Record<keyof Workload, FieldRule>> = {
-  name: nameRule,
-  summary: stringRule,
-  client: stringRule,
-  options: [
-    'an object of positive integers',
-    (value) =>
-      isRecord(value) && Object.values(value).every((option) => Number.isInteger(option) && Number(option) > 0),
-  ],
-  start: functionRule,
-  operations: functionMap,
-  guarantees: stringArray,
-  optionalGuarantees: stringArray,
-  converges: ['true or false', isBoolean],
-  checkers: functionMap,
-};
-
-function validateWorkload(workload: unknown): readonly string[] {
-  if (!isRecord(workload)) {
-    return [`expected an object, found ${foundText(workload)}`];
-  }
-  const missing = ['name', 'summary', 'start', 'operations', 'checkers'].filter((name) => workload[name] === undefined);
-  return [...missing.map((name) => `${name} is missing`), ...fieldProblems(workload, fields, '')];
-}
+const workloadSchema = objectOf<Workload>({
+  name: simpleName,
+  summary: nonEmptyString,
+  client: v.optional(nonEmptyString),
+  options: v.optional(dictionary(positiveInteger, 'an object of positive integers')),
+  start: aFunction,
+  operations: functionsByName,
+  guarantees: v.optional(stringArray),
+  optionalGuarantees: v.optional(stringArray),
+  converges: v.optional(v.boolean('true or false')),
+  checkers: functionsByName,
+});

@@ -1,5 +1,5 @@
 import { ChaosError } from '../base/errors.ts';
-import { foundText, isBoolean, isListOf, isNumber, isRecordOf, isText } from '../base/value-checks.ts';
+import { foundText, isBoolean, isNumber, isNumbers, isRecord, isText, isTexts } from '../base/value-checks.ts';
 
 /**
  * The error code used when a client returns a result of the wrong type. This error aborts the run.
@@ -14,10 +14,10 @@ type ResultType = readonly [expected: string, is: (value: unknown) => boolean];
 export const resultTypes = {
   number: ['a number', isNumber],
   numberOrNull: ['a number or null', (value) => value === null || isNumber(value)],
-  numbers: ['a list of numbers', isListOf(isNumber)],
-  numbersOrNull: ['a list of numbers or null', (value) => value === null || isListOf(isNumber)(value)],
-  strings: ['a list of strings', isListOf(isText)],
-  numbersByName: ['numbers by account', isRecordOf(isNumber)],
+  numbers: ['a list of numbers', isNumbers],
+  numbersOrNull: ['a list of numbers or null', (value) => value === null || isNumbers(value)],
+  strings: ['a list of strings', isTexts],
+  numbersByName: ['numbers by account', (value) => isRecord(value) && isNumbers(Object.values(value))],
   boolean: ['true or false', isBoolean],
   id: ['a string or a number', (value) => isText(value) || isNumber(value)],
 } satisfies Readonly<Record<string, ResultType>>;

@@ -61,7 +61,7 @@ it('nodes that it stopped are restarted when the fault heals', async () => {
 });
 
 it('refuses a definition without functions, and a name that is already used', async () => {
-  expect(() => defineNemesis({ name: 'x' } as NemesisDefinition)).toThrow('missing inject, observe, hasEffect');
+  expect(() => defineNemesis({ name: 'x' } as NemesisDefinition)).toThrow(/inject.*observe.*hasEffect is missing/);
   expect(() => defineNemesis({ ...restarts, name: 'a b' })).toThrow('"a b"');
   const options = { times: { summary: 'number of kills', default: '2' } };
   expect(() => toNemesisKind({ ...restarts, options })).toThrow('times is reserved');

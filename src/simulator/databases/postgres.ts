@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
-import { isRecord, isText } from '../../base/value-checks.ts';
-import { type FieldRule, fieldProblems, stringRule } from '../../system/define-system.ts';
+import { findProblems, nonEmptyString, objectOf, stringsByName } from '../../base/schemas.ts';
+import { isText } from '../../base/value-checks.ts';
 import type { Dependency, PrepareRequest } from '../../system/definition.ts';
 import { acknowledgesCommit } from '../tracing/postgres-messages.ts';
 import type { Migration, MigrationCommand } from './postgres/content.ts';
@@ -63,11 +64,11 @@ export interface PostgresOptions {
   readonly image?: string;
 }
 
-const commandFields: Readonly<Record<keyof MigrationCommand, FieldRule>> = {
-  command: stringRule,
-  cwd: stringRule,
-  environment: ['an object of strings', (value) => isRecord(value) && Object.values(value).every(isText)],
-};
+const commandSchema = objectOf<MigrationCommand>({
+  command: nonEmptyString,
+  cwd: v.optional(nonEmptyString),
+  environment: v.optional(stringsByName),
+});
 
 const port = 5432;
 const defaultImage = 'postgres:17';
@@ -107,9 +108,7 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
   if (migrations === undefined) {
     return server;
   }
-  const problems = isText(migrations)
-    ? []
-    : fieldProblems({ ...migrations, command: migrations.command ?? null }, commandFields, 'migrations.');
+  const problems = isText(migrations) ? [] : findProblems(commandSchema, migrations, 'migrations');
   if (problems.length > 0) {
     throw new UsageError('bad-system', `postgres(): ${problems.join('; ')}`, {
       remedy: 'Give a folder, or { command }.',

@@ -1,0 +1,177 @@
+// The type of each field of a system's definition. The rules that span several fields are in
+// define-system.ts. A field that is added to definition.ts does not compile until it is listed
+// here.
+
+import * as v from 'valibot';
+import {
+  aFunction,
+  anyObject,
+  aString,
+  dictionary,
+  functionsByName,
+  integerUpTo,
+  nonEmptyString,
+  objectOf,
+  positiveInteger,
+  simpleName,
+  stringArray,
+  stringMatching,
+  stringsByName,
+} from '../base/schemas.ts';
+import { recordOf } from '../base/value-checks.ts';
+import type { Administration, Dependency, Readiness, SystemDefinition, SystemOption } from './definition.ts';
+import type { SystemObserver } from './observer.ts';
+import type { SystemTuning } from './tuning.ts';
+
+const duration = v.message(v.pipe(v.number(), v.finite(), v.gtValue(0)), 'a positive number of milliseconds');
+const port = integerUpTo(65_535, 'a port from 1 to 65535');
+const program = v.message(v.pipe(v.string(), v.nonEmpty()), 'the path of a JavaScript or TypeScript file');
+
+// `instanceof` would fail for a value from another realm.
+const regExp = v.custom((value) => Object.prototype.toString.call(value) === '[object RegExp]', 'a regular expression');
+const regExpArray = v.array(regExp, 'an array of regular expressions');
+
+const distinctNames = v.pipe(
+  stringArray,
+  v.check((names) => names.length > 0 && new Set(names).size === names.length, 'one or more distinct names'),
+);
+
+export const expectedImage =
+  "the name of an image, or { packages }, { conda }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services }, { kubernetes, pods } or { container }";
+
+const imageSetup = {
+  files: v.optional(dictionary(nonEmptyString, 'an object', stringMatching(/^\//, 'an absolute path in the image'))),
+  run: v.optional(stringArray),
+};
+
+/** The fields of each kind of image. The first of these keys that an image has decides its kind. */
+const imageKinds = {
+  compose: { compose: nonEmptyString, services: distinctNames },
+  kubernetes: { kubernetes: nonEmptyString, pods: distinctNames, containerName: v.optional(nonEmptyString) },
+  container: { container: aFunction },
+  dockerfile: {
+    dockerfile: nonEmptyString,
+    context: v.optional(v.union([aString, anyObject()], 'a folder, or an object that maps paths to sources')),
+    buildArgs: v.optional(stringsByName),
+  },
+  conda: { conda: stringArray, ...imageSetup },
+  packages: { packages: stringArray, ...imageSetup },
+  files: imageSetup,
+};
+
+export const imageSchema = v.lazy((image) => {
+  for (const [kind, fields] of Object.entries(imageKinds)) {
+    if (recordOf(image)[kind] !== undefined) {
+      return objectOf(fields, { owner: `an image with ${kind}` });
+    }
+  }
+  return stringMatching(/^\w[\w./:@-]*$/, expectedImage);
+});
+
+/** The fields that a system and its dependencies have in common. */
+const programFields = {
+  program: v.optional(program),
+  image: v.optional(v.lazy((image) => (typeof image === 'function' ? aFunction : imageSchema))),
+  command: v.optional(aFunction),
+  environment: v.optional(aFunction),
+  files: v.optional(aFunction),
+  keepFiles: v.optional(regExp),
+  simulate: v.optional(aFunction),
+  survives: v.optional(stringArray),
+};
+
+const nodeReadinessFields = { node: v.optional(aFunction), nodeTimeoutMs: v.optional(duration) };
+
+const readiness = objectOf<Readiness>(
+  { ...nodeReadinessFields, cluster: v.optional(aFunction), clusterTimeoutMs: v.optional(duration) },
+  { expected: '{ node, nodeTimeoutMs, cluster, clusterTimeoutMs }' },
+);
+
+const dependency = objectOf<Dependency>({
+  ...programFields,
+  port: v.optional(port),
+  instances: v.optional(positiveInteger),
+  intervalMs: v.optional(integerUpTo(60_000, '1 to 60000 milliseconds (runs are short, so shorten the real schedule)')),
+  prepare: v.optional(aFunction),
+  ready: v.optional(objectOf(nodeReadinessFields, { expected: '{ node, nodeTimeoutMs }' })),
+  acknowledgesCommit: v.optional(aFunction),
+  chooseServer: v.optional(aFunction),
+});
+
+const dependencies = v.lazy((value) =>
+  Array.isArray(value) ? stringArray : dictionary(dependency, 'an object, or an array of Compose service names'),
+);
+
+const option = v.pipe(
+  objectOf<SystemOption>(
+    { summary: aString, default: aString, values: v.optional(stringArray) },
+    { expected: '{ summary, default }' },
+  ),
+  v.check(allowsItsDefault, 'a default that is one of the values'),
+);
+
+function allowsItsDefault(declared: unknown): boolean {
+  const { values, default: defaultValue } = declared as SystemOption;
+  return values === undefined || values.includes(defaultValue);
+}
+
+const administration = objectOf<Administration>(
+  {
+    changeMembers: v.optional(aFunction),
+    transferLeadership: v.optional(aFunction),
+    upgradeTo: v.optional(imageSchema),
+  },
+  { expected: '{ changeMembers, transferLeadership, upgradeTo }' },
+);
+
+const observer = objectOf<SystemObserver>(
+  {
+    createMonitor: v.optional(aFunction),
+    rareStates: v.optional(stringArray),
+    corruption: v.optional(anyObject()),
+    isKnownToPeers: v.optional(aFunction),
+    traces: v.optional(anyObject()),
+    traceFile: v.optional(anyObject()),
+  },
+  { expected: 'an observer' },
+);
+
+const tuning = objectOf<SystemTuning>({
+  defaults: v.optional(anyObject()),
+  dockerFaults: v.optional(aFunction),
+  unsafeFaults: v.optional(aFunction),
+  timing: v.optional(aFunction),
+  validate: v.optional(aFunction),
+  resolveWorkload: v.optional(aFunction),
+  skipSetupChecks: v.optional(v.literal(true, 'true')),
+  bugs: v.optional(v.array(v.unknown(), 'an array')),
+  swarm: v.optional(anyObject()),
+  simplify: v.optional(aFunction),
+  nightlyTests: v.optional(aFunction),
+});
+
+export const systemSchema = objectOf<SystemDefinition>({
+  name: simpleName,
+  port,
+  clients: v.pipe(functionsByName, v.minSize(1, 'one or more, such as { register }')),
+  ...programFields,
+  options: v.optional(dictionary(option, 'an object of { summary, default }')),
+  nodes: v.optional(positiveInteger),
+  dependencies: v.optional(dependencies),
+  restart: v.optional(v.literal('on-failure', "'on-failure'")),
+  ready: v.optional(readiness),
+  status: v.optional(aFunction),
+  version: v.optional(aFunction),
+  addOns: v.optional(stringArray),
+  optionalCommands: v.optional(stringArray),
+  failurePatterns: v.optional(regExpArray),
+  ignorePatterns: v.optional(regExpArray),
+  finalChecks: v.optional(functionsByName),
+  administration: v.optional(administration),
+  simulateClients: v.optional(v.never('no value (it is set by the harness)')),
+  observer: v.optional(observer),
+  tuning: v.optional(tuning),
+  guarantees: v.optional(aFunction),
+  failoverMs: v.optional(duration),
+  convergenceMs: v.optional(duration),
+});
