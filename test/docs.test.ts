@@ -60,7 +60,10 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
   },
   'docs/concepts/checkers.md': {
     models: [table('| model |'), models.flatMap(({ name, aliases = [] }) => [name, ...aliases])],
-    invariants: [table('| name | invocation'), [...namesOf(invariants), 'logs']],
+    invariants: [
+      table('| name | invocation'),
+      [...invariants.flatMap(({ name, aliases = [] }) => [name, ...aliases]), 'logs'],
+    ],
   },
   'docs/reference/configuration.md': {
     'exit statuses': [(page) => captured(page, /^\| (\d+) \| /gm), Object.values(exitStatus).map(String)],

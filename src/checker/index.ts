@@ -36,7 +36,6 @@ export { checkMonotonicReads } from './invariants/monotonic-reads.ts';
 export { checkQueue, checkTotalQueue, type QueueOptions } from './invariants/queue.ts';
 export { type Invariant, type InvariantOptions, invariants } from './invariants/registry.ts';
 export { checkSessions } from './invariants/sessions.ts';
-export { checkSet } from './invariants/set.ts';
 export { checkSetFull, type SetFullOptions } from './invariants/set-full.ts';
 export { checkUniqueIds } from './invariants/unique-ids.ts';
 export {

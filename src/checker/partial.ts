@@ -73,7 +73,7 @@ function idOf(key: unknown, value: unknown): string {
   return `${stringify(key)} ${stringify(value)}`;
 }
 
-const readFunctions: readonly string[] = ['r', 'read', 'get', 'dequeue', 'drain', 'pop', 'extract-min', 'delete-min'];
+const readFunctions: readonly string[] = ['r', 'read', 'get', 'dequeue', 'drain'];
 
 /** The values that an operation writes, each with its key. */
 function valuesWrittenBy({ f, key, value }: Operation): (readonly [key: unknown, value: unknown])[] {

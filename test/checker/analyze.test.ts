@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
 import { analyzeStream } from '../../src/checker/analyze.ts';
-import { analyzeHistory, checkSet, checkTotalOrder } from '../../src/checker/index.ts';
+import { analyzeHistory, checkSetFull, checkTotalOrder } from '../../src/checker/index.ts';
 import type { CheckerResult } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { NemesisScript } from './nemesis-script.ts';
@@ -145,9 +145,9 @@ test('an anomaly that depends on a refused operation quotes the error', () => {
   ];
   const refusalHint =
     'Operation #1 was refused by n2 with "WriteConflict" (112), or the client wrongly reported a definite failure.';
-  const results = analyzeHistory(history, { set: checkSet });
+  const results = analyzeHistory(history, { set: checkSetFull });
   expect(results.anomalies).toMatchObject([{ kind: 'unexpected', sentence: expect.stringContaining(refusalHint) }]);
   expect(results.summary).toContain(refusalHint);
   const held = history.map((each) => (each.type === 'fail' ? { ...each, error: { ...error, code: 'held' } } : each));
-  expect(analyzeHistory(held, { set: checkSet }).summary).not.toContain('refusal');
+  expect(analyzeHistory(held, { set: checkSetFull }).summary).not.toContain('refusal');
 });

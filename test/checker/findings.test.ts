@@ -4,7 +4,7 @@ import { independently } from '../../src/checker/compose.ts';
 import { checkListAppend } from '../../src/checker/elle/check.ts';
 import { describeImpact, describeNoFault, describeQuorum } from '../../src/checker/health/outages.ts';
 import { twoLeaderWarnings } from '../../src/checker/health/two-leaders.ts';
-import { checkSet } from '../../src/checker/invariants/set.ts';
+import { checkSetFull } from '../../src/checker/invariants/set-full.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
 
@@ -91,7 +91,7 @@ describe('findings', () => {
   it('mark every lost element of every key at its acknowledgement', () => {
     const adds = range(40).flatMap((value) => call(value, { f: 'add', key: value % 2, value }));
     const history = historyOf(...adds, ...[0, 1].flatMap((key) => call(50, { f: 'read', key, value: [] })));
-    const [finding] = analyzeHistory(history, { set: independently(checkSet) }).findings;
+    const [finding] = analyzeHistory(history, { set: independently(checkSetFull) }).findings;
     expect(finding?.title).toBe('40 of 40 acknowledged writes were lost');
     expect(finding?.operations.toSorted((a, b) => a - b)).toEqual(range(40).map((index) => 2 * index + 1));
   });
@@ -140,7 +140,9 @@ describe('findings', () => {
 
   it('count requests as acknowledged writes', () => {
     const history = historyOf(...call(0, { f: 'request', value: 'a' }), ...call(1, { f: 'read', value: [] }));
-    expect(analyzeHistory(history, { set: checkSet }).findings[0]?.title).toBe('1 of 1 acknowledged write was lost');
+    expect(analyzeHistory(history, { set: checkSetFull }).findings[0]?.title).toBe(
+      '1 of 1 acknowledged write was lost',
+    );
   });
 
   it('of a streamed history have their faults', () => {

@@ -148,9 +148,9 @@ describe('operations that only some checkers support', () => {
   });
 
   it('are rejected by other checkers, with the line and a checker that supports them', async () => {
-    const { status, stderr } = await check(calls(['enqueue', 1], ['pop', 1]), '--checker', 'total-queue');
-    expect(stderr).toContain('line 2: operation 2 (pop): queue does not support this operation');
-    expect(stderr).toContain('stack can check pop');
+    const { status, stderr } = await check(calls(['enqueue', 1], ['acquire', 1]), '--checker', 'total-queue');
+    expect(stderr).toContain('line 2: operation 2 (acquire): queue does not support this operation');
+    expect(stderr).toContain('mutex');
     expect(status).toBe(254);
   });
 
@@ -367,8 +367,8 @@ describe('bad usage', () => {
     const misspelled = await check('{:type :invoke :process 0 :f :incremnt}');
     expect(misspelled.stderr).toContain('line 1: operation 0 (incremnt): no checker supports this operation');
     expect(misspelled.stderr).toContain('Did you mean increment?');
-    const mixed = await check('{:type :invoke :process 0 :f :pop} {:type :invoke :process 1 :f :acquire}');
-    expect(mixed.stderr).toContain('pop: stack; acquire: mutex');
+    const mixed = await check('{:type :invoke :process 0 :f :generate} {:type :invoke :process 1 :f :acquire}');
+    expect(mixed.stderr).toContain('generate: unique-ids; acquire: mutex');
   });
 
   it.each([

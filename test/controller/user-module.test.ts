@@ -19,12 +19,12 @@ it('loads TypeScript files that import each other, without an installation', asy
   const { definition, directory } = await loadFromFiles({
     'system.ts': `
       import { defineSystem } from 'raft-chaos';
-      import { checkSet } from 'raft-chaos/checker';
+      import { checkSetFull } from 'raft-chaos/checker';
       import { port, type Port } from './parts/port.ts';
       import { open } from './parts/client.js';
       const chosen: Port = port;
       export default defineSystem({
-        name: checkSet.name === 'checkSet' ? 'store' : 'unknown',
+        name: checkSetFull.name === 'checkSetFull' ? 'store' : 'unknown',
         image: { dockerfile: 'image/Dockerfile', context: { app: './parts' } },
         port: chosen,
         clients: { register: open },

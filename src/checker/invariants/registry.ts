@@ -10,7 +10,7 @@ import { checkLongFork, longForkVocabulary } from './long-fork.ts';
 import { checkMonotonicReads, monotonicVocabulary } from './monotonic-reads.ts';
 import { checkQueue, checkTotalQueue, queueVocabulary } from './queue.ts';
 import { checkSessions, sessionsVocabulary } from './sessions.ts';
-import { checkSet, setVocabulary } from './set.ts';
+import { setVocabulary } from './set.ts';
 import { checkSetFull } from './set-full.ts';
 import { checkUniqueIds, idsVocabulary } from './unique-ids.ts';
 import { type Numeric, returnsSum } from './values.ts';
@@ -34,6 +34,7 @@ export interface InvariantOptions {
  */
 export interface Invariant {
   readonly name: string;
+  readonly aliases?: readonly string[];
   readonly summary: string;
   /** The names of the operations that the checker supports, or null if it accepts any operation. */
   readonly functions: readonly string[] | null;
@@ -47,13 +48,8 @@ export interface Invariant {
 
 export const invariants: readonly Invariant[] = [
   {
-    name: 'set',
-    summary: 'the last read of a set has every element whose add was acknowledged, and no other',
-    functions: setVocabulary.functions,
-    checker: (options) => perKeyChecker(options, checkSet),
-  },
-  {
     name: 'set-full',
+    aliases: ['set'],
     summary: 'every element of a set eventually becomes and stays visible; measures visibility latency',
     functions: setVocabulary.functions,
     checker: (options) => perKeyChecker(options, checkSetFull),

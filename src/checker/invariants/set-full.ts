@@ -51,7 +51,7 @@ export interface SetFullOptions extends SetOptions, ConvergenceOptions {
  */
 export function checkSetFull(history: readonly Operation[], options: SetFullOptions = {}): CheckerResult {
   const { linearizable = false, dirtyReads = false, initial, labels = defaultLabels } = options;
-  const calls = validatedCalls(history, { ...setVocabulary, name: 'set-full' });
+  const calls = validatedCalls(history, setVocabulary);
   const attempts = collectAttempts(calls, initial);
   const reads = filterCalls(calls, 'read').filter(isOk);
   const findings = new AnomalyCollector();

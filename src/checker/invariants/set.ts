@@ -1,16 +1,16 @@
-import { plural } from '../../base/format.ts';
+// What the set checker (set-full.ts) knows about a single element: the attempts to add it, whether
+// a read may contain it, and how to describe a read that should not.
+
 import type { Operation, Pair } from '../../history/operation.ts';
-import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
-import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
+import { sortedIndices } from '../verdict.ts';
+import { type Vocabulary } from '../vocabulary.ts';
 import {
-  describeAck,
   displayValue,
   filterCalls,
   type Identity,
   identityOf,
   initialElements,
   initialIndex,
-  isOk,
   malformedError,
   operationOutcome,
   type Success,
@@ -22,88 +22,10 @@ export interface SetOptions {
 }
 
 /**
- * Checks a set against its last successful `read`. Reports three kinds of anomaly:
- * - `lost`: the read misses an element whose `add` was acknowledged before the read began.
- * - `unexpected`: the read contains an element that was never added.
- * - `duplicated`: the read contains an element more than once.
- *
- * An element that is present although its add had an unknown outcome is not an anomaly. The
- * statistics count it as recovered.
- */
-export function checkSet(history: readonly Operation[], { initial }: SetOptions = {}): CheckerResult {
-  const calls = validatedCalls(history, setVocabulary);
-  const attempts = collectAttempts(calls, initial);
-  const reads = filterCalls(calls, 'read').filter(isOk);
-  const [read] = reads.sort((a, b) => b.completion.index - a.completion.index);
-  if (read === undefined) {
-    const stats = { attempted: attempts.size };
-    return { valid: 'unknown', reason: 'no read of the set succeeded', anomalies: [], stats };
-  }
-  const findings = new AnomalyCollector();
-  const seen = checkRead(read, attempts, findings);
-  let acknowledged = 0;
-  let recovered = 0;
-  let concurrent = 0;
-  for (const [id, attempt] of attempts) {
-    if (attempt.acknowledged !== null) {
-      acknowledged++;
-    }
-    if (seen.has(id)) {
-      if (attempt.acknowledged === null && isPossible(attempt, read)) {
-        recovered++;
-      }
-    } else if (attempt.acknowledged !== null) {
-      if (attempt.acknowledged < read.invocation.index) {
-        findings.add('lost', attempt.acknowledged, () => lost(attempt, read));
-      } else {
-        concurrent++;
-      }
-    }
-  }
-  const stats = { attempted: attempts.size, acknowledged, read: seen.size, recovered, ...findings.counts() };
-  return findings.verdict(stats, () => {
-    if (concurrent > 0) {
-      const subject = `${plural(concurrent, 'element')} acknowledged during the last read`;
-      return ['unknown', `${subject} could not be checked: the read is not required to contain them`];
-    }
-    if (acknowledged === 0 && seen.size === 0) {
-      return ['unknown', 'no add was acknowledged, and no element was read'];
-    }
-    return [true, `all ${acknowledged} acknowledged elements were read in the end`];
-  });
-}
-
-/**
- * Reports unexpected and duplicated elements in a read. Returns all elements that the read
- * contains.
- */
-function checkRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, findings: AnomalyCollector): Set<Identity> {
-  const seen = new Set<Identity>();
-  for (const element of readElements(read.completion)) {
-    const id = identityOf(element);
-    if (seen.has(id)) {
-      findings.add('duplicated', attempts.get(id)?.invoked ?? read.completion.index, () => duplicated(element, read));
-    } else if (!isPossible(attempts.get(id), read)) {
-      findings.add('unexpected', read.completion.index, () => unexpected(element, attempts.get(id), read));
-    }
-    seen.add(id);
-  }
-  return seen;
-}
-
-function lost({ element, acknowledged, invoked }: Attempt, { invocation, completion }: Success) {
-  return {
-    sentence: `Element ${displayValue(element)} ${describeAck(acknowledged)}, but the last read does not have it (operation #${completion.index}).`,
-    operations: sortedIndices(invoked, acknowledged ?? invoked, invocation.index, completion.index),
-    details: { element },
-  };
-}
-
-/**
  * Describes an element that appears more than once in a read. If `attempt` is given, the anomaly
  * also cites the element's add.
  */
-export function duplicated(element: unknown, { completion }: Success, labels = defaultLabels, attempt?: Attempt) {
+export function duplicated(element: unknown, { completion }: Success, labels: SetLabels, attempt: Attempt | undefined) {
   const added = attempt === undefined ? [] : [attempt.invoked, attempt.acknowledged ?? attempt.invoked];
   return {
     sentence: `${labels.repeated(displayValue(element))} (operation #${completion.index}).`,
@@ -116,7 +38,7 @@ export function unexpected(
   element: unknown,
   attempt: Attempt | undefined,
   { completion }: Success,
-  { noun, verb } = defaultLabels,
+  { noun, verb }: SetLabels,
 ) {
   const read = `A read returned ${noun} ${displayValue(element)} (operation #${completion.index})`;
   const details = { element };
@@ -177,7 +99,7 @@ export interface Attempt {
  * which uses `broadcast` instead of `add`.
  */
 export const setVocabulary: Vocabulary = {
-  name: 'set',
+  name: 'set-full',
   functions: ['add', 'broadcast', 'request', 'read'],
   needsInvocations: true,
 };

@@ -8,7 +8,7 @@ import { decide } from './decide.ts';
 import { findDoubleAcquire } from './double-acquire.ts';
 import { describeProgress, describeViolation, formatKeySuffix, violationKind } from './explain.ts';
 import { defaultSemantics, type Semantics, type SequentialModel } from './model.ts';
-import { fifoQueue, priorityQueue, stack } from './models/containers.ts';
+import { fifoQueue } from './models/containers.ts';
 import { counter } from './models/counter.ts';
 import { keyValue } from './models/key-value.ts';
 import { kvAppend } from './models/kv-append.ts';
@@ -191,8 +191,6 @@ export const models: readonly SequentialModel[] = [
   multiRegister,
   mutex,
   fifoQueue,
-  stack,
-  priorityQueue,
   log,
   counter,
   set,

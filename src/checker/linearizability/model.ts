@@ -259,7 +259,7 @@ export type RegisterAction =
   /** A cas that found a value other than `from`. */
   | { readonly f: 'differs'; readonly from: string; readonly to: string };
 
-/** An operation on a queue, a stack or a priority queue. */
+/** An operation on a queue. */
 export type ContainerAction =
   | { readonly f: 'insert'; readonly value: string }
   | { readonly f: 'remove'; readonly value: string }

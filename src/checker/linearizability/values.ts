@@ -56,23 +56,3 @@ export function truncateMiddle(text: string, maxLength = 60): string {
   const half = Math.floor((maxLength - 3) / 2);
   return `${text.slice(0, half)}...${text.slice(text.length - half)}`;
 }
-
-/** Compares two values in string form. Numbers sort first, in numeric order. */
-export function compareValues(a: string, b: string): number {
-  const left = Number(a);
-  const right = Number(b);
-  if (Number.isNaN(left) || Number.isNaN(right)) {
-    if (Number.isNaN(left) !== Number.isNaN(right)) {
-      return Number.isNaN(left) ? 1 : -1;
-    }
-    return a < b ? -1 : a > b ? 1 : 0;
-  }
-  if (left !== right) {
-    return left - right;
-  }
-  // Use BigInt to compare integers above 2^53 exactly.
-  if (/^-?\d+$/.test(a) && /^-?\d+$/.test(b)) {
-    return Number(BigInt(a) - BigInt(b));
-  }
-  return a < b ? -1 : a > b ? 1 : 0;
-}

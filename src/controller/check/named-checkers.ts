@@ -52,7 +52,6 @@ type OptionName = keyof typeof optionFlags;
 
 export const supportedOptions: Readonly<Record<string, readonly OptionName[]>> = {
   linearizability: ['initial', 'nilRead', 'failedCas', 'partial'],
-  set: ['initial', 'partial'],
   'set-full': ['initial', 'partial'],
   queue: ['initial', 'partial', 'atLeastOnce'],
   'total-queue': ['initial', 'partial', 'atLeastOnce'],
@@ -204,7 +203,7 @@ function candidatesNamed(name: string, history: readonly Operation[], request: C
     return modelCandidates;
   }
   const dedicatedCheckers = [...transactionCandidates, totalOrder, ...invariants].filter(
-    (entry) => entry.name === name,
+    (entry) => entry.name === name || ('aliases' in entry && entry.aliases?.includes(name)),
   );
   // A name such as `queue` is both a dedicated checker and an alias for a linearizability model.
   // Prefer the model if the name was given with `--model`, and the checker otherwise.

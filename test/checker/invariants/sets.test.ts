@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { checkSet } from '../../../src/checker/invariants/set.ts';
 import { checkSetFull } from '../../../src/checker/invariants/set-full.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import type { Choices } from '../histories.ts';
@@ -49,9 +48,9 @@ function changedRead({ f, value }: Operation, choices: Choices): unknown {
   }
 }
 
-describe('set', () => {
+describe('set-full', () => {
   it('is valid if the last read contains all acknowledged elements, and perhaps others', () => {
-    const result = checkSet(
+    const result = checkSetFull(
       script(
         ['invoke', 0, 'add', 1],
         ['ok', 0, 'add', 1],
@@ -63,18 +62,18 @@ describe('set', () => {
         ['ok', 1, 'read', [2, 1]],
       ),
     );
-    expect(result).toMatchObject({ valid: true, stats: { attempted: 3, acknowledged: 1, recovered: 1 } });
+    expect(result).toMatchObject({ valid: true, stats: { attempted: 3, stable: 2 } });
   });
 
-  it('uses only the last read', () => {
+  it('accepts an element that appears late', () => {
     const history = sequential([0, 'add', 1, 1], [0, 'read', null, []], [0, 'read', null, [1]]);
-    expect(checkSet(history).valid).toBe(true);
+    expect(checkSetFull(history).valid).toBe(true);
   });
 
   it.each([
-    ['lost', sequential([0, 'add', [0, 1], [0, 1]], [0, 'add', 2, 2], [0, 'read', null, [2]]), [0, 1, 4, 5]],
+    ['lost', sequential([0, 'add', [0, 1], [0, 1]], [0, 'add', 2, 2], [0, 'read', null, [2]]), [0, 1, 5]],
     ['unexpected', sequential([0, 'add', 1, 1], [0, 'read', null, [1, 7]]), [3]],
-    ['duplicated', sequential([0, 'add', 1, 1], [0, 'read', null, [1, 1]]), [3]],
+    ['duplicated', sequential([0, 'add', 1, 1], [0, 'read', null, [1, 1]]), [0, 1, 3]],
     [
       'unexpected',
       script(['invoke', 0, 'add', 1], ['fail', 0, 'add', 1], ['invoke', 0, 'read'], ['ok', 0, 'read', [1]]),
@@ -86,60 +85,32 @@ describe('set', () => {
       [1, 2],
     ],
   ])('finds %s', (kind, history, operations) => {
-    expect(checkSet(history)).toMatchObject({ valid: false, anomalies: [{ kind, operations }] });
+    expect(checkSetFull(history)).toMatchObject({ valid: false, anomalies: [{ kind, operations }] });
   });
 
   it('is unknown without a read or an add', () => {
-    expect(checkSet(sequential([0, 'add', 1, 1])).reason).toBe('no read of the set succeeded');
-    expect(checkSet(sequential([0, 'read', null, []])).valid).toBe('unknown');
+    expect(checkSetFull(sequential([0, 'add', 1, 1])).valid).toBe('unknown');
+    expect(checkSetFull(sequential([0, 'read', null, []])).valid).toBe('unknown');
     const concurrent = script(
       ['invoke', 0, 'read'],
       ['invoke', 1, 'add', 1],
       ['ok', 1, 'add', 1],
       ['ok', 0, 'read', []],
     );
-    expect(checkSet(concurrent)).toMatchObject({ valid: 'unknown', anomalies: [] });
-    expect(() => checkSet(sequential([0, 'read', null, 5]))).toThrow('the value of a read must be the list');
+    expect(checkSetFull(concurrent)).toMatchObject({ valid: 'unknown', anomalies: [] });
+    expect(() => checkSetFull(sequential([0, 'read', null, 5]))).toThrow('the value of a read must be the list');
   });
 
   it('distinguishes strings from numbers, and accepts lists and maps as elements', () => {
-    expect(kindsOf(checkSet(sequential([0, 'add', 1, 1], [0, 'read', null, ['1']]))).sort()).toEqual([
+    expect(kindsOf(checkSetFull(sequential([0, 'add', 1, 1], [0, 'read', null, ['1']]))).sort()).toEqual([
       'lost',
       'unexpected',
     ]);
     expect(
-      checkSet(sequential([0, 'add', { b: 1, a: [2n] }, null], [0, 'read', null, [{ a: [2n], b: 1 }]])).valid,
+      checkSetFull(sequential([0, 'add', { b: 1, a: [2n] }, null], [0, 'read', null, [{ a: [2n], b: 1 }]])).valid,
     ).toBe(true);
   });
 
-  checkRandomly('agrees with its definition', 2000, (choices) => {
-    const history = mutated(randomHistory(choices, correctSet(), 60), choices, changedRead);
-    const adds = bruteForcePairs(history, 'add');
-    const reads = bruteForcePairs(history, 'read').filter(({ isOk }) => isOk);
-    const last = reads.sort((a, b) => (a.completion?.index ?? 0) - (b.completion?.index ?? 0)).at(-1);
-    const elements = (last?.completion?.value ?? []) as readonly number[];
-    const end = last?.completion?.index ?? 0;
-    const bad =
-      elements.some((element, at) => elements.indexOf(element) !== at) ||
-      elements.some(
-        (element) =>
-          !adds.some(
-            ({ invocation, hasFailed }) => invocation.value === element && invocation.index < end && !hasFailed,
-          ),
-      ) ||
-      adds.some(
-        ({ isOk, completion, invocation }) =>
-          isOk &&
-          (completion?.index ?? 0) < (last?.invocation.index ?? 0) &&
-          !elements.includes(invocation.value as number),
-      );
-    const result = checkSet(history);
-    expect(result.valid === false).toBe(last !== undefined && bad);
-    expect(result.anomalies.length > 0).toBe(result.valid === false);
-  });
-});
-
-describe('set-full', () => {
   it('measures the time until elements are visible', () => {
     // Known at 1 ms, missed by the read from 2 ms on, seen by the read from 6 ms on.
     const history = sequential([0, 'add', 1, 1], [1, 'read', null, []], [0, 'add', 2, 2], [1, 'read', null, [1, 2]]);
@@ -222,7 +193,6 @@ describe('set-full', () => {
   checkRandomly('finds nothing in what a correct set did', 1000, (choices) => {
     const history = randomHistory(choices, correctSet(), 80);
     expect(checkSetFull(history, { linearizable: true }).anomalies).toEqual([]);
-    expect(checkSet(history).anomalies).toEqual([]);
   });
 });
 

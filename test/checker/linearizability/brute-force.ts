@@ -113,10 +113,7 @@ const transitions: Readonly<Record<string, Transition>> = {
     }
     return state === 'held' ? ['free'] : [];
   },
-  'fifo-queue': (f, input, output, state) => container(f === 'enqueue', input, output, state, () => 0),
-  stack: (f, input, output, state) => container(f === 'push', input, output, state, (values) => values.length - 1),
-  'priority-queue': (f, input, output, state) =>
-    container(f === 'insert', input, output, state, (values) => values.indexOf(Math.min(...(values as number[])))),
+  'fifo-queue': (f, input, output, state) => queue(f, input, output, state),
   log: (f, input, output, state) => {
     if (f === 'read') {
       return same(output, state) ? [state] : [];
@@ -161,22 +158,15 @@ const transitions: Readonly<Record<string, Transition>> = {
 };
 
 /** `output` is a value, null if the container was empty, or undefined if unknown. */
-function container(
-  inserts: boolean,
-  input: unknown,
-  output: unknown,
-  state: unknown,
-  nextIndex: (values: readonly unknown[]) => number,
-): readonly unknown[] {
+function queue(f: string, input: unknown, output: unknown, state: unknown): readonly unknown[] {
   const values = state as unknown[];
-  if (inserts) {
+  if (f === 'enqueue') {
     return [[...values, input]];
   }
   if (values.length === 0) {
     return output === null || output === undefined ? [state] : [];
   }
-  const index = nextIndex(values);
-  return output === undefined || output === values[index] ? [values.toSpliced(index, 1)] : [];
+  return output === undefined || output === values[0] ? [values.slice(1)] : [];
 }
 
 /** Decides a single-object history by brute force, without the checker's models. */
@@ -237,7 +227,7 @@ function eventsOf(history: readonly Operation[]): Call[] {
 }
 
 const observing = ['read', 'get', 'contains'];
-const removing = ['dequeue', 'pop', 'extract-min'];
+const removing = ['dequeue'];
 
 function eventOf(
   invoke: Operation,

@@ -25,7 +25,7 @@ function report(kind: string, { nilRead, failedCas }: Semantics, count: number, 
   expect(Math.min(linearizable, not)).toBeGreaterThanOrEqual(count / 50);
   // The fast path guesses for pending removals and for duplicate values. Every other fast-path
   // result must be verifiable.
-  const guesses = /^(?:fifo-queue|stack|priority-queue)(, unique)?/.exec(kind);
+  const guesses = /^fifo-queue(, unique)?/.exec(kind);
   expect(unproven).toBeLessThanOrEqual(guesses === null ? 0 : fastPath / (guesses[1] === undefined ? 10 : 50));
 }
 

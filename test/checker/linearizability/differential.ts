@@ -35,10 +35,6 @@ export const initials: Readonly<Record<string, unknown>> = {
   mutex: 'free',
   'fifo-queue': [],
   'fifo-queue, unique': [],
-  stack: [],
-  'stack, unique': [],
-  'priority-queue': [],
-  'priority-queue, unique': [],
   log: [],
   'log, unique': [],
   counter: 0,
@@ -52,7 +48,7 @@ export const initials: Readonly<Record<string, unknown>> = {
  * search still finishes.
  */
 export function sizeFor(kind: string): Size {
-  const operations = /^(fifo-queue|stack|priority-queue|log|counter)/.test(kind) ? 12 : 20;
+  const operations = /^(fifo-queue|log|counter)/.test(kind) ? 12 : 20;
   return { operations, clients: 6 };
 }
 

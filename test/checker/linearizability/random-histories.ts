@@ -97,12 +97,8 @@ const kinds: Readonly<Record<string, Kind>> = {
     },
     corrupt: (random, f, value) => (f === 'get' ? random.pick(['', 'a', 'b', 'ab', `${value}a`]) : value),
   },
-  'fifo-queue': container('enqueue', 'dequeue', () => 0),
-  'fifo-queue, unique': container('enqueue', 'dequeue', () => 0, true),
-  stack: container('push', 'pop', (values) => values.length - 1),
-  'stack, unique': container('push', 'pop', (values) => values.length - 1, true),
-  'priority-queue': container('insert', 'extract-min', (values) => values.indexOf(Math.min(...values))),
-  'priority-queue, unique': container('insert', 'extract-min', (values) => values.indexOf(Math.min(...values)), true),
+  'fifo-queue': queue(false),
+  'fifo-queue, unique': queue(true),
   log: log(false),
   'log, unique': log(true),
   counter: {
@@ -191,29 +187,22 @@ const kinds: Readonly<Record<string, Kind>> = {
   },
 };
 
-function container(
-  insert: string,
-  remove: string,
-  nextIndex: (values: readonly number[]) => number,
-  unique = false,
-): Kind {
+function queue(unique: boolean): Kind {
   return {
     initial: [],
     next: (random, index) => {
-      // Only a few priorities, unrelated to invocation order.
       const value = unique ? ((index * 7) % 31) + 1 : small(random);
-      return random.integer(0, 1) === 0 ? { f: insert, value } : { f: remove };
+      return random.integer(0, 1) === 0 ? { f: 'enqueue', value } : { f: 'dequeue' };
     },
     apply: (state, f, value) => {
       const values = state as number[];
-      if (f === insert) {
+      if (f === 'enqueue') {
         return { state: [...values, value], value };
       }
-      const index = nextIndex(values);
       if (values.length === 0) {
         return { state, value: null };
       }
-      return { state: values.toSpliced(index, 1), value: values[index] };
+      return { state: values.slice(1), value: values[0] };
     },
     corrupt: (random, f, value) => {
       if (f === insert) {

@@ -43,8 +43,6 @@ describe.each([
   'mutex',
   'fifo-queue',
   'fifo-queue, unique',
-  'stack',
-  'priority-queue',
   'log, unique',
   'counter',
   'set',

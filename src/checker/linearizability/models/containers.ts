@@ -8,28 +8,14 @@ import {
   type SequentialModel,
 } from '../model.ts';
 import { decideQueue } from '../unique/queue.ts';
-import { compareValues, stringify, truncateMiddle } from '../values.ts';
+import { stringify, truncateMiddle } from '../values.ts';
 
 /** A linked list of values; null if empty. */
 type LinkedList = { readonly value: string; readonly rest: LinkedList } | null;
 
-/**
- * The order in which a container returns its values. Queues, stacks and priority queues differ only
- * in this order.
- */
-interface RemovalPolicy<State> {
-  readonly empty: State;
-  insert(state: State, value: string): State;
-  /**
-   * Returns the next value to be removed and the remaining state, or null if the container is
-   * empty.
-   */
-  next(state: State): { readonly value: string; readonly rest: State } | null;
-  /** Returns all values in removal order. */
-  list(state: State): string[];
-}
-
+/** An immutable queue as two lists, so that the states of a search share most of their nodes. */
 interface Queue {
+  /** The oldest values, oldest first. When it runs out, `back` is reversed to replace it. */
   readonly front: LinkedList;
   /** The most recently inserted values, newest first. */
   readonly back: LinkedList;
@@ -40,101 +26,52 @@ export const fifoQueue: SequentialModel<Queue, ContainerAction> = {
   name: 'fifo-queue',
   aliases: ['queue'],
   summary: 'a FIFO queue per key: enqueue, dequeue (null if empty); initially empty',
-  ...containerModel<Queue>('enqueue', ['dequeue'], {
-    empty: { front: null, back: null },
-    insert: ({ front, back }, value) => ({ front, back: { value, rest: back } }),
-    next: ({ front, back }) => {
-      const first = front ?? reversed(back);
-      if (first === null) {
-        return null;
-      }
-      return { value: first.value, rest: { front: first.rest, back: front === null ? null : back } };
-    },
-    list: ({ front, back }) => [...toArray(front), ...toArray(reversed(back))],
-  }),
+  functions: ['enqueue', 'dequeue'],
+  initial: ({ initial }) =>
+    requireArray(initial ?? [], 'the initial value')
+      .map(stringify)
+      .reduce(enqueue, { front: null, back: null }),
+  action: parseAction,
+  hasKnownResult: (_, { f, value }) => f === 'enqueue' || value !== undefined,
+  step: applyAction,
+  stateKey: (queue) => oldestFirst(queue).join(' '),
+  actionKey: (action) => (action.f === 'insert' || action.f === 'remove' ? `${action.f} ${action.value}` : action.f),
+  effect: ({ f }) => effects[f],
+  withoutResult: (action) => (action.f === 'insert' ? action : { f: 'take' }),
+  describeState: (queue) => {
+    const values = oldestFirst(queue);
+    return values.length === 0 ? 'nothing' : truncateMiddle(`[${values.join(', ')}]`, 120);
+  },
+  describe: describeAction,
   decide: decideQueue,
 };
 
-/** A stack: the newest value comes out first. */
-export const stack: SequentialModel<LinkedList, ContainerAction> = {
-  name: 'stack',
-  summary: 'a stack per key: push, pop (null if empty); initially empty',
-  ...containerModel<LinkedList>('push', ['pop'], {
-    empty: null,
-    insert: (state, value) => ({ value, rest: state }),
-    next: (state) => state,
-    list: toArray,
-  }),
-};
+const effects = { insert: 'blind', empty: 'observe', remove: 'update', take: 'update' } as const;
 
-/**
- * A leftist heap, used as a persistent priority queue whose versions share most of their nodes.
- * Null if empty.
- */
-type Heap = { readonly value: string; readonly rank: number; readonly left: Heap; readonly right: Heap } | null;
-
-/** A priority queue: the smallest value comes out first. Numbers sort before strings. */
-export const priorityQueue: SequentialModel<Heap, ContainerAction> = {
-  name: 'priority-queue',
-  summary: 'a priority queue per key: insert, extract-min or delete-min (null if empty); initially empty',
-  ...containerModel<Heap>('insert', ['extract-min', 'delete-min'], {
-    empty: null,
-    insert: (state, value) => mergeHeaps(state, { value, rank: 1, left: null, right: null }),
-    next: (state) => state && { value: state.value, rest: mergeHeaps(state.left, state.right) },
-    list: (state) => heapValues(state).sort(compareValues),
-  }),
-};
-
-type Container<State> = Omit<SequentialModel<State, ContainerAction>, 'name' | 'summary'>;
-
-function containerModel<State>(
-  insertName: string,
-  removeNames: readonly string[],
-  order: RemovalPolicy<State>,
-): Container<State> {
-  const removeName = removeNames[0] ?? '';
-  return {
-    functions: [insertName, ...removeNames],
-    initial: ({ initial }) =>
-      requireArray(initial ?? [], 'the initial value')
-        .map(stringify)
-        .reduce(order.insert, order.empty),
-    action: (pair, semantics) => containerAction(pair, semantics, insertName),
-    hasKnownResult: (_, { f, value }) => f === insertName || value !== undefined,
-    step: (state, action) => applyAction(state, action, order),
-    stateKey: (state) => order.list(state).join(' '),
-    actionKey: (action) => (action.f === 'insert' || action.f === 'remove' ? `${action.f} ${action.value}` : action.f),
-    effect: ({ f }) => (f === 'insert' ? 'blind' : f === 'empty' ? 'observe' : 'update'),
-    withoutResult: (action) => (action.f === 'insert' ? action : { f: 'take' }),
-    describeState: (state) => {
-      const values = order.list(state);
-      return values.length === 0 ? 'nothing' : truncateMiddle(`[${values.join(', ')}]`, 120);
-    },
-    describe: (action) => describeAction(action, insertName, removeName),
-  };
-}
-
-function containerAction(pair: Pair, semantics: Semantics, insertName: string): ContainerAction | null {
+/** Returns null for a call that neither changed nor observed the queue. */
+function parseAction(pair: Pair, semantics: Semantics): ContainerAction | null {
   const { invocation, completion } = pair;
   const outcome = completion?.type ?? 'info';
-  if (invocation.f === insertName) {
+
+  if (invocation.f === 'enqueue') {
     if (outcome === 'fail') {
       return null;
     }
     const value = requireValue(invocation);
-    // Some clients return `false` for an insertion if the container is full. Such an insertion has
+    // Some clients return `false` for an insertion if the queue is full. Such an insertion has
     // no effect.
     if (outcome === 'ok' && completion?.value === false && invocation.value !== false) {
       return null;
     }
     return { f: 'insert', value };
   }
-  // A removal that failed because the container was empty counts as an observation of the empty
+  // A removal that failed because the queue was empty counts as an observation of the empty
   // state.
   if (outcome === 'fail') {
     const wasEmpty = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
     return wasEmpty ? { f: 'empty' } : null;
   }
+
   const value = outcome === 'ok' ? completion?.value : undefined;
   if (value === undefined) {
     return { f: 'take' };
@@ -145,36 +82,53 @@ function containerAction(pair: Pair, semantics: Semantics, insertName: string): 
   return semantics.nilRead === 'absent' ? { f: 'empty' } : { f: 'take' };
 }
 
-function applyAction<State>(state: State, action: ContainerAction, order: RemovalPolicy<State>): readonly State[] {
+function applyAction(queue: Queue, action: ContainerAction): readonly Queue[] {
   switch (action.f) {
     case 'insert':
-      return [order.insert(state, action.value)];
+      return [enqueue(queue, action.value)];
     case 'remove': {
-      const next = order.next(state);
+      const next = dequeue(queue);
       return next?.value === action.value ? [next.rest] : [];
     }
     case 'empty':
-      return order.next(state) === null ? [state] : [];
+      return dequeue(queue) === null ? [queue] : [];
     case 'take':
-      return [(order.next(state) ?? { rest: state }).rest];
+      return [dequeue(queue)?.rest ?? queue];
   }
 }
 
-function describeAction(action: ContainerAction, insertName: string, removeName: string): ActionText {
+function describeAction(action: ContainerAction): ActionText {
   switch (action.f) {
     case 'insert': {
       const value = truncateMiddle(action.value);
-      return { name: insertName, outcome: `inserted ${value}`, brief: `${insertName} of ${value}` };
+      return { name: 'enqueue', outcome: `inserted ${value}`, brief: `enqueue of ${value}` };
     }
     case 'remove': {
       const value = truncateMiddle(action.value);
-      return { name: removeName, outcome: `returned ${value}`, brief: `${removeName} of ${value}` };
+      return { name: 'dequeue', outcome: `returned ${value}`, brief: `dequeue of ${value}` };
     }
     case 'empty':
-      return { name: removeName, outcome: 'found nothing', brief: `${removeName} that found nothing` };
+      return { name: 'dequeue', outcome: 'found nothing', brief: 'dequeue that found nothing' };
     case 'take':
-      return { name: removeName, outcome: 'had an unknown result', brief: `${removeName} with an unknown result` };
+      return { name: 'dequeue', outcome: 'had an unknown result', brief: 'dequeue with an unknown result' };
   }
+}
+
+function enqueue({ front, back }: Queue, value: string): Queue {
+  return { front, back: { value, rest: back } };
+}
+
+/** Returns the oldest value and the queue without it, or null if the queue is empty. */
+function dequeue({ front, back }: Queue): { readonly value: string; readonly rest: Queue } | null {
+  const first = front ?? reversed(back);
+  if (first === null) {
+    return null;
+  }
+  return { value: first.value, rest: { front: first.rest, back: front === null ? null : back } };
+}
+
+function oldestFirst({ front, back }: Queue): string[] {
+  return [...toArray(front), ...toArray(reversed(back))];
 }
 
 function toArray(chain: LinkedList): string[] {
@@ -191,44 +145,4 @@ function reversed(chain: LinkedList): LinkedList {
     result = { value: rest.value, rest: result };
   }
   return result;
-}
-
-/**
- * Merges two heaps iteratively by walking down their right spines and then rebuilding on the way
- * back up.
- */
-function mergeHeaps(a: Heap, b: Heap): Heap {
-  const spine: NonNullable<Heap>[] = [];
-  let smaller = a;
-  let other = b;
-  while (smaller !== null && other !== null) {
-    if (compareValues(smaller.value, other.value) > 0) {
-      [smaller, other] = [other, smaller];
-    }
-    spine.push(smaller);
-    smaller = smaller.right;
-  }
-  let merged = smaller ?? other;
-  for (let top = spine.pop(); top !== undefined; top = spine.pop()) {
-    const [left, right] = rankOf(top.left) >= rankOf(merged) ? [top.left, merged] : [merged, top.left];
-    merged = { value: top.value, rank: rankOf(right) + 1, left, right };
-  }
-  return merged;
-}
-
-function rankOf(heap: Heap): number {
-  return heap?.rank ?? 0;
-}
-
-function heapValues(heap: Heap): string[] {
-  const values: string[] = [];
-  const pending = [heap];
-  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
-    if (next === null) {
-      continue;
-    }
-    values.push(next.value);
-    pending.push(next.left, next.right);
-  }
-  return values;
 }
