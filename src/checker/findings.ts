@@ -38,7 +38,7 @@ const families: Readonly<Record<string, readonly string[]>> = {
     'writes-follow-reads',
   ],
   crash: ['node-crash', 'crash', 'assertion', 'out-of-memory', 'memory-error'],
-  liveness: ['no-recovery', 'no-progress', 'outage', 'unavailable', ...livenessRules],
+  liveness: ['no-recovery', 'no-progress', ...livenessRules],
   protocol: protocolRules,
 };
 

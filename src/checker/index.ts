@@ -25,7 +25,6 @@ export { anomalyNames } from './elle/anomalies.ts';
 export { checkListAppend, checkRwRegister, type RegisterOptions } from './elle/check.ts';
 export { type Boundary, boundaryOf, consistencyModelNames } from './elle/models.ts';
 export type { TransactionOptions } from './elle/request.ts';
-export { type AvailabilityOptions, checkAvailability } from './health/availability.ts';
 export { extractFaults } from './health/faults.ts';
 export { checkLogs, crashPatterns, type LogPattern, type NodeLog } from './health/log-patterns.ts';
 export { checkProgress } from './health/progress.ts';

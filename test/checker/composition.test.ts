@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
 import { compose, independently, splitByKey } from '../../src/checker/compose.ts';
-import { checkAvailability } from '../../src/checker/health/availability.ts';
 import { checkLogs } from '../../src/checker/health/log-patterns.ts';
 import { checkCounter } from '../../src/checker/invariants/counter.ts';
 import { checkSetFull } from '../../src/checker/invariants/set-full.ts';
@@ -107,73 +106,6 @@ describe('independent keys', () => {
       [1, [0, 1, 2, 3, 5]],
       [2, [0, 2, 4, 5]],
     ]);
-  });
-});
-
-describe('availability', () => {
-  const at = (
-    time: number,
-    type: Operation['type'],
-    process: Operation['process'],
-    f = 'read',
-    value: unknown = null,
-  ) => ({ time: time * 1e6, type, process, f, value });
-  const history: Operation[] = [
-    at(0, 'invoke', 0),
-    at(10, 'ok', 0),
-    at(900, 'invoke', 'nemesis', 'start-kill', { fault: 'k1' }),
-    at(1000, 'info', 'nemesis', 'start-kill', { fault: 'k1', effective: true }),
-    at(1100, 'invoke', 0),
-    at(1300, 'fail', 0),
-    at(2000, 'invoke', 'nemesis', 'stop-kill', { fault: 'k1' }),
-    at(2100, 'info', 'nemesis', 'stop-kill', { fault: 'k1' }),
-    at(2150, 'invoke', 0),
-    at(2200, 'ok', 0),
-    at(2300, 'invoke', 0),
-    at(2310, 'info', 0),
-  ].map((operation, index) => ({ index, ...operation }));
-
-  it('measures the success rate, the longest outage, and the recovery from each fault', () => {
-    expect(checkAvailability(history)).toMatchObject({
-      valid: true,
-      stats: {
-        operations: 4,
-        ok: 2,
-        okShare: 0.5,
-        longestOutageMs: 2190,
-        longestOutageFromMs: 10,
-        okShareByWindow: [1, 0, 0.5],
-        faults: [{ nemesis: 'kill', firstOkAfterInjectionMs: 1200, firstOkAfterHealMs: 100 }],
-      },
-    });
-  });
-
-  it('is invalid only if a given limit is exceeded', () => {
-    expect(checkAvailability(history, { maxOutageMs: 2000 })).toMatchObject({
-      valid: false,
-      anomalies: [{ kind: 'outage', operations: [1, 9] }],
-    });
-    expect(checkAvailability(history, { maxOutageMs: 2190, minOkRate: 0.5 }).valid).toBe(true);
-    expect(checkAvailability(history, { minOkRate: 0.6 })).toMatchObject({
-      valid: false,
-      anomalies: [{ kind: 'unavailable' }],
-    });
-  });
-
-  it('ignores operations that were never sent', () => {
-    const error = { code: 'not-sent', message: 'the client program for n1 has not started yet' };
-    const unsent = history.map((operation) => (operation.type === 'fail' ? { ...operation, error } : operation));
-    expect(checkAvailability(unsent).stats).toMatchObject({ operations: 3, ok: 2 });
-    const alone = unsent.filter(({ time }) => time !== 2150e6);
-    expect(checkAvailability(alone, { maxOutageMs: 1000 }).valid).toBe('unknown');
-  });
-
-  it('is unknown without times or successes', () => {
-    expect(checkAvailability([]).valid).toBe('unknown');
-    expect(checkAvailability(history.map(({ time: _, ...rest }) => rest)).reason).toBe(
-      'the operations have no timestamps',
-    );
-    expect(checkAvailability(history.filter(({ type }) => type !== 'ok')).valid).toBe('unknown');
   });
 });
 

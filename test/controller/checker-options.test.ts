@@ -45,7 +45,6 @@ const options: Readonly<Record<string, Options>> = {
 const histories: Readonly<Record<string, readonly Operation[]>> = {
   'total-order': [{ index: 0, type: 'invoke', process: 0, f: 'broadcast', value: 'a' }],
   linearizability: historyOf(['write', 1], ['read', null, 1]),
-  set: historyOf(['add', 1], ['read', null, [1]]),
   'set-full': historyOf(['add', 1], ['read', null, [1]]),
   bank: historyOf(['transfer', { from: 'a', to: 'b', amount: 1 }], ['read', null, { a: 2, b: 3 }]),
   counter: historyOf(['add', 1], ['read', null, 1]),
@@ -61,11 +60,37 @@ const histories: Readonly<Record<string, readonly Operation[]>> = {
   sessions: historyOf(['write', 1], ['read', null, 1]),
   queue: historyOf(['enqueue', 1], ['dequeue', null, 1]),
   'total-queue': historyOf(['enqueue', 1], ['dequeue', null, 1]),
-  availability: historyOf(['write', 1]),
   logs: [],
   'list-append': historyOf(['txn', [['append', 'x', 1]]], ['txn', [['r', 'x', [1]]]]),
   'rw-register': historyOf(['txn', [['w', 'x', 1]]], ['txn', [['r', 'x', 1]]]),
 };
+
+/** An invalid history for each checker. That of `logs` is invalid because of the log below. */
+const violations: Readonly<Record<string, readonly Operation[]>> = {
+  'total-order': historyOf(
+    ['broadcast', 'a', { message: 'a', position: 1 }],
+    ['deliveries', null, { node: 'n1', boot: 1, from: 1, messages: ['b'] }],
+  ),
+  linearizability: historyOf(['write', 1], ['read', null, 2]),
+  'set-full': historyOf(['add', 1], ['read', null, []]),
+  bank: historyOf(['read', null, { a: 2 }], ['read', null, { a: 3 }]),
+  counter: historyOf(['add', 1], ['read', null, 2]),
+  'unique-ids': historyOf(['generate', null, 1], ['generate', null, 1]),
+  'long-fork': historyOf(['write', [['w', 'x', 1]]], ['read', [['r', 'x', 2]]]),
+  'monotonic-reads': historyOf(['read', null, 2], ['read', null, 1]),
+  sessions: historyOf(['write', 1], ['read', null, null]),
+  queue: historyOf(['enqueue', 1], ['dequeue', null, 2]),
+  'total-queue': historyOf(['enqueue', 1], ['drain', null, []]),
+  logs: [],
+  'list-append': historyOf(['txn', [['append', 'x', 1]]], ['txn', [['r', 'x', [2]]]]),
+  'rw-register': historyOf(['txn', [['w', 'x', 1]]], ['txn', [['r', 'x', 2]]]),
+};
+
+it.each(checkerNames.map(({ name }) => name))('the checker %s can fail without any option', (checker) => {
+  const logs = [{ node: 'n1', source: 'stderr', lines: ['panic: no leader'] }];
+  expect(violations).toHaveProperty(checker);
+  expect(checkHistory(violations[checker]!, { checker, format: 'jsonl', logs }).checkers[checker]?.valid).toBe(false);
+});
 
 describe('an unsupported option is rejected, and the error lists checkers that support it', () => {
   it.each(checkerNames.map(({ name }) => name))('%s', (name) => {

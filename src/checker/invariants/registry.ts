@@ -1,7 +1,6 @@
 import { isMissing } from '../../history/fields.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { type Checker, independently } from '../compose.ts';
-import { checkAvailability } from '../health/availability.ts';
 import { initialAt } from '../linearizability/model.ts';
 import type { CheckerResult } from '../verdict.ts';
 import { bankVocabulary, checkBank } from './bank.ts';
@@ -36,8 +35,8 @@ export interface Invariant {
   readonly name: string;
   readonly aliases?: readonly string[];
   readonly summary: string;
-  /** The names of the operations that the checker supports, or null if it accepts any operation. */
-  readonly functions: readonly string[] | null;
+  /** The names of the operations that the checker supports. */
+  readonly functions: readonly string[];
   checker(options: InvariantOptions): Checker;
   /**
    * Whether this checker applies to a history's operations. Used to select a checker when the user
@@ -123,12 +122,6 @@ export const invariants: readonly Invariant[] = [
     functions: queueVocabulary.functions,
     checker: (options) => perKeyChecker(options, checkTotalQueue),
     recognizes: (_, functions) => isSubset(functions, ['enqueue', 'dequeue', 'drain']) && functions.has('drain'),
-  },
-  {
-    name: 'availability',
-    summary: 'how many operations succeeded, the longest outage, and the time to the first success after each fault',
-    functions: null,
-    checker: () => (history) => checkAvailability(history),
   },
 ];
 
