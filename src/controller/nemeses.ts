@@ -13,7 +13,7 @@ import {
 } from '../nemesis/rounds.ts';
 import { createNemesis, formatNemesis, isInjectable, nemesisSpec } from '../nemesis/spec.ts';
 import { suggestBackend } from '../system/definition.ts';
-import type { Clients, RecordOperation } from './clients.ts';
+import type { Clients, RecordOperation } from './clients/clients.ts';
 import type { Definitions } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 

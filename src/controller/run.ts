@@ -22,25 +22,25 @@ import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
 import type { Workload, WorkloadRun } from '../workload/workload.ts';
 import { clientOpener } from '../workload/workloads.ts';
-import { Bursts } from './bursts.ts';
 import { searchNodeLogs } from './check/check-logs.ts';
 import { recordRuleViolations } from './check/check-traces.ts';
-import { Clients, type OperationListener, type RecordOperation, recordNemesisOp } from './clients.ts';
-import { awaitConvergence } from './convergence.ts';
-import { CrashMonitor } from './crash-monitor.ts';
-import { createFailoverTest } from './failover-trial.ts';
-import { runFinalChecks } from './final-checks.ts';
+import { Bursts } from './clients/bursts.ts';
+import { Clients, type OperationListener, type RecordOperation, recordNemesisOp } from './clients/clients.ts';
 import { interruptedError } from './harness-failure.ts';
-import { delayToleranceOf, LoadMonitor } from './load-monitor.ts';
+import { CrashMonitor } from './monitors/crash-monitor.ts';
+import { createFailoverTest } from './monitors/failover-monitor.ts';
+import { delayToleranceOf, LoadMonitor } from './monitors/load-monitor.ts';
+import { watchRoles } from './monitors/role-monitor.ts';
+import { StatusRules } from './monitors/status-rules.ts';
+import { createWriteMonitor } from './monitors/write-monitor.ts';
 import { type FaultContext, requireInjectable, startNemeses } from './nemeses.ts';
-import { awaitRecovery, requireWorkingClients } from './recovery.ts';
-import { watchRoles } from './role-monitor.ts';
+import { awaitConvergence } from './phases/convergence.ts';
+import { runFinalChecks } from './phases/final-checks.ts';
+import { awaitRecovery, requireWorkingClients } from './phases/recovery.ts';
+import { type ClockOffsets, electionTimesOut, measureClockOffsets, noLeaderError } from './phases/startup-checks.ts';
 import { nodesDamagedBy } from './run-counters.ts';
 import { fullEnding } from './script.ts';
 import { workloadOf } from './spec/definitions.ts';
-import { type ClockOffsets, electionTimesOut, measureClockOffsets, noLeaderError } from './startup-checks.ts';
-import { StatusRules } from './status-rules.ts';
-import { createWriteMonitor } from './write-monitor.ts';
 
 export interface RunContext extends FaultContext {
   /**

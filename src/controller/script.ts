@@ -1,7 +1,7 @@
 import * as v from 'valibot';
 import type { RandomState } from '../base/random.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
-import type { SharedChoice } from './bursts.ts';
+import type { SharedChoice } from './clients/bursts.ts';
 
 /**
  * A fixed list of faults and operations for a simulated run, plus how the run ends. Each operation

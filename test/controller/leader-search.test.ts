@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { realClock } from '../../src/base/real/clock.ts';
-import { LeaderSearch } from '../../src/controller/leader-search.ts';
+import { LeaderSearch } from '../../src/controller/clients/leader-search.ts';
 import { type Completion, type LoggedRequest, NotLeader, Refused } from '../../src/system/tested-node.ts';
 import { set } from '../../src/workload/catalog/set.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';

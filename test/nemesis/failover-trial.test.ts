@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
-import { createFailoverTest } from '../../src/controller/failover-trial.ts';
+import { createFailoverTest } from '../../src/controller/monitors/failover-monitor.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { type FaultDeps, faultWindows, scheduleNemesis } from '../../src/nemesis/rounds.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';

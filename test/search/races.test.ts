@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
 import { LateWrites } from '../../src/cluster/sim/late-writes.ts';
-import { Bursts } from '../../src/controller/bursts.ts';
+import { Bursts } from '../../src/controller/clients/bursts.ts';
 import { fullEnding, type ScriptedOperation, scriptSchema } from '../../src/controller/script.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { toScriptedRun } from '../../src/search/shrink/reductions.ts';

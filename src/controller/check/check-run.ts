@@ -22,7 +22,7 @@ import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } fro
 import { type CheckerResult, type Results } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
-import { delayToleranceOf } from '../load-monitor.ts';
+import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';

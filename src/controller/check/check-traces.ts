@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../base/multimap.ts';
 import type { CheckedTraces, RuleViolation } from '../../checker/protocol.ts';
 import type { SystemObserver } from '../../system/observer.ts';
-import { type RecordOperation, recordNemesisOp } from '../clients.ts';
+import { type RecordOperation, recordNemesisOp } from '../clients/clients.ts';
 import { traceObserverOf } from '../spec/definitions.ts';
 import { MergedTraces, type TracedRun, type TraceSource } from '../store/merged-traces.ts';
 

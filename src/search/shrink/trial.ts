@@ -1,7 +1,7 @@
 import { convergenceOpName } from '../../checker/invariants/convergence.ts';
 import type { Results } from '../../checker/verdict.ts';
-import { convergenceTimeoutMsOf } from '../../controller/convergence.ts';
 import { failureName, failureOf } from '../../controller/failure.ts';
+import { convergenceTimeoutMsOf } from '../../controller/phases/convergence.ts';
 import { type Reseed, simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';

@@ -1,8 +1,8 @@
-import { type CancellableSleep, cancellableSleep, type Deadline } from '../base/ports/clock.ts';
-import { type DelayTolerance, stalledFraction } from '../checker/health/machine.ts';
-import type { Cluster, MachineMeter } from '../cluster/cluster.ts';
-import type { RecordOperation } from './clients.ts';
-import type { RunSpec } from './spec/run-spec.ts';
+import { type CancellableSleep, cancellableSleep, type Deadline } from '../../base/ports/clock.ts';
+import { type DelayTolerance, stalledFraction } from '../../checker/health/machine.ts';
+import type { Cluster, MachineMeter } from '../../cluster/cluster.ts';
+import type { RecordOperation } from '../clients/clients.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 
 const periodMs = 1000;
 /** The maximum factor by which timeouts are extended on a busy machine. */

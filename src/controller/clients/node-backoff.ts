@@ -1,5 +1,5 @@
-import type { Clock } from '../base/ports/clock.ts';
-import type { Completion } from '../system/tested-node.ts';
+import type { Clock } from '../../base/ports/clock.ts';
+import type { Completion } from '../../system/tested-node.ts';
 
 const minBackoffMs = 100;
 const maxBackoffMs = 1000;

@@ -1,9 +1,9 @@
-import { getOrCreate } from '../base/multimap.ts';
-import type { Clock } from '../base/ports/clock.ts';
-import { attemptOutcome, isResponse } from '../checker/health/progress.ts';
-import { isLocal } from '../checker/overview.ts';
-import type { NewOperation } from '../history/operation.ts';
-import type { FailoverTest } from '../nemesis/rounds.ts';
+import { getOrCreate } from '../../base/multimap.ts';
+import type { Clock } from '../../base/ports/clock.ts';
+import { attemptOutcome, isResponse } from '../../checker/health/progress.ts';
+import { isLocal } from '../../checker/overview.ts';
+import type { NewOperation } from '../../history/operation.ts';
+import type { FailoverTest } from '../../nemesis/rounds.ts';
 
 /**
  * Extra time for the first fault, in milliseconds. If clients are still not served when the

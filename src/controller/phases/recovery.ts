@@ -1,16 +1,16 @@
-import { present } from '../base/assert.ts';
-import { ChaosError, UsageError } from '../base/errors.ts';
-import { type Deadline, sleep } from '../base/ports/clock.ts';
-import type { RecoveryValue, UnresponsiveNode } from '../checker/health/recovery.ts';
-import { type Cluster, servingNodes } from '../cluster/cluster.ts';
-import { restoreMembership } from '../cluster/membership.ts';
-import { nodeStatus } from '../cluster/status.ts';
-import type { NodeStatus } from '../system/definition.ts';
-import type { Completion } from '../system/tested-node.ts';
-import { clientBugCode } from '../workload/client-bugs.ts';
-import type { Perform, WorkloadRun } from '../workload/workload.ts';
-import type { RecordOperation } from './clients.ts';
-import type { CrashMonitor, CrashState } from './crash-monitor.ts';
+import { present } from '../../base/assert.ts';
+import { ChaosError, UsageError } from '../../base/errors.ts';
+import { type Deadline, sleep } from '../../base/ports/clock.ts';
+import type { RecoveryValue, UnresponsiveNode } from '../../checker/health/recovery.ts';
+import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import { restoreMembership } from '../../cluster/membership.ts';
+import { nodeStatus } from '../../cluster/status.ts';
+import type { NodeStatus } from '../../system/definition.ts';
+import type { Completion } from '../../system/tested-node.ts';
+import { clientBugCode } from '../../workload/client-bugs.ts';
+import type { Perform, WorkloadRun } from '../../workload/workload.ts';
+import type { RecordOperation } from '../clients/clients.ts';
+import type { CrashMonitor, CrashState } from '../monitors/crash-monitor.ts';
 
 const probeIntervalMs = 100;
 

@@ -1,9 +1,9 @@
-import { asChaosError, ChaosError } from '../base/errors.ts';
-import type { Interrupt } from '../base/interrupt.ts';
-import { pollUntil } from '../base/ports/clock.ts';
-import { type Cluster, servingNodes } from '../cluster/cluster.ts';
-import { findLeader, nodeStatus, requestStatus } from '../cluster/status.ts';
-import type { LoadMonitor } from './load-monitor.ts';
+import { asChaosError, ChaosError } from '../../base/errors.ts';
+import type { Interrupt } from '../../base/interrupt.ts';
+import { pollUntil } from '../../base/ports/clock.ts';
+import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import { findLeader, nodeStatus, requestStatus } from '../../cluster/status.ts';
+import type { LoadMonitor } from '../monitors/load-monitor.ts';
 
 // The requests that a run sends to its nodes before its history begins.
 

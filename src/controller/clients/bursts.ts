@@ -1,5 +1,5 @@
-import { type Random, type SeekableRandom, seededRandom } from '../base/random.ts';
-import type { Invocation } from '../system/tested-node.ts';
+import { type Random, type SeekableRandom, seededRandom } from '../../base/random.ts';
+import type { Invocation } from '../../system/tested-node.ts';
 
 /**
  * The random choice that the operations of a burst have in common: their choice at the zero-based

@@ -1,5 +1,5 @@
-import type { NewOperation } from '../history/operation.ts';
-import type { WriteMonitor } from '../nemesis/rounds.ts';
+import type { NewOperation } from '../../history/operation.ts';
+import type { WriteMonitor } from '../../nemesis/rounds.ts';
 
 /** Tracks whether all of `nodes` have acknowledged a write since the last fault was healed. */
 export function createWriteMonitor(

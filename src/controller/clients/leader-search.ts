@@ -1,7 +1,7 @@
-import type { Clock } from '../base/ports/clock.ts';
-import { isLocal } from '../checker/overview.ts';
-import type { NodeDescriptor } from '../system/definition.ts';
-import type { Client, Completion, Invocation } from '../system/tested-node.ts';
+import type { Clock } from '../../base/ports/clock.ts';
+import { isLocal } from '../../checker/overview.ts';
+import type { NodeDescriptor } from '../../system/definition.ts';
+import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import { isNodeResponse } from './node-backoff.ts';
 
 /**

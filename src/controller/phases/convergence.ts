@@ -1,11 +1,11 @@
-import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
-import { checkSafely, splitByKey } from '../checker/compose.ts';
-import type { ConvergenceOutcome } from '../checker/invariants/convergence.ts';
-import type { Operation } from '../history/operation.ts';
-import { readAll } from '../workload/final-reads.ts';
-import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
-import { workloadCheckers } from './check/named-checkers.ts';
-import type { RunSpec } from './spec/run-spec.ts';
+import { type Clock, type Deadline, sleep } from '../../base/ports/clock.ts';
+import { checkSafely, splitByKey } from '../../checker/compose.ts';
+import type { ConvergenceOutcome } from '../../checker/invariants/convergence.ts';
+import type { Operation } from '../../history/operation.ts';
+import { readAll } from '../../workload/final-reads.ts';
+import type { Perform, Workload, WorkloadRun } from '../../workload/workload.ts';
+import { workloadCheckers } from '../check/named-checkers.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 
 /**
  * While replicas keep catching up, the wait for convergence is extended, up to this multiple of the

@@ -1,14 +1,14 @@
-import type { Interrupt } from '../base/interrupt.ts';
-import { sleep, withTimeout } from '../base/ports/clock.ts';
-import { foundText } from '../base/value-checks.ts';
-import { type FinalCheckOutcome, finalChecksOpName } from '../checker/health/final-checks.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import type { FinalCheck } from '../system/definition.ts';
-import { TestedNode } from '../system/tested-node.ts';
-import type { RecordOperation } from './clients.ts';
+import type { Interrupt } from '../../base/interrupt.ts';
+import { sleep, withTimeout } from '../../base/ports/clock.ts';
+import { foundText } from '../../base/value-checks.ts';
+import { type FinalCheckOutcome, finalChecksOpName } from '../../checker/health/final-checks.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { FinalCheck } from '../../system/definition.ts';
+import { TestedNode } from '../../system/tested-node.ts';
+import type { RecordOperation } from '../clients/clients.ts';
+import type { LoadMonitor } from '../monitors/load-monitor.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 import { backgroundTimeoutMsOf } from './convergence.ts';
-import type { LoadMonitor } from './load-monitor.ts';
-import type { RunSpec } from './spec/run-spec.ts';
 
 const maxQuotedViolations = 3;
 

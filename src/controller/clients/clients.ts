@@ -1,15 +1,15 @@
-import { assert } from '../base/assert.ts';
-import { type Clock, type Timer, toDelayMs } from '../base/ports/clock.ts';
-import type { Random } from '../base/random.ts';
-import type { NewOperation } from '../history/operation.ts';
-import type { NodeDescriptor } from '../system/definition.ts';
-import type { Client, Completion, Invocation } from '../system/tested-node.ts';
-import type { IdleClient, WorkloadRun } from '../workload/workload.ts';
+import { assert } from '../../base/assert.ts';
+import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
+import type { Random } from '../../base/random.ts';
+import type { NewOperation } from '../../history/operation.ts';
+import type { NodeDescriptor } from '../../system/definition.ts';
+import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
+import type { IdleClient, WorkloadRun } from '../../workload/workload.ts';
+import { isWriteOperation } from '../monitors/write-monitor.ts';
+import type { ScriptedOperation } from '../script.ts';
 import type { Bursts, SharedChoice } from './bursts.ts';
 import { LeaderSearch } from './leader-search.ts';
 import { NodeBackoff } from './node-backoff.ts';
-import type { ScriptedOperation } from './script.ts';
-import { isWriteOperation } from './write-monitor.ts';
 
 export type RecordOperation = (operation: NewOperation) => void;
 

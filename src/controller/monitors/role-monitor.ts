@@ -1,9 +1,9 @@
-import { cancellableSleep } from '../base/ports/clock.ts';
-import { type NodeRole, reachedOpName, rolePollMs, roleTimeoutMs } from '../checker/health/fault-coverage.ts';
-import { type Cluster, servingNodes } from '../cluster/cluster.ts';
-import { nodeStatus } from '../cluster/status.ts';
-import type { NodeStatus } from '../system/definition.ts';
-import { type RecordOperation, recordNemesisOp } from './clients.ts';
+import { cancellableSleep } from '../../base/ports/clock.ts';
+import { type NodeRole, reachedOpName, rolePollMs, roleTimeoutMs } from '../../checker/health/fault-coverage.ts';
+import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import { nodeStatus } from '../../cluster/status.ts';
+import type { NodeStatus } from '../../system/definition.ts';
+import { type RecordOperation, recordNemesisOp } from '../clients/clients.ts';
 import type { StatusRules } from './status-rules.ts';
 
 /**

@@ -1,5 +1,5 @@
-import { checkDurableVote, checkElectionSafety, type RuleViolation } from '../checker/protocol.ts';
-import type { ReportedStatus } from '../cluster/status.ts';
+import { checkDurableVote, checkElectionSafety, type RuleViolation } from '../../checker/protocol.ts';
+import type { ReportedStatus } from '../../cluster/status.ts';
 
 /**
  * The number of consecutive responses that prove a claim to lead, or a fall. One proves nothing,

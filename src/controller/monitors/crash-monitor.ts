@@ -1,6 +1,6 @@
-import type { Deadline } from '../base/ports/clock.ts';
-import type { Cluster, NodeCrash } from '../cluster/cluster.ts';
-import { restartDelayMs, stableAfterMs } from '../cluster/supervisor.ts';
+import type { Deadline } from '../../base/ports/clock.ts';
+import type { Cluster, NodeCrash } from '../../cluster/cluster.ts';
+import { restartDelayMs, stableAfterMs } from '../../cluster/supervisor.ts';
 
 /**
  * A node that still crashes after the recovery deadline is in a crash loop if it has had more than
