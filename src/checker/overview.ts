@@ -1,8 +1,8 @@
 import { getOrCreate } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
+import { isEvent } from '../history/events.ts';
 import type { Operation, OperationError } from '../history/operation.ts';
 import { extractFaults } from './health/faults.ts';
-import { finalRestartOpName } from './health/final-restart.ts';
 import { longWaitNs, type RequestTimes } from './health/outages.ts';
 import { isUnsent } from './health/unsent.ts';
 import type { FaultRecord, HistoryStats, OutcomeCounts } from './verdict.ts';
@@ -134,16 +134,16 @@ export class Overview {
   startTime: number | undefined;
 
   add(operation: Operation): void {
-    const { process, time, type, f } = operation;
+    const { process, time, type } = operation;
     this.startTime ??= time;
     if (time !== undefined) {
       this.#recordTime(operation, time);
     }
     if (process === 'nemesis') {
-      if (f === 'recovery') {
+      if (isEvent(operation, 'recovery')) {
         this.#healedIndex = Math.min(this.#healedIndex, operation.index);
       }
-      if (f === finalRestartOpName) {
+      if (isEvent(operation, 'final-restart')) {
         this.#hasRestarted = true;
       }
       this.#trackFaults(operation);

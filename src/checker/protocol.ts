@@ -1,6 +1,7 @@
 import { plural } from '../base/format.ts';
-import { nemesisEvents, type Operation } from '../history/operation.ts';
-import type { NodeRole } from './health/fault-coverage.ts';
+import type { CheckedTraces, NodeRole } from '../history/event-values.ts';
+import { eventsOf, lastEvent } from '../history/events.ts';
+import type { Operation } from '../history/operation.ts';
 import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
 
 /**
@@ -128,30 +129,10 @@ export interface RuleViolation {
   readonly timeNs?: number;
 }
 
-/**
- * The value of the `node-traces` nemesis operation, which lists the nodes whose traces were checked
- * for invariant violations after the run.
- */
-export interface CheckedTraces {
-  readonly nodes: readonly string[];
-  readonly lines: number;
-  /**
-   * The nodes whose traces have missing parts. Such a node's steps are not checked from the missing
-   * part until its next restart.
-   */
-  readonly incomplete: readonly string[];
-  /**
-   * Only for traces that may be partial: the events that each rule lacked, and why traces were
-   * unusable.
-   */
-  readonly missingEvents?: Readonly<Record<string, readonly string[]>>;
-  readonly problems?: readonly string[];
-}
-
 /** Reports the invariant violations recorded in a history. */
 export function checkProtocol(history: readonly Operation[]): CheckerResult {
-  const anomalies = nemesisEvents(history, 'broken-rule').map(({ index, value }) => {
-    const { rule, nodes, sentence } = value as RuleViolation;
+  const anomalies = eventsOf(history, 'broken-rule').map(({ index, value }) => {
+    const { rule, nodes, sentence } = value;
     return { kind: rule, sentence: `${sentence}.`, operations: [index], nodes };
   });
   const rules = [...new Set(anomalies.map(({ kind }) => kind))].join(', ');
@@ -205,7 +186,7 @@ export function uncheckedRules(history: readonly Operation[]): string[] {
 }
 
 function reportedRoles(history: readonly Operation[]): NodeRole[] {
-  return nemesisEvents(history, 'node-role').map(({ value }) => value as NodeRole);
+  return eventsOf(history, 'node-role').map(({ value }) => value);
 }
 
 /**
@@ -213,7 +194,7 @@ function reportedRoles(history: readonly Operation[]): NodeRole[] {
  * undefined if none were.
  */
 export function checkedTraces(history: readonly Operation[]): CheckedTraces | undefined {
-  return nemesisEvents(history, 'node-traces').at(-1)?.value as CheckedTraces | undefined;
+  return lastEvent(history, 'node-traces')?.value;
 }
 
 /**

@@ -10,13 +10,12 @@ import type {
   PowerCutFiles,
 } from '../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
-import type { ExitCause } from '../checker/health/crashes.ts';
-import type { NodeConnection } from '../checker/health/fault-coverage.ts';
-import type { MachineLoadValue } from '../checker/health/machine.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
+import type { ExitCause, MachineLoadValue, NodeConnection } from '../history/event-values.ts';
 import {
   type ClusterInfo,
   dependenciesOf,
+  existingNodesOf,
   type SystemDefinition,
   survives,
   type WriteDelay,
@@ -497,4 +496,13 @@ export interface Cluster {
    * a failed start.
    */
   stop(): Promise<void>;
+}
+
+/**
+ * The prefix of the keys that a run uses. Nodes that existed before the run, such as those of a
+ * Compose project, may still hold the keys of earlier runs.
+ */
+export function keyPrefixOf(cluster: Cluster): string {
+  const hasOldData = cluster.backend === 'docker' && existingNodesOf(cluster.system) !== null;
+  return hasOldData ? `${cluster.plan.id.slice(0, 8)}-` : '';
 }

@@ -1,5 +1,6 @@
-import { isTexts, recordOf } from '../base/value-checks.ts';
+import { recordOf } from '../base/value-checks.ts';
 import type { NewOperation } from '../history/operation.ts';
+import { nodesDamagedBy } from '../nemesis/faults/disk.ts';
 
 export interface OperationCounts {
   readonly ok: number;
@@ -38,6 +39,7 @@ export class RunCounters {
       this.#lastError = error?.message ?? this.#lastError;
       return;
     }
+
     const { fault, description } = recordOf(value);
     if (typeof fault !== 'string') {
       return;
@@ -45,6 +47,7 @@ export class RunCounters {
     for (const node of nodesDamagedBy(operation)) {
       this.damagedNodes.add(node);
     }
+
     const suffix = typeof description === 'string' ? ` ${description}` : '';
     if (f.startsWith('start-') && type === 'invoke') {
       this.#activeFaults.set(fault, f.slice('start-'.length) + suffix);
@@ -53,13 +56,4 @@ export class RunCounters {
       this.#activeFaults.delete(fault);
     }
   }
-}
-
-/** Returns the nodes whose disks this operation fills up, makes fail or corrupts. */
-export function nodesDamagedBy({ process, f, value }: NewOperation): readonly string[] {
-  if (process !== 'nemesis' || f !== 'start-disk') {
-    return [];
-  }
-  const { hit, target } = recordOf(value);
-  return isTexts(hit) && recordOf(target)['fault'] !== 'slow' ? hit : [];
 }

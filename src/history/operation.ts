@@ -71,6 +71,9 @@ export function sessionOf({ process, recorded }: Operation): Operation['process'
 /** An operation that has not yet been assigned an index and a time. */
 export type NewOperation = Omit<Operation, 'index' | 'time'>;
 
+/** Appends an operation to the history of a run in progress. */
+export type RecordOperation = (operation: NewOperation) => void;
+
 /**
  * Thrown for an operation that a checker cannot handle. `streamHistory` adds the line number to the
  * message.
@@ -148,11 +151,6 @@ export function pairOperations(history: readonly Operation[]): Pair[] {
 /** The client calls, in invocation order. */
 export function clientPairs(history: readonly Operation[]): Pair[] {
   return pairOperations(history).filter(({ invocation }) => invocation.process !== 'nemesis');
-}
-
-/** The results of the nemesis operations named `f`, in history order. */
-export function nemesisEvents(history: readonly Operation[], f: string): Operation[] {
-  return history.filter((event) => event.process === 'nemesis' && event.f === f && event.type === 'info');
 }
 
 /** The history indices of a call's invocation and, if it has one, its completion. */

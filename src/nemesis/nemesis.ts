@@ -170,6 +170,8 @@ export interface NemesisKind {
    * through a wrapper program that lets the harness intercept its disk calls.
    */
   readonly needsDiskFaults?: true;
+  /** Whether the nemesis may erase a node's data, so that the node rightly forgets its term. */
+  readonly wipesNodes?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */
   isInjectable?(cluster: Cluster, options: NemesisOptions): boolean;
   /**

@@ -122,6 +122,11 @@ export function hasSchedule({ options }: NemesisSpec): boolean {
   return ['every', 'for', 'at'].some((name) => name in options);
 }
 
+/** Whether a nemesis may erase a node's data. A user-defined one may do anything. */
+export function mayWipeNodes({ name }: NemesisSpec): boolean {
+  return isModule(name) || nemesisKinds.some((kind) => kind.name === name && kind.wipesNodes);
+}
+
 /** Whether the cluster supports this nemesis. */
 export function isInjectable(spec: NemesisSpec, cluster: Cluster, userNemeses?: UserNemeses): boolean {
   const { kind, options } = resolveNemesis(spec, userNemeses);

@@ -2,12 +2,13 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { addToList } from '../base/multimap.ts';
 import { listFilesRecursive, resolveFile } from '../base/real/folder-files.ts';
-import type { NodeRole } from '../checker/health/fault-coverage.ts';
 import { traceObserverOf } from '../controller/spec/definitions.ts';
 import { machinesOf } from '../controller/spec/run-spec.ts';
 import { runFiles, writeRunFile } from '../controller/store/run-folder.ts';
 import { readLineBatches } from '../controller/store/trace-files.ts';
-import { nemesisEvents, type Operation } from '../history/operation.ts';
+import type { NodeRole } from '../history/event-values.ts';
+import { eventsOf } from '../history/events.ts';
+import type { Operation } from '../history/operation.ts';
 import type { NodeTrace, RoleChange, TraceGap } from '../system/node-trace.ts';
 import type { TraceObserver } from '../system/observer.ts';
 import { readDiagram } from './explanation/read-explanation.ts';
@@ -120,8 +121,8 @@ export async function readTraces(
  */
 export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
   const changesByNode = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();
-  for (const { time = 0, value } of nemesisEvents(operations, 'node-role')) {
-    addToList(changesByNode, (value as NodeRole).node, { time, value: value as NodeRole });
+  for (const { time = 0, value } of eventsOf(operations, 'node-role')) {
+    addToList(changesByNode, value.node, { time, value });
   }
   const traces = new Map<string, NodeTrace>();
   for (const [node, changes] of changesByNode) {

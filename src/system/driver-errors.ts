@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { addNodeLocator } from '../base/subprocess/watchdog.ts';
-import type { DriverErrorValue } from '../checker/health/driver-errors.ts';
+import type { DriverErrorValue } from '../history/event-values.ts';
 import type { SystemDefinition } from './definition.ts';
 
 /**

@@ -44,7 +44,9 @@ test.each([
   ['itself', false],
 ])('after an exit caused by %s, a failed recovery has the verdict %s', (cause, valid) => {
   const failed = { valid: false, reason: 'n1 did not recover.', anomalies: [] };
-  expect(unlessKilledExternally(failed, nemesis('node-crash', { node: 'db', cause })).valid).toBe(valid);
+  expect(
+    unlessKilledExternally(failed, nemesis('node-crash', { node: 'db', cause, exitCode: 137, output: '' })).valid,
+  ).toBe(valid);
 });
 
 test('a node that a supervisor restarted is only mentioned, unless it stays down', () => {

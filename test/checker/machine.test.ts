@@ -1,9 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
-import { MachineLoad, type MachineLoadValue } from '../../src/checker/health/machine.ts';
+import { MachineLoad } from '../../src/checker/health/machine.ts';
 import { checkProgress } from '../../src/checker/health/progress.ts';
 import { checkRecovery } from '../../src/checker/health/recovery.ts';
 import { checkTotalOrder } from '../../src/checker/total-order.ts';
+import type { MachineLoadValue } from '../../src/history/event-values.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
 const tolerance = { nodesMs: 225, controllerMs: 2500, remedy: 'Use fewer nodes.' };

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { checkRunSanity } from '../../src/checker/analyze.ts';
-import { firstOperations } from '../../src/checker/health/healthy-windows.ts';
 import { checkProgress } from '../../src/checker/health/progress.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
@@ -145,7 +144,7 @@ test('the verdict is unknown if one kind of operation never succeeds, and quotes
 
 test('startup time is allowed only until the first clients are served', () => {
   const script = new NemesisScript();
-  const starting = (type: 'invoke' | 'info') => script.record({ process: 'nemesis', type, f: firstOperations });
+  const starting = (type: 'invoke' | 'info') => script.record({ process: 'nemesis', type, f: 'first-operations' });
   starting('invoke');
   deniedFrom(script, 0, 20);
   expect(checkProgress(script.history).valid).not.toBe(false);
@@ -222,7 +221,12 @@ describe('progress is not required', () => {
     [
       'once a node has crashed',
       (script) => {
-        script.record({ process: 'nemesis', type: 'info', f: 'node-crash', value: { node: 'n1' } });
+        script.record({
+          process: 'nemesis',
+          type: 'info',
+          f: 'node-crash',
+          value: { node: 'n1', exitCode: 1, output: '' },
+        });
         deniedFrom(script, 0, 9);
       },
     ],

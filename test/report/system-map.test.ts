@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { connectionsOpName } from '../../src/checker/health/fault-coverage.ts';
 import { extractFaults } from '../../src/checker/health/faults.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { Html } from '../../src/report/html.ts';
@@ -19,7 +18,7 @@ function mapOf(value: readonly unknown[]): string {
     { type: 'info', f: 'start-partition', value: { fault: 'p', evidence: [], effective: true } },
     { type: 'invoke', f: 'start-kill', value: kill },
     { type: 'info', f: 'start-kill', value: { fault: 'k', evidence: [], effective: true } },
-    { type: 'info', f: connectionsOpName, value },
+    { type: 'info', f: 'connections', value },
   ];
   const operations = recorded.map((each, index) => ({ ...each, index, time: index, process: 'nemesis' as const }));
   const options = { nodes: ['n1', 'n2', 'n3'], system: { dependencies: ['db'] }, timeLimitMs: 1000 };

@@ -1,4 +1,5 @@
 import { addToList, getOrCreate } from '../../base/multimap.ts';
+import { isEvent } from '../../history/events.ts';
 import { type Operation, type RecordedPosition, RejectedOperationError, sessionOf } from '../../history/operation.ts';
 import { IntList } from '../int-list.ts';
 import { stringify } from '../linearizability/values.ts';
@@ -147,7 +148,7 @@ class TransactionReader {
       this.#recorded[position] = operation.recorded;
     }
     if (process === 'nemesis') {
-      if (operation.f === 'recovery') {
+      if (isEvent(operation, 'recovery')) {
         this.#finalReadsFrom = position;
       }
       return;

@@ -1,37 +1,9 @@
 import { plural } from '../../base/format.ts';
-import { nemesisEvents, type Operation } from '../../history/operation.ts';
+import type { ExitCause, NodeCrashValue } from '../../history/event-values.ts';
+import { eventsOf } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
 import { type Anomaly, type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
-
-/**
- * Why a process exited when no fault was responsible:
- * - `itself`: it exited or crashed on its own.
- * - `memory-limit`: the kernel killed it for exceeding its container's memory limit.
- * - `machine-memory`: the kernel killed it because the machine ran out of memory.
- * - `operator`: someone ran a command that stopped, killed or removed the container.
- * - `liveness-probe`: its Kubernetes container has a liveness or startup probe, and exited as if
- *   the kubelet had stopped it.
- * - `unknown-signal`: it received SIGKILL from an unknown source.
- */
-export type ExitCause = 'itself' | 'memory-limit' | 'machine-memory' | 'operator' | 'liveness-probe' | 'unknown-signal';
-
-/**
- * The value of a `node-crash` nemesis operation, which records a node exit that was not caused by a
- * fault.
- */
-export interface NodeCrashValue {
-  readonly node: string;
-  /** Why the process exited. Defaults to `itself`. */
-  readonly cause?: ExitCause;
-  readonly exitCode: number | null;
-  /** The last lines that the process printed. */
-  readonly output: string;
-  /**
-   * The number of consecutive restarts, including the one after this crash. Absent if the node was
-   * not restarted.
-   */
-  readonly restart?: number;
-}
 
 /**
  * The place where a simulated program crashed. It is not part of the history, which must be the
@@ -62,8 +34,8 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
   const externalKills: string[] = [];
   const restarted: string[] = [];
   const counts = new Map<string, number>();
-  for (const { index, time = 0, value } of nemesisEvents(history, 'node-crash')) {
-    const crash = value as NodeCrashValue;
+  for (const { index, time = 0, value } of eventsOf(history, 'node-crash')) {
+    const crash = value;
     const earlier = counts.get(crash.node) ?? 0;
     counts.set(crash.node, earlier + 1);
     if (crash.cause === 'liveness-probe' && !followsFault(history, time)) {
@@ -123,8 +95,8 @@ export function unlessKilledExternally(result: CheckerResult, history: readonly 
   if (result.valid !== false) {
     return result;
   }
-  const killed = nemesisEvents(history, 'node-crash')
-    .map(({ value }) => value as NodeCrashValue)
+  const killed = eventsOf(history, 'node-crash')
+    .map(({ value }) => value)
     .find(({ cause = 'itself' }) => externalCauses[cause] !== null);
   if (killed === undefined) {
     return result;
@@ -150,8 +122,8 @@ function followsFault(history: readonly Operation[], timeNs: number): boolean {
  * not invalidate a run, but may be bugs.
  */
 export function restartWarnings(history: readonly Operation[]): readonly string[] {
-  const crashes = nemesisEvents(history, 'node-crash')
-    .map(({ value }) => value as NodeCrashValue)
+  const crashes = eventsOf(history, 'node-crash')
+    .map(({ value }) => value)
     .filter(({ restart }) => restart !== undefined);
   const last = crashes.at(-1);
   if (last === undefined) {

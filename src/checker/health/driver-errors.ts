@@ -1,17 +1,7 @@
 import { plural } from '../../base/format.ts';
-import { nemesisEvents, type Operation } from '../../history/operation.ts';
-import { type CheckerResult } from '../verdict.ts';
-
-/**
- * The value of a `driver-error` nemesis operation, which records an error that a database driver
- * raised outside any operation.
- */
-export interface DriverErrorValue {
-  /** The node that the driver was connected to; empty if it served all nodes. */
-  readonly node: string;
-  readonly code: string;
-  readonly message: string;
-}
+import { eventsOf } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { CheckerResult } from '../verdict.ts';
 
 /**
  * Reports database driver errors, or returns null if there were none. Drivers lose connections
@@ -19,9 +9,9 @@ export interface DriverErrorValue {
  */
 export function checkDriverErrors(history: readonly Operation[]): CheckerResult | null {
   const counts = new Map<string, number>();
-  const errors = nemesisEvents(history, 'driver-error');
+  const errors = eventsOf(history, 'driver-error');
   for (const { value } of errors) {
-    const { code } = value as DriverErrorValue;
+    const { code } = value;
     counts.set(code, (counts.get(code) ?? 0) + 1);
   }
   if (counts.size === 0) {

@@ -1,6 +1,8 @@
 import { addToSet } from '../../base/multimap.ts';
-import { isBoolean, isNumber, isText, isTexts, ownValue, recordOf } from '../../base/value-checks.ts';
-import { nemesisEvents, type Operation } from '../../history/operation.ts';
+import { ownValue } from '../../base/value-checks.ts';
+import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
+import { eventsOf, lastEvent } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
 import { type FaultRecord, formatList } from '../verdict.ts';
 import { finalRestartIndex } from './final-restart.ts';
 
@@ -17,60 +19,17 @@ const faultVerbs: Readonly<Record<string, string>> = {
 export const rolePollMs = 500;
 export const roleTimeoutMs = 1000;
 
-/**
- * The completion value of the `node-role` nemesis operation, which is recorded whenever a node's
- * reported role changes or its commit index stalls.
- */
-export interface NodeRole {
-  readonly node: string;
-  /** `silent` means that the node is not responding. */
-  readonly role: 'leader' | 'follower' | 'silent';
-  /** The node's term, or null if the system has no terms. */
-  readonly term: number | null;
-  /** Present if Raft's invariants were checked in the responses. Null if the node reports none. */
-  readonly commitIndex?: number | null;
-}
-
 /** Describes a report, such as `leader in term 3, with commit index 55`. */
 export function describeRole({ role, term, commitIndex }: NodeRole): string {
   return `${role}${term === null ? '' : ` in term ${term}`}${commitIndex == null ? '' : `, with commit index ${commitIndex}`}`;
 }
 
-/**
- * The name of the nemesis operation that lists the connections opened by the nodes (see
- * `NodeConnection`).
- */
-export const connectionsOpName = 'connections';
-
-/** A connection from the node `from` to a port on another machine. */
-export interface NodeConnection {
-  readonly from: string;
-  /** The name of a node, or the name or address of another machine. */
-  readonly to: string;
-  readonly port: number;
-  /** Whether `to` is outside the cluster. Faults cannot affect such a connection. */
-  readonly isOutside: boolean;
-}
-
 export function recordedConnections(history: readonly Operation[]): readonly NodeConnection[] {
-  const seen = nemesisEvents(history, connectionsOpName).at(-1);
-  return Array.isArray(seen?.value) ? seen.value.filter(isConnection) : [];
+  return lastEvent(history, 'connections')?.value ?? [];
 }
-
-function isConnection(value: unknown): value is NodeConnection {
-  const { from, to, port, isOutside } = recordOf(value);
-  return isText(from) && isText(to) && isNumber(port) && isBoolean(isOutside);
-}
-
-/**
- * The name of the nemesis operation that lists what the run skipped because the cluster does not
- * support it.
- */
-export const notTriedOpName = 'not-tried';
 
 export function skippedFeatures(history: readonly Operation[]): readonly string[] {
-  const limits = nemesisEvents(history, notTriedOpName).at(-1);
-  return isTexts(limits?.value) ? limits.value : [];
+  return lastEvent(history, 'not-tried')?.value ?? [];
 }
 
 /**
@@ -121,25 +80,19 @@ export function coverageWarnings(
 }
 
 /**
- * The nemesis operation that records the first time that `status` shows one of these:
- * `snapshotIndex`, `snapshot` or `catch-up`.
- */
-export const reachedOpName = 'reached';
-
-/**
  * Lists what a run did not reach, each with the way to reach it. Most of it applies only to a
  * cluster whose roles were polled.
  */
 export function notTried(faults: readonly FaultRecord[], history: readonly Operation[], finalRestart = 'none') {
   const restart = finalRestartIndex(history);
-  const reached = new Set(nemesisEvents(history, reachedOpName).map(({ value }) => value));
+  const reached = new Set<string>(eventsOf(history, 'reached').map(({ value }) => value));
   for (const { nemesis, effective } of faults) {
     if (effective) {
       reached.add(nemesis);
     }
   }
   const leaders = findLeaderships(restart < 0 ? history : history.slice(0, restart)).map(({ node }) => node);
-  const { size } = new Set(nemesisEvents(history, 'node-role').map(({ value }) => recordOf(value)['node']));
+  const { size } = new Set(eventsOf(history, 'node-role').map(({ value }) => value.node));
   const isKnown = reached.has('snapshotIndex');
   const dequeue = history.findLast(({ index, type, f }) => index < restart && type === 'ok' && f === 'dequeue');
   return [
@@ -169,8 +122,8 @@ interface Leadership {
 function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
   const changes: { readonly node: string | undefined; readonly fromNs: number }[] = [];
   const claimants = new Map<string, { readonly term: number; readonly sinceNs: number }>();
-  for (const { time = 0, value } of nemesisEvents(history, 'node-role')) {
-    const { node = '', role, term } = recordOf(value) as Partial<NodeRole>;
+  for (const { time = 0, value } of eventsOf(history, 'node-role')) {
+    const { node, role, term } = value;
     if (role === 'leader') {
       claimants.set(node, { term: term ?? 0, sinceNs: time });
     } else {

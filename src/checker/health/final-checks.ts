@@ -1,33 +1,19 @@
 import { plural } from '../../base/format.ts';
-import { nemesisEvents, type Operation } from '../../history/operation.ts';
+import { lastEvent } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
 import { type CheckerResult, formatList } from '../verdict.ts';
 import { finalRestartIndex } from './final-restart.ts';
-
-/**
- * The nemesis operation that runs a system's `finalChecks`. Its completion's value is a list of
- * `FinalCheckOutcome`.
- */
-export const finalChecksOpName = 'final-checks';
-
-/** The last attempt of one final check. */
-export interface FinalCheckOutcome {
-  readonly name: string;
-  /** The number of violations, or null if the check could not run. */
-  readonly violations: number | null;
-  /** The first violations, or the reason why the check could not run. */
-  readonly detail: string;
-}
 
 /**
  * Reports each final check that found violations as a `final-check` anomaly. The verdict is unknown
  * if a check did not run.
  */
 export function checkFinalChecks(history: readonly Operation[]): CheckerResult {
-  const operation = nemesisEvents(history.slice(finalRestartIndex(history) + 1), finalChecksOpName).at(-1);
+  const operation = lastEvent(history.slice(finalRestartIndex(history) + 1), 'final-checks');
   if (operation === undefined) {
     return { valid: 'unknown', reason: 'the final checks did not run', anomalies: [] };
   }
-  const outcomes = operation.value as readonly FinalCheckOutcome[];
+  const outcomes = operation.value;
   const anomalies = outcomes.flatMap(({ name, violations, detail }) => {
     if (violations === null || violations === 0) {
       return [];

@@ -1,20 +1,12 @@
+import { isEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { Checker } from '../compose.ts';
-
-/**
- * The nemesis operation that kills and restarts the nodes in its value after a run's final reads. A
- * second recovery and more reads follow it.
- */
-export const finalRestartOpName = 'final-restart';
-
-/** The nemesis operation that records that some reads after the final restart never succeeded. */
-export const unreadOpName = 'unread-after-restart';
 
 const advice = "If the system need not survive a kill of all nodes, give it a `survives` without 'kill' and 'power'.";
 
 /** The position of the final restart in a history, or -1. */
 export function finalRestartIndex(history: readonly Operation[]): number {
-  return history.findIndex(({ process, f }) => process === 'nemesis' && f === finalRestartOpName);
+  return history.findIndex((operation) => isEvent(operation, 'final-restart'));
 }
 
 /**

@@ -1,4 +1,4 @@
-import { recordOf } from '../../base/value-checks.ts';
+import { isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
@@ -62,30 +62,24 @@ function withStartup(fault: FaultRecord, history: readonly Operation[], startNs:
   return { ...fault, endTime: Math.min(endTime + startNs, firstSuccess?.time ?? Number.POSITIVE_INFINITY) };
 }
 
-/**
- * The name of the nemesis operation that marks the end of startup. It completes once every node has
- * served a client. The time before that is not checked for progress, because a system may take
- * arbitrarily long to start.
- */
-export const firstOperations = 'first-operations';
-
+/** The part of a run in which the history shows which nodes are healthy, and progress is due. */
 function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: number; readonly endNs: number } {
-  const isFirst = ({ process, f }: Operation): boolean => process === 'nemesis' && f === firstOperations;
-  const first = history.some(isFirst)
-    ? (history.find((operation) => isFirst(operation) && operation.type === 'info') ?? history.at(-1))
+  // A system may take arbitrarily long to start, so the time before its first responses is exempt.
+  const first = history.some((operation) => isEvent(operation, 'first-operations'))
+    ? (lastEvent(history, 'first-operations') ?? history.at(-1))
     : history.find(({ process }) => process !== 'nemesis');
-  const isEndOfLoad = ({ f, process, index, type, value }: Operation): boolean => {
-    if (process !== 'nemesis') {
-      return false;
+
+  // After an unexpected crash it is unknown which nodes are healthy, unless the node crashed during
+  // startup and was restarted.
+  const isEndOfLoad = (operation: Operation): boolean => {
+    if (isEventEnd(operation, 'node-crash')) {
+      return operation.value.restart === undefined || operation.index >= (first?.index ?? 0);
     }
-    // Look for healthy windows only up to the first unexpected node crash, because the history does
-    // not show which nodes are healthy afterwards. A crash during startup does not count if the
-    // node was restarted.
-    const isUpAgain = recordOf(value)['restart'] !== undefined && index < (first?.index ?? 0);
-    return f === 'recovery' || (f === 'node-crash' && type === 'info' && !isUpAgain);
+    return isEvent(operation, 'recovery');
   };
-  const last = history.find(isEndOfLoad);
-  return { beginNs: first?.time ?? 0, endNs: (last ?? history.at(-1))?.time ?? 0 };
+  const last = history.find(isEndOfLoad) ?? history.at(-1);
+
+  return { beginNs: first?.time ?? 0, endNs: last?.time ?? 0 };
 }
 
 /**

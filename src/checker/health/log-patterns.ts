@@ -1,4 +1,5 @@
 import { plural } from '../../base/format.ts';
+import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.ts';
 
 /** A node's output or log file. */
@@ -49,27 +50,6 @@ export const crashPatterns: readonly LogPattern[] = [
   },
   { kind: 'corruption', pattern: String.raw`\bpage verification failed\b` },
 ];
-
-/**
- * The value of the `node-logs` nemesis operation, which records the matching log lines at the end
- * of a run. This allows a run to be checked from its history alone.
- */
-export interface NodeLogsValue {
-  readonly logs: number;
-  readonly lines: number;
-  /** The first few matching lines for each kind of anomaly, such as `crash`. */
-  readonly failing: readonly LogMatch[];
-  /** For each kind of anomaly, the number of matching log lines that are counted but not listed. */
-  readonly unlisted: Readonly<Record<string, number>>;
-}
-
-export interface LogMatch {
-  readonly kind: string;
-  readonly node: string;
-  readonly source: string;
-  readonly line: number;
-  readonly text: string;
-}
 
 const maxLineLength = 300;
 const maxListedPerKind = 10;

@@ -1,28 +1,7 @@
-import { isNumber, isRecordOf, isRecordWith } from '../../base/value-checks.ts';
+import type { MachineLoadValue } from '../../history/event-values.ts';
+import { isEvent, isEventEnd } from '../../history/events.ts';
 import { type Operation, pairOperations } from '../../history/operation.ts';
 import { formatList } from '../verdict.ts';
-
-/**
- * The completion value of the `machine-load` nemesis operation: the worst delays since the
- * operation was invoked. Real-time runs record these operations continuously. Runs in virtual time
- * have no delays.
- */
-export interface MachineLoadValue {
-  /** The worst timer delay in milliseconds, for the `controller` and for each node's machine. */
-  readonly timersLateMs: Readonly<Record<string, number>>;
-  /**
-   * The time that each node spent waiting for a CPU, in milliseconds. A node is omitted if the
-   * kernel does not report this.
-   */
-  readonly processorWaitMs: Readonly<Record<string, number>>;
-  /** The latency of a small synced disk write on each node's machine, in milliseconds. */
-  readonly diskWriteMs: Readonly<Record<string, number>>;
-  /**
-   * The percentage of time that processes were stalled on each resource (Linux PSI), or null if the
-   * kernel does not report it.
-   */
-  readonly pressurePercent: Readonly<Record<'cpu' | 'io' | 'memory', number>> | null;
-}
 
 /**
  * The longest delays from an overloaded machine that the nodes and the controller can tolerate, in
@@ -67,12 +46,12 @@ export class MachineLoad {
   /** Reads the `machine-load` operations from a history and ignores all others. */
   constructor(operations: Iterable<Operation>, tolerance: DelayTolerance) {
     this.#tolerance = tolerance;
-    const measured = pairOperations([...operations].filter(({ f }) => f === 'machine-load'));
+    const measured = pairOperations([...operations].filter((operation) => isEvent(operation, 'machine-load')));
     this.#busy = measured.flatMap(({ invocation, completion }) => {
-      if (completion === null || !isDelays(completion.value)) {
+      if (completion === null || !isEventEnd(completion, 'machine-load')) {
         return [];
       }
-      const load = completion.value as Delays;
+      const load = completion.value;
       const lost = stalledFraction(load, tolerance);
       return lost === 0 ? [] : [{ beginNs: invocation.time ?? 0, endNs: completion.time ?? 0, load, lost }];
     });
@@ -115,17 +94,6 @@ export class MachineLoad {
 }
 
 type DelaysByHost = Readonly<Record<string, number>>;
-
-const isDelaysByHost = isRecordOf(isNumber);
-/**
- * Validates the timer, CPU and disk delays recorded in a history, which may come from an untrusted
- * file.
- */
-const isDelays = isRecordWith({
-  timersLateMs: isDelaysByHost,
-  processorWaitMs: isDelaysByHost,
-  diskWriteMs: isDelaysByHost,
-});
 
 /**
  * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the

@@ -1,8 +1,9 @@
 import { formatElapsed, plural } from '../../base/format.ts';
-import { clientPairs, nemesisEvents, type Operation, type Pair } from '../../history/operation.ts';
+import { eventsOf, isEvent } from '../../history/events.ts';
+import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { isLocal } from '../overview.ts';
 import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts';
-import { describeRole, type NodeRole } from './fault-coverage.ts';
+import { describeRole } from './fault-coverage.ts';
 import { type HealthyWindow, healthyWindows } from './healthy-windows.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
@@ -177,7 +178,7 @@ interface Attempt {
 }
 
 function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): Attempt[] {
-  const recovery = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery');
+  const recovery = history.find((operation) => isEvent(operation, 'recovery'));
   const attempts = clientPairs(recovery === undefined ? history : history.slice(0, recovery.index))
     .filter(({ invocation }) => !isLocal(invocation))
     .map(toAttempt);
@@ -332,8 +333,8 @@ function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: Healt
  * without terms.
  */
 function describeLastReports(history: readonly Operation[], endNs: number): string {
-  const reports = nemesisEvents(history, 'node-role').flatMap(({ time = 0, value }) =>
-    time > endNs ? [] : [{ ...(value as NodeRole), time }],
+  const reports = eventsOf(history, 'node-role').flatMap(({ time = 0, value }) =>
+    time > endNs ? [] : [{ ...value, time }],
   );
   const last = [...new Map(reports.map((report) => [report.node, report])).values()];
   const parts = last.map((report) => `${report.node} at ${formatElapsed(report.time)}: ${describeRole(report)}`).sort();

@@ -1,69 +1,12 @@
 import { addToList } from '../../base/multimap.ts';
+import type { RecoveryValue, ReportedState, UnresponsiveNode } from '../../history/event-values.ts';
+import { isEvent, isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
-import { finalRestartIndex, unreadOpName } from './final-restart.ts';
+import { finalRestartIndex } from './final-restart.ts';
 import type { MachineLoad } from './machine.ts';
 import { isUnsent } from './unsent.ts';
-
-/**
- * The completion value of the `recovery` nemesis operation: how long each node took to respond
- * after all faults were healed, in milliseconds.
- */
-export interface RecoveryValue {
-  readonly timeoutMs: number;
-  readonly recovered: boolean;
-  readonly answeredAfterMs: Readonly<Record<string, number | null>>;
-  /** The nodes that did not respond, keyed by name. Absent if all nodes responded. */
-  readonly silent?: Readonly<Record<string, UnresponsiveNode>>;
-  /**
-   * The nodes that were still crashing and being restarted after the recovery timeout. Absent if
-   * there are none.
-   */
-  readonly crashLooping?: readonly string[];
-  /**
-   * The nodes that responded, but declined every operation until the timeout, for example with
-   * "sold out". Absent if there are none.
-   */
-  readonly declining?: readonly string[];
-  /**
-   * The nodes that responded only with `NotLeader`, and report no commit index to show that they
-   * have caught up. Absent if there are none.
-   */
-  readonly redirecting?: readonly string[];
-  /**
-   * The state that each node reported when the wait ended, or null for a node that did not respond.
-   * Absent if all nodes recovered.
-   */
-  readonly states?: Readonly<Record<string, ReportedState | null>>;
-  /**
-   * The time until all nodes were voters, in milliseconds. Null if they never all became voters,
-   * and absent if this was not checked.
-   */
-  readonly membersAfterMs?: number | null;
-}
-
-export interface ReportedState {
-  readonly isLeader: boolean;
-  readonly leader?: string | null | undefined;
-  readonly term?: number;
-  readonly lastIndex?: number | undefined;
-  readonly commitIndex?: number | undefined;
-  readonly matchIndexes?: Readonly<Record<string, number>> | null | undefined;
-  readonly members?: readonly { readonly id: string; readonly role: string }[];
-}
-
-export interface UnresponsiveNode {
-  /** The error from the last operation sent to the node. */
-  readonly error: string;
-  /** The last lines that the node printed. */
-  readonly output: string;
-  /**
-   * Present if the node exited and will not be restarted, in which case the run stopped waiting for
-   * it to recover.
-   */
-  readonly exited?: true;
-}
 
 /**
  * Checks that every node responds in time and is a member again once the faults are healed. A
@@ -72,7 +15,7 @@ export interface UnresponsiveNode {
  * is `unknown`.
  */
 export function checkRecovery(history: readonly Operation[], machine?: MachineLoad): CheckerResult {
-  const operation = history.findLast((candidate) => candidate.f === 'recovery' && candidate.type === 'info');
+  const operation = lastEvent(history, 'recovery');
   if (operation === undefined) {
     return { valid: 'unknown', reason: 'the run ended before recovery was tried', anomalies: [] };
   }
@@ -85,7 +28,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     redirecting = [],
     crashLooping = [],
     states = {},
-  } = operation.value as RecoveryValue;
+  } = operation.value;
   const silent = Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null);
   const times = Object.values(answeredAfterMs).filter((afterMs) => afterMs !== null);
   const stats = { answeredAfterMs, ...(membersAfterMs === undefined ? {} : { membersAfterMs }) };
@@ -108,7 +51,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
       return { valid: true, reason: `every node responded ${within} the last heal${limit}`, anomalies: [], stats };
     }
     const before = checkRecovery(history.slice(0, restart), machine);
-    if (before.valid === true && history.some(({ process, f }) => process === 'nemesis' && f === unreadOpName)) {
+    if (before.valid === true && history.some((operation) => isEvent(operation, 'unread-after-restart'))) {
       return { ...before, valid: 'unknown', reason: 'some reads never succeeded after the final restart of all nodes' };
     }
     return { ...before, reason: `${before.reason}; after a final restart of all nodes, ${within} their start` };
@@ -173,7 +116,7 @@ function hadEnoughTime(
   timeoutMs: number,
   machine: MachineLoad | undefined,
 ): boolean {
-  const fromNs = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.time ?? 0;
+  const fromNs = history.findLast((operation) => isEventStart(operation, 'recovery'))?.time ?? 0;
   const stalledNs = machine?.stalledNs(fromNs, untilNs) ?? 0;
   // The run extends its wait to make up for time lost to machine overload. Some overload is only
   // measured after the wait ends, so the extension may fall short. Getting 90% of the timeout
@@ -186,7 +129,7 @@ function hadEnoughTime(
  * most of the operations meant for it during recovery were never sent.
  */
 function wereMostlyUnsent(history: readonly Operation[], silent: readonly string[]): boolean {
-  const startIndex = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.index ?? 0;
+  const startIndex = history.findLast((operation) => isEventStart(operation, 'recovery'))?.index ?? 0;
   const completions = history
     .slice(startIndex)
     .filter(({ process, type }) => process !== 'nemesis' && type !== 'invoke');

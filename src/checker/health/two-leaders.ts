@@ -1,7 +1,7 @@
 import { formatElapsed, plural } from '../../base/format.ts';
-import { recordOf } from '../../base/value-checks.ts';
-import { nemesisEvents, type Operation } from '../../history/operation.ts';
-import { type NodeRole, rolePollMs, roleTimeoutMs } from './fault-coverage.ts';
+import { eventsOf } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import { rolePollMs, roleTimeoutMs } from './fault-coverage.ts';
 
 /** A period in which a node answered every poll by saying that it was the leader. */
 interface Claim {
@@ -45,8 +45,8 @@ function findClaims(history: readonly Operation[]): Claim[] {
   const current = new Map<string, Claim>();
   // Nodes are polled at least as long as clients are active.
   const endNs = history.findLast(({ process }) => process !== 'nemesis')?.time ?? 0;
-  for (const { time = 0, value } of nemesisEvents(history, 'node-role')) {
-    const { node = '', role, term = null } = recordOf(value) as Partial<NodeRole>;
+  for (const { time = 0, value } of eventsOf(history, 'node-role')) {
+    const { node, role, term } = value;
     const previous = current.get(node);
     if (previous !== undefined) {
       previous.toNs = time - pollingDelayNs;

@@ -1,23 +1,17 @@
 import { formatDuration } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
-import type { Operation, Pair } from '../../history/operation.ts';
-import { nodeOf } from '../../history/operation.ts';
+import type { ConvergenceOutcome } from '../../history/event-values.ts';
+import { isEvent, isEventEnd } from '../../history/events.ts';
+import { nodeOf, type Operation, type Pair } from '../../history/operation.ts';
 import { finalRestartIndex } from '../health/final-restart.ts';
 import { type Anomaly, type AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
 import { isMarkedFinal, isOk, recoveryIndex, type Success } from './values.ts';
 
 /**
- * The nemesis operation that spans a run's repeated final reads. Its completion value is a
- * `ConvergenceOutcome`.
- */
-export const convergenceOpName = 'convergence';
-export type ConvergenceOutcome = 'converged' | 'timeout' | 'interrupted' | 'unresponsive' | 'progressing';
-
-/**
  * The ways in which the wait for replicas to converge can end too early to prove data loss, each
  * with its explanation.
  */
-const inconclusive: Readonly<Record<string, string>> = {
+const inconclusive: Partial<Record<ConvergenceOutcome, string>> = {
   interrupted: 'the run was stopped before the convergence timeout',
   unresponsive: 'a node did not respond to the final reads',
   progressing: 'the system was still catching up; raise its convergenceMs or lower --rate',
@@ -73,7 +67,7 @@ export class Convergence {
     findings: AnomalyCollector,
     options: ConvergenceOptions,
   ) {
-    const waits = history.filter(({ process, f }) => process === 'nemesis' && f === convergenceOpName);
+    const waits = history.filter((operation) => isEvent(operation, 'convergence'));
     const [start, end] = waits.slice(waits.findLastIndex(({ type }) => type === 'invoke'));
     const fromIndex = Math.min(recoveryIndex(history), start?.index ?? Number.POSITIVE_INFINITY);
     const restartIndex = finalRestartIndex(history);
@@ -91,7 +85,8 @@ export class Convergence {
     if (options.eventual === true && this.reads.length === 0) {
       this.#inconclusiveReason = 'no final read succeeded';
     } else if (start !== undefined) {
-      this.#inconclusiveReason = inconclusive[String(end?.value ?? 'interrupted')];
+      const outcome = end !== undefined && isEventEnd(end, 'convergence') ? end.value : 'interrupted';
+      this.#inconclusiveReason = inconclusive[outcome];
     }
     this.#isLinearizable = options.linearizable === true;
     this.#findings = findings;

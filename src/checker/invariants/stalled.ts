@@ -1,6 +1,7 @@
 import { plural } from '../../base/format.ts';
+import { isEventStart } from '../../history/events.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
-import { type CheckerResult } from '../verdict.ts';
+import type { CheckerResult } from '../verdict.ts';
 import { isOk } from './values.ts';
 
 /**
@@ -9,9 +10,7 @@ import { isOk } from './values.ts';
  * fault has lost.
  */
 export function withStalledWork(result: CheckerResult, history: readonly Operation[]): CheckerResult {
-  const recovery = history.findLast(
-    ({ process, f, type }) => process === 'nemesis' && f === 'recovery' && type === 'invoke',
-  );
+  const recovery = history.findLast((operation) => isEventStart(operation, 'recovery'));
   if (recovery === undefined || !result.anomalies.some(({ kind }) => kind === 'lost')) {
     return result;
   }

@@ -1,4 +1,5 @@
 import { plural } from '../../base/format.ts';
+import { isEvent } from '../../history/events.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { splitByKey } from '../compose.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
@@ -14,7 +15,7 @@ import { filterCalls, isOk } from './values.ts';
  */
 export function checkStock(history: readonly Operation[]): CheckerResult {
   const findings = new AnomalyCollector();
-  const recovery = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery');
+  const recovery = history.find((operation) => isEvent(operation, 'recovery'));
   const isFinal = ({ invocation }: Pair): boolean => recovery !== undefined && invocation.index > recovery.index;
   let soldOut = 0;
   let stuck = 0;

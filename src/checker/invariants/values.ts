@@ -1,4 +1,5 @@
 import { UsageError } from '../../base/errors.ts';
+import { isEvent } from '../../history/events.ts';
 import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
 import { toValue, type Value } from '../elle/versions.ts';
 import { stringify, truncateMiddle } from '../linearizability/values.ts';
@@ -89,7 +90,7 @@ export function initialElements(initial: unknown): readonly unknown[] {
  * recovery was recorded. Only final reads come after this index.
  */
 export function recoveryIndex(history: readonly Operation[]): number {
-  const recovery = history.findLast(({ process, f }) => process === 'nemesis' && f === 'recovery');
+  const recovery = history.findLast((operation) => isEvent(operation, 'recovery'));
   return recovery?.index ?? Number.POSITIVE_INFINITY;
 }
 

@@ -7,7 +7,7 @@ import type { Address, ApiRequest, ApiResponse } from '../../base/ports/network.
 import { realClock } from '../../base/real/clock.ts';
 import { raisePriority } from '../../base/real/priority.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
-import type { NodeConnection } from '../../checker/health/fault-coverage.ts';
+import type { NodeConnection } from '../../history/event-values.ts';
 import {
   type ClusterInfo,
   dependenciesOf,

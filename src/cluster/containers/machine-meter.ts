@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { startLagMonitor } from '../../base/real/lag-monitor.ts';
-import type { MachineLoadValue } from '../../checker/health/machine.ts';
+import type { MachineLoadValue } from '../../history/event-values.ts';
 import type { MachineMeter } from '../cluster.ts';
 import type { AgentLink } from './agent-link.ts';
 

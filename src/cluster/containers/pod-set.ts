@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../base/errors.ts';
-import { type ExitCause, externalCauses } from '../../checker/health/crashes.ts';
+import { externalCauses } from '../../checker/health/crashes.ts';
+import type { ExitCause } from '../../history/event-values.ts';
 import { isSupervised, type SystemDefinition } from '../../system/definition.ts';
 import type { NodeCrash } from '../cluster.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';

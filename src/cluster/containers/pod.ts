@@ -1,4 +1,4 @@
-import type { ExitCause } from '../../checker/health/crashes.ts';
+import type { ExitCause } from '../../history/event-values.ts';
 import type { AgentState, NodeInspection } from '../agent/protocol.ts';
 import type { NodeObservation, PauseMethod } from '../cluster.ts';
 import type { AgentLink } from './agent-link.ts';

@@ -2,7 +2,7 @@ import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
-import type { ExitCause } from '../../checker/health/crashes.ts';
+import type { ExitCause } from '../../history/event-values.ts';
 import { serialQueue } from '../agent/promises.ts';
 import type { AgentCalls, NodeInspection, NodeSignal } from '../agent/protocol.ts';
 import type { NodeObservation, PauseMethod } from '../cluster.ts';

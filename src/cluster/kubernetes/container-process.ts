@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path/posix';
 import { ChaosError } from '../../base/errors.ts';
-import type { ExitCause } from '../../checker/health/crashes.ts';
+import type { ExitCause } from '../../history/event-values.ts';
 import { serialQueue } from '../agent/promises.ts';
 import type { NodeSignal } from '../agent/protocol.ts';
 import { type NodeObservation, terminationGraceMs } from '../cluster.ts';

@@ -6,8 +6,8 @@ import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/ports/network.ts';
 import { type Random, type ReseedableRandom, reseedableRandom } from '../../base/random.ts';
 import { isUserCode, parseStack } from '../../base/subprocess/call-stack.ts';
-import type { NodeConnection } from '../../checker/health/fault-coverage.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
+import type { NodeConnection } from '../../history/event-values.ts';
 import type { TransmissionKind } from '../../simulator/world/connection.ts';
 import { sampleDelayNs } from '../../simulator/world/delays.ts';
 import type { VirtualLink } from '../../simulator/world/link.ts';
@@ -26,22 +26,22 @@ import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
 import { Obstacles } from '../../system/obstacles.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { TestedNode } from '../../system/tested-node.ts';
-import type {
-  AddressFaults,
-  ClockFaults,
-  Cluster,
-  ClusterMetadata,
-  ClusterOptions,
-  Link,
-  NetworkFaults,
-  NodeCrash,
-  NodeObservation,
-  PartitionFaults,
-  PauseMethod,
-  PowerFaults,
-  StubFaults,
+import {
+  type AddressFaults,
+  type ClockFaults,
+  type Cluster,
+  type ClusterMetadata,
+  type ClusterOptions,
+  type Link,
+  type NetworkFaults,
+  type NodeCrash,
+  type NodeObservation,
+  type PartitionFaults,
+  type PauseMethod,
+  type PowerFaults,
+  type StubFaults,
+  terminationGraceMs,
 } from '../cluster.ts';
-import { terminationGraceMs } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
 import { collectSimNode } from './collect.ts';

@@ -1,4 +1,5 @@
-import { crashPatterns, type NodeLog, type NodeLogsValue, searchLogs } from '../../checker/health/log-patterns.ts';
+import { crashPatterns, type NodeLog, searchLogs } from '../../checker/health/log-patterns.ts';
+import type { NodeLogsValue } from '../../history/event-values.ts';
 import { isSupervised, type SystemDefinition } from '../../system/definition.ts';
 
 /**

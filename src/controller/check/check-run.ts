@@ -12,14 +12,15 @@ import { coverageWarnings, notTried, skippedFeatures } from '../../checker/healt
 import { extractFaults } from '../../checker/health/faults.ts';
 import { checkFinalChecks } from '../../checker/health/final-checks.ts';
 import { aroundFinalRestart } from '../../checker/health/final-restart.ts';
-import { checkLogMatches, type NodeLogsValue } from '../../checker/health/log-patterns.ts';
+import { checkLogMatches } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { checkRecovery } from '../../checker/health/recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
-import { type CheckerResult, type Results } from '../../checker/verdict.ts';
+import type { CheckerResult, Results } from '../../checker/verdict.ts';
+import { isEvent, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
 import { delayToleranceOf } from '../monitors/load-monitor.ts';
@@ -28,9 +29,6 @@ import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
 import { workloadCheckers } from './named-checkers.ts';
 import type { ResourceLimits } from './search-limits.ts';
-
-/** The name of the nemesis operation that records a stop by a signal, such as Ctrl-C. */
-export const stoppedOpName = 'stopped';
 
 /**
  * Checks a run: whether the workload's history is correct, whether the cluster made progress and
@@ -48,7 +46,7 @@ export function checkRun(
 ): Results {
   const machine = new MachineLoad(history, delayToleranceOf(options));
   const driverErrors = checkDriverErrors(history);
-  const stop = history.find(({ process, f }) => process === 'nemesis' && f === stoppedOpName);
+  const stop = history.find((operation) => isEvent(operation, 'stopped'));
   const timeLimit = options.checkTimeoutMs === undefined ? {} : { timeMs: options.checkTimeoutMs };
   const definition = workloadOf(options, { workload });
   const own = Object.entries(workloadCheckers(definition, { ...timeLimit, ...limits }, options.system));
@@ -148,7 +146,7 @@ function requestedLoad(
   history: readonly Operation[],
   machine: MachineLoad,
 ): RequestedLoad {
-  const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
+  const end = history.find((operation) => isEvent(operation, 'recovery')) ?? history.at(-1);
   const endNs = end?.time ?? 0;
   // If the run completed too few operations, blame the machine only if overload cost more than a
   // quarter of the run's time.
@@ -164,10 +162,8 @@ function requestedLoad(
  * simulation without a failing line.
  */
 function logCheckers(history: readonly Operation[]): Readonly<Record<string, () => CheckerResult>> {
-  const operation = history.findLast(
-    ({ process, f, type }) => process === 'nemesis' && f === 'node-logs' && type === 'info',
-  );
-  return operation === undefined ? {} : { logs: () => checkLogMatches(operation.value as NodeLogsValue) };
+  const operation = lastEvent(history, 'node-logs');
+  return operation === undefined ? {} : { logs: () => checkLogMatches(operation.value) };
 }
 
 /**

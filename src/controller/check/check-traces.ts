@@ -1,7 +1,9 @@
 import { getOrCreate } from '../../base/multimap.ts';
-import type { CheckedTraces, RuleViolation } from '../../checker/protocol.ts';
+import type { RuleViolation } from '../../checker/protocol.ts';
+import type { CheckedTraces } from '../../history/event-values.ts';
+import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import type { RecordOperation } from '../../history/operation.ts';
 import type { SystemObserver } from '../../system/observer.ts';
-import { type RecordOperation, recordNemesisOp } from '../clients/clients.ts';
 import { traceObserverOf } from '../spec/definitions.ts';
 import { MergedTraces, type TracedRun, type TraceSource } from '../store/merged-traces.ts';
 
@@ -30,7 +32,7 @@ export async function recordRuleViolations(
   if (nodes.length === 0 && userObserver?.traceFile === undefined) {
     return;
   }
-  record({ type: 'invoke', process: 'nemesis', f: 'node-traces' });
+  beginEvent(record, 'node-traces');
   const found = new Map<string, RuleViolation>();
   const distancesNs = new Map<string, number>();
   let lines = 0;
@@ -57,7 +59,7 @@ export async function recordRuleViolations(
   const coverage = missing && { missingEvents: Object.fromEntries(missing), problems };
   const value: CheckedTraces = { nodes, lines, incomplete: [...monitor.incompleteNodes].sort(), ...coverage };
   const violations = [...found.values()].filter(({ rule }) => missing === undefined || missing.get(rule)?.length === 0);
-  record({ type: 'info', process: 'nemesis', f: 'node-traces', value });
+  endEvent(record, 'node-traces', value);
   // Two leaders in one term result from a second vote, even if the nodes' clocks put the vote
   // later.
   const [first] = violations;
@@ -65,7 +67,7 @@ export async function recordRuleViolations(
     first?.rule === 'election-safety' && rule === 'one-vote' && term === first.term;
   violations.sort((a, b) => Number(isCause(b)) - Number(isCause(a)));
   for (const violation of violations) {
-    recordNemesisOp(record, 'broken-rule', { rule: violation.rule }, violation);
+    recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
   }
 }
 

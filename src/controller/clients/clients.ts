@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
-import type { NewOperation } from '../../history/operation.ts';
+import type { RecordOperation } from '../../history/operation.ts';
 import type { NodeDescriptor } from '../../system/definition.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import type { IdleClient, WorkloadRun } from '../../workload/workload.ts';
@@ -10,17 +10,6 @@ import type { ScriptedOperation } from '../script.ts';
 import type { Bursts, SharedChoice } from './bursts.ts';
 import { LeaderSearch } from './leader-search.ts';
 import { NodeBackoff } from './node-backoff.ts';
-
-export type RecordOperation = (operation: NewOperation) => void;
-
-/**
- * Records an instantaneous event, such as a crash, as a nemesis operation: an invocation directly
- * followed by its completion.
- */
-export function recordNemesisOp(record: RecordOperation, f: string, invokeValue: unknown, value: unknown): void {
-  record({ type: 'invoke', process: 'nemesis', f, value: invokeValue });
-  record({ type: 'info', process: 'nemesis', f, value });
-}
 
 /**
  * Called when a client asks the workload for its next operation. `isEmpty` is true if the workload

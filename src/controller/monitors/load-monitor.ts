@@ -1,7 +1,8 @@
 import { type CancellableSleep, cancellableSleep, type Deadline } from '../../base/ports/clock.ts';
 import { type DelayTolerance, stalledFraction } from '../../checker/health/machine.ts';
 import type { Cluster, MachineMeter } from '../../cluster/cluster.ts';
-import type { RecordOperation } from '../clients/clients.ts';
+import { beginEvent, endEvent } from '../../history/events.ts';
+import type { RecordOperation } from '../../history/operation.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 
 const periodMs = 1000;
@@ -46,8 +47,8 @@ export class LoadMonitor {
   readonly #cluster: Cluster;
   readonly #tolerance: DelayTolerance;
   readonly #sleeper: CancellableSleep;
-  readonly #finished: Promise<void>;
-  #record: RecordOperation | null = null;
+  #finished = Promise.resolve();
+  #record: RecordOperation = () => {};
   /** Total time lost because the machine was too busy. */
   #stalledNs = 0;
 
@@ -55,7 +56,14 @@ export class LoadMonitor {
     this.#cluster = cluster;
     this.#tolerance = tolerance;
     this.#sleeper = cancellableSleep(cluster.clock);
-    this.#finished = cluster.machine === null ? Promise.resolve() : this.#measureLoop(cluster.machine);
+  }
+
+  /** Starts measuring. The cluster must be up. Nothing is recorded before `recordTo` is called. */
+  start(): void {
+    const { machine } = this.#cluster;
+    if (machine !== null) {
+      this.#finished = this.#measureLoop(machine);
+    }
   }
 
   get wasOverloaded(): boolean {
@@ -99,10 +107,10 @@ export class LoadMonitor {
     while (!this.#sleeper.isCancelled) {
       const record = this.#record;
       const startNs = clock.nowNs();
-      record?.({ type: 'invoke', process: 'nemesis', f: 'machine-load' });
+      beginEvent(record, 'machine-load');
       await this.#sleeper.sleep(periodMs);
       const load = await meter.measure();
-      record?.({ type: 'info', process: 'nemesis', f: 'machine-load', value: load });
+      endEvent(record, 'machine-load', load);
       this.#stalledNs += stalledFraction(load, this.#tolerance) * (clock.nowNs() - startNs);
     }
   }

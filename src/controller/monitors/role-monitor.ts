@@ -1,9 +1,11 @@
 import { cancellableSleep } from '../../base/ports/clock.ts';
-import { type NodeRole, reachedOpName, rolePollMs, roleTimeoutMs } from '../../checker/health/fault-coverage.ts';
+import { rolePollMs, roleTimeoutMs } from '../../checker/health/fault-coverage.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { nodeStatus } from '../../cluster/status.ts';
+import { nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
+import type { NodeRole } from '../../history/event-values.ts';
+import { type EventValue, recordEvent } from '../../history/events.ts';
+import type { RecordOperation } from '../../history/operation.ts';
 import type { NodeStatus } from '../../system/definition.ts';
-import { type RecordOperation, recordNemesisOp } from '../clients/clients.ts';
 import type { StatusRules } from './status-rules.ts';
 
 /**
@@ -21,49 +23,79 @@ const stalledPolls = 4;
 export function watchRoles(cluster: Cluster, record: RecordOperation, rules: StatusRules | null): () => Promise<void> {
   const sleeper = cancellableSleep(cluster.clock);
   const observeSnapshots = watchSnapshots(record);
+
   const poll = async (node: string): Promise<void> => {
-    let previous = '';
+    const roles = new RoleRecorder(node, record, { recordsCommits: rules !== null });
     let silences = 0;
-    let stalls = 0;
-    let [lastCommit, recordedCommit]: (number | null)[] = [];
     while (!sleeper.isCancelled) {
       const starts = cluster.startCount(node);
       const status = await nodeStatus(cluster, node, roleTimeoutMs);
       if (sleeper.isCancelled) {
         return;
       }
+
       // Only `boot` can tell a silent node from one that something inside its container has
-      // restarted.
+      // restarted. Without it, each silence counts as a restart.
       if (status === null) {
         silences++;
       } else if (starts === cluster.startCount(node)) {
-        rules?.add(status, `${starts} ${status.boot ?? silences}`, cluster.clock.nowNs());
+        const incarnation = `${starts} ${status.boot ?? silences}`;
+        rules?.add(status, incarnation, cluster.clock.nowNs());
       }
-      const commitIndex = status?.commitIndex ?? null;
-      stalls = commitIndex === lastCommit ? stalls + 1 : 0;
-      lastCommit = commitIndex;
-      const role = status === null ? 'silent' : status.isLeader ? 'leader' : 'follower';
-      const value: NodeRole = { node, role, term: status === null || status.term === 0 ? null : status.term };
-      const current = `${role} ${value.term}`;
-      if (current !== previous || (rules !== null && stalls === stalledPolls && commitIndex !== recordedCommit)) {
-        recordNemesisOp(
-          record,
-          'node-role',
-          { node },
-          rules === null || value.term === null ? value : { ...value, commitIndex },
-        );
-        recordedCommit = commitIndex;
-      }
-      previous = current;
+
+      roles.observe(status);
       observeSnapshots(node, status);
       await sleeper.sleep(rolePollMs);
     }
   };
+
   const pollers = Promise.all(servingNodes(cluster).map(poll));
   return async () => {
     sleeper.cancel();
     await pollers;
   };
+}
+
+/** Turns the polls of one node into `node-role` events, leaving out those that say nothing new. */
+class RoleRecorder {
+  readonly #node: string;
+  readonly #record: RecordOperation;
+  readonly #recordsCommits: boolean;
+  #recorded: NodeRole | undefined;
+  #lastCommitIndex: number | null | undefined;
+  /** The number of consecutive polls that have repeated `#lastCommitIndex`. */
+  #repeats = 0;
+
+  constructor(node: string, record: RecordOperation, { recordsCommits }: { readonly recordsCommits: boolean }) {
+    this.#node = node;
+    this.#record = record;
+    this.#recordsCommits = recordsCommits;
+  }
+
+  /** `status` is null if the node did not respond. */
+  observe(status: ReportedStatus | null): void {
+    const node = this.#node;
+    const role = roleOf(status);
+    const term = status?.term || null;
+    const commitIndex = status?.commitIndex ?? null;
+    this.#repeats = commitIndex === this.#lastCommitIndex ? this.#repeats + 1 : 0;
+    this.#lastCommitIndex = commitIndex;
+
+    const hasChanged = role !== this.#recorded?.role || term !== this.#recorded.term;
+    const hasStalled = this.#repeats === stalledPolls && commitIndex !== this.#recorded?.commitIndex;
+    if (hasChanged || (this.#recordsCommits && hasStalled)) {
+      this.#recorded = { node, role, term, commitIndex };
+      const value = this.#recordsCommits && term !== null ? this.#recorded : { node, role, term };
+      recordEvent(this.#record, 'node-role', value, { node });
+    }
+  }
+}
+
+function roleOf(status: ReportedStatus | null): NodeRole['role'] {
+  if (status === null) {
+    return 'silent';
+  }
+  return status.isLeader ? 'leader' : 'follower';
 }
 
 /**
@@ -74,13 +106,15 @@ export function watchSnapshots(record: RecordOperation): (node: string, status: 
   const reached = new Set<string>();
   const behind = new Set<string>();
   const logEnds = new Map<string, number>();
-  let latest = 0;
-  const reach = (what: string): void => {
+  let maxSnapshotIndex = 0;
+
+  const reach = (what: EventValue<'reached'>): void => {
     if (!reached.has(what)) {
-      recordNemesisOp(record, reachedOpName, null, what);
+      recordEvent(record, 'reached', what, null);
     }
     reached.add(what);
   };
+
   return (node, status) => {
     const { snapshotIndex, commitIndex, lastIndex = commitIndex } = status ?? {};
     if (snapshotIndex !== undefined && lastIndex !== undefined) {
@@ -91,10 +125,11 @@ export function watchSnapshots(record: RecordOperation): (node: string, status: 
       if (behind.delete(node) && snapshotIndex > (logEnds.get(node) ?? 0)) {
         reach('catch-up');
       }
-      latest = Math.max(latest, snapshotIndex);
+      maxSnapshotIndex = Math.max(maxSnapshotIndex, snapshotIndex);
       logEnds.set(node, Math.max(lastIndex, snapshotIndex));
     }
-    if ((logEnds.get(node) ?? latest) < latest) {
+
+    if ((logEnds.get(node) ?? maxSnapshotIndex) < maxSnapshotIndex) {
       behind.add(node);
     }
   };

@@ -1,10 +1,15 @@
-import { type Clock, type Deadline, sleep } from '../../base/ports/clock.ts';
+// Final reads for systems whose replicas, caches or workers may lag. A value that a read lacks may
+// only be late, so the reads are repeated. The outcome tells the checker whether the wait was long
+// enough to call a missing value lost.
+
+import { sleep } from '../../base/ports/clock.ts';
 import { checkSafely, splitByKey } from '../../checker/compose.ts';
-import type { ConvergenceOutcome } from '../../checker/invariants/convergence.ts';
+import type { ConvergenceOutcome } from '../../history/event-values.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readAll } from '../../workload/final-reads.ts';
-import type { Perform, Workload, WorkloadRun } from '../../workload/workload.ts';
+import type { Perform, WorkloadRun } from '../../workload/workload.ts';
 import { workloadCheckers } from '../check/named-checkers.ts';
+import type { Run } from '../run-state.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 
 /**
@@ -33,70 +38,90 @@ export function convergenceTimeoutMsOf(options: RunSpec): number {
   return isLinearizable(options) ? (options.system.convergenceMs ?? 30_000) : backgroundTimeoutMsOf(options);
 }
 
-interface ConvergenceDeps {
-  readonly clock: Clock;
-  readonly perform: Perform;
-  /** The run's history, which grows as operations are performed. */
-  readonly history: readonly Operation[];
-  readonly deadlineAfter: (durationMs: number) => Deadline;
-  readonly interrupt: { readonly requested: boolean };
-}
+/** The longest pause between two rounds of final reads. */
+const maxPauseMs = 5000;
 
 /**
  * Repeats the workload's `settle` step and the final reads of each key until no value is missing,
  * or there is no progress for the convergence timeout.
  */
 export async function awaitConvergence(
-  options: RunSpec,
-  workload: Workload,
-  run: WorkloadRun,
+  run: Run,
+  workload: WorkloadRun,
   nodes: readonly string[],
-  { clock, perform, history, deadlineAfter, interrupt }: ConvergenceDeps,
 ): Promise<ConvergenceOutcome> {
-  const checkers = Object.values(workloadCheckers(workload, {}, options.system));
-  const countMissing = (operations: readonly Operation[]): number =>
-    checkers.reduce((sum, checker) => sum + Number(checkSafely(() => checker(operations)).stats?.['missing'] ?? 0), 0);
+  const { options, machine, perform } = run;
+  const { clock } = run.cluster;
   // The `final` flag tells the checker that earlier reads may be stale.
   const read: Perform = isLinearizable(options) ? perform : (node, op) => perform(node, { ...op, final: true });
+
   const startNs = clock.nowNs();
   const timeoutMs = convergenceTimeoutMsOf(options);
-  const hardDeadline = deadlineAfter(maxConvergenceTimeouts * timeoutMs);
-  let minMissing = Number.POSITIVE_INFINITY;
+  const hardDeadline = machine.deadline(maxConvergenceTimeouts * timeoutMs);
   let stallDeadline = hardDeadline;
-  for (let reads = run.finalReads?.(nodes) ?? []; ; ) {
-    // Only a round of reads that begins after the convergence deadline proves that the system
-    // missed it.
+  let minMissing = Number.POSITIVE_INFINITY;
+  let reads = workload.finalReads?.(nodes) ?? [];
+
+  for (;;) {
+    // Only a round of reads that begins after the deadline proves that the system missed it.
     const isStalled = stallDeadline.isExpired();
-    const deadline = deadlineAfter(options.recoveryTimeoutMs);
-    await run.settle?.(perform, deadline, nodes);
+    const deadline = machine.deadline(options.recoveryTimeoutMs);
+    await workload.settle?.(perform, deadline, nodes);
     const byNode = nodes.map((node) => reads.filter((finalRead) => finalRead.node === node));
     const succeeded = await Promise.all(byNode.map((nodeReads) => readAll(nodeReads, clock, read, deadline)));
     if (succeeded.includes(false)) {
       return 'unresponsive';
     }
-    const historyByKey = splitByKey(history);
-    const keys = reads.length === 0 ? [undefined] : [...new Set(reads.map(({ invocation }) => invocation.key))];
-    const missingByKey = new Map(
-      keys.map((key) => [key, countMissing(key === undefined ? history : (historyByKey.get(key) ?? []))]),
-    );
+
+    const keys = new Set(reads.map(({ invocation }) => invocation.key));
+    const missingByKey = countMissingValues(run, keys);
     const missing = [...missingByKey.values()].reduce((sum, count) => sum + count);
     if (missing === 0) {
       return 'converged';
     }
-    if (interrupt.requested) {
+    if (run.interrupt.requested) {
       return 'interrupted';
     }
+
+    // Any progress restarts the timeout.
     if (missing < minMissing) {
-      [minMissing, stallDeadline] = [missing, deadlineAfter(timeoutMs)];
+      minMissing = missing;
+      stallDeadline = machine.deadline(timeoutMs);
     } else if (isStalled) {
       return 'timeout';
     }
     if (hardDeadline.isExpired()) {
       return 'progressing';
     }
+
+    // Sleep for a quarter of the time waited so far. This keeps the history small and the measured
+    // convergence time accurate.
     reads = reads.filter(({ invocation }) => missingByKey.get(invocation.key) !== 0);
-    // Sleep for a quarter of the time waited so far, at most 5 s. This keeps the history small and
-    // the measured convergence time accurate.
-    await sleep(clock, Math.min(5000, Math.ceil((clock.nowNs() - startNs) / 4e6)));
+    const waitedMs = (clock.nowNs() - startNs) / 1e6;
+    await sleep(clock, Math.min(maxPauseMs, Math.ceil(waitedMs / 4)));
   }
+}
+
+/**
+ * Asks the workload's checkers how many values each key lacks so far. The key `undefined` stands
+ * for the whole history, which is also checked if there are no keys.
+ */
+function countMissingValues(
+  { workloadDefinition, options, history }: Run,
+  keys: ReadonlySet<Operation['key']>,
+): Map<Operation['key'], number> {
+  const checkers = Object.values(workloadCheckers(workloadDefinition, {}, options.system));
+  const historyByKey = splitByKey(history);
+
+  const counts = new Map<Operation['key'], number>();
+  for (const key of keys.size === 0 ? [undefined] : keys) {
+    const operations = key === undefined ? history : (historyByKey.get(key) ?? []);
+    let missing = 0;
+    for (const checker of checkers) {
+      const { stats } = checkSafely(() => checker(operations));
+      missing += Number(stats?.['missing'] ?? 0);
+    }
+    counts.set(key, missing);
+  }
+  return counts;
 }

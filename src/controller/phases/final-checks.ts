@@ -1,44 +1,46 @@
-import type { Interrupt } from '../../base/interrupt.ts';
-import { sleep, withTimeout } from '../../base/ports/clock.ts';
+// Runs a system's `finalChecks`: the user's own queries, such as "no order is charged twice", each
+// of which returns its violations. Background jobs may still repair those, so a check is retried.
+
+import { type Deadline, sleep, withTimeout } from '../../base/ports/clock.ts';
 import { foundText } from '../../base/value-checks.ts';
-import { type FinalCheckOutcome, finalChecksOpName } from '../../checker/health/final-checks.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
+import type { FinalCheckOutcome } from '../../history/event-values.ts';
+import { beginEvent, endEvent } from '../../history/events.ts';
 import type { FinalCheck } from '../../system/definition.ts';
 import { TestedNode } from '../../system/tested-node.ts';
-import type { RecordOperation } from '../clients/clients.ts';
-import type { LoadMonitor } from '../monitors/load-monitor.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import type { Run } from '../run-state.ts';
 import { backgroundTimeoutMsOf } from './convergence.ts';
 
 const maxQuotedViolations = 3;
+const maxQuoteLength = 200;
+const retryDelayMs = { min: 250, max: 5000 };
 
 /**
  * Repeats each of the system's final checks until it holds or background work has had its time, and
  * records the last outcomes.
  */
-export async function runFinalChecks(
-  options: RunSpec,
-  cluster: Cluster,
-  record: RecordOperation,
-  machine: LoadMonitor,
-  interrupt: Interrupt,
-): Promise<void> {
-  record({ type: 'invoke', process: 'nemesis', f: finalChecksOpName });
-  const deadline = machine.deadline(backgroundTimeoutMsOf(options));
-  const repeat = async ([name, check]: [string, FinalCheck]): Promise<FinalCheckOutcome> => {
-    for (let delayMs = 250; !interrupt.requested; delayMs = Math.min(5000, 2 * delayMs)) {
-      // Only an attempt that begins after the deadline proves that the system missed it.
-      const isLast = deadline.isExpired();
-      const outcome = await attempt(check, cluster, options.recoveryTimeoutMs);
-      if (isLast || outcome.violations === 0) {
-        return { name, ...outcome };
-      }
-      await sleep(cluster.clock, delayMs);
+export async function runFinalChecks(run: Run): Promise<void> {
+  beginEvent(run.record, 'final-checks');
+  const deadline = run.machine.deadline(backgroundTimeoutMsOf(run.options));
+  const checks = Object.entries(run.cluster.system.finalChecks ?? {});
+  const outcomes = await Promise.all(checks.map(([name, check]) => repeatCheck(run, name, check, deadline)));
+  endEvent(run.record, 'final-checks', outcomes);
+}
+
+async function repeatCheck(run: Run, name: string, check: FinalCheck, deadline: Deadline): Promise<FinalCheckOutcome> {
+  let delayMs = retryDelayMs.min;
+  while (!run.interrupt.requested) {
+    // Only an attempt that begins after the deadline proves that the system missed it.
+    const isLast = deadline.isExpired();
+    const outcome = await attempt(check, run.cluster, run.options.recoveryTimeoutMs);
+    if (isLast || outcome.violations === 0) {
+      return { name, ...outcome };
     }
-    return { name, violations: null, detail: 'the run was stopped' };
-  };
-  const value = await Promise.all(Object.entries(cluster.system.finalChecks ?? {}).map(repeat));
-  record({ type: 'info', process: 'nemesis', f: finalChecksOpName, value });
+
+    await sleep(run.cluster.clock, delayMs);
+    delayMs = Math.min(retryDelayMs.max, 2 * delayMs);
+  }
+  return { name, violations: null, detail: 'the run was stopped' };
 }
 
 async function attempt(
@@ -52,6 +54,7 @@ async function attempt(
     }
     throw new Error(`there is no node ${name}; choose among ${cluster.nodes.join(', ')}`);
   };
+
   try {
     const found: unknown = await withTimeout(cluster.clock, timeoutMs, Promise.resolve(check(node, cluster.plan)));
     if (!Array.isArray(found)) {
@@ -65,8 +68,6 @@ async function attempt(
 
 /** Formats a violation. Drivers may return `bigint` columns, which JSON lacks. */
 function quote(violation: unknown): string {
-  return String(JSON.stringify(violation, (_, value) => (typeof value === 'bigint' ? String(value) : value))).slice(
-    0,
-    200,
-  );
+  const json = JSON.stringify(violation, (_, value) => (typeof value === 'bigint' ? String(value) : value));
+  return String(json).slice(0, maxQuoteLength);
 }

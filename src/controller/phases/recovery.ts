@@ -1,15 +1,16 @@
 import { present } from '../../base/assert.ts';
 import { ChaosError, UsageError } from '../../base/errors.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
-import type { RecoveryValue, UnresponsiveNode } from '../../checker/health/recovery.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { restoreMembership } from '../../cluster/membership.ts';
 import { nodeStatus } from '../../cluster/status.ts';
+import type { RecoveryValue, UnresponsiveNode } from '../../history/event-values.ts';
+import { beginEvent, endEvent } from '../../history/events.ts';
+import type { RecordOperation } from '../../history/operation.ts';
 import type { NodeStatus } from '../../system/definition.ts';
 import type { Completion } from '../../system/tested-node.ts';
 import { clientBugCode } from '../../workload/client-bugs.ts';
 import type { Perform, WorkloadRun } from '../../workload/workload.ts';
-import type { RecordOperation } from '../clients/clients.ts';
 import type { CrashMonitor, CrashState } from '../monitors/crash-monitor.ts';
 
 const probeIntervalMs = 100;
@@ -46,7 +47,7 @@ export async function awaitRecovery(
   const nodes = servingNodes(cluster);
   const startNs = clock.nowNs();
   const elapsedMs = (): number => Math.round((clock.nowNs() - startNs) / 1e6);
-  record({ type: 'invoke', process: 'nemesis', f: 'recovery', value: { timeoutMs } });
+  beginEvent(record, 'recovery', { timeoutMs });
   // Probe the network between the machines now, and again if recovery fails. An outage at either
   // time means that the system is not to blame. Even if the network came back in between, the
   // cluster did not get its full time to recover.
@@ -124,7 +125,7 @@ export async function awaitRecovery(
     ...(recovered || cluster.system.status === undefined ? {} : { states: await fetchNodeStates(cluster) }),
     ...(membersAfterMs === undefined ? {} : { membersAfterMs }),
   };
-  record({ type: 'info', process: 'nemesis', f: 'recovery', value });
+  endEvent(record, 'recovery', value);
   return nodes.filter((node) => answeredAfterMs[node] !== null && !crashLooping.includes(node));
 }
 

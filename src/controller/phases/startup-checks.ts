@@ -1,27 +1,18 @@
+// The requests that a run sends to its nodes before its history begins.
+
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { findLeader, nodeStatus, requestStatus } from '../../cluster/status.ts';
 import type { LoadMonitor } from '../monitors/load-monitor.ts';
-
-// The requests that a run sends to its nodes before its history begins.
+import type { ClockOffsets } from '../run-context.ts';
 
 /**
  * The timeout for a status request, in milliseconds. It is generous enough for a busy machine, and
  * matters only if a node does not respond.
  */
 const statusTimeoutMs = 5000;
-
-export interface ClockOffsets {
-  /** The time on the cluster's clock at which the history begins, in nanoseconds. */
-  readonly originNs: number;
-  /**
-   * For each node, the offset in nanoseconds to add to a trace timestamp to convert it to history
-   * time.
-   */
-  readonly traceOffsetsNs: Readonly<{ [node: string]: number }>;
-}
 
 /**
  * Waits for the first leader to be elected. Resolves to true if the wait times out. Resolves to
@@ -75,6 +66,7 @@ export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffset
       return best;
     }),
   );
+
   const originNs = clock.nowNs();
   const traceOffsetsNs: { [node: string]: number } = {};
   for (const { node, roundTripNs, offsetNs } of offsets) {
@@ -82,6 +74,7 @@ export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffset
       traceOffsetsNs[node] = offsetNs - originNs;
     }
   }
+
   // Simulated nodes already timestamp their traces with the simulation clock, so there is no skew
   // to measure.
   if (cluster.backend === 'sim') {

@@ -4,11 +4,12 @@ import { join, relative, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AbortedError, asChaosError, ChaosError, UsageError, writeError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
-import type { DriverErrorValue } from '../../checker/health/driver-errors.ts';
 import type { Results } from '../../checker/verdict.ts';
 import type { Cluster, DetachedNode } from '../../cluster/cluster.ts';
+import type { DriverErrorValue } from '../../history/event-values.ts';
+import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { FileSink } from '../../history/file-sink.ts';
-import type { NewOperation, Operation } from '../../history/operation.ts';
+import type { NewOperation, Operation, RecordOperation } from '../../history/operation.ts';
 import { HistoryWriter } from '../../history/writer.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { getNemesisKind } from '../../nemesis/spec.ts';
@@ -17,11 +18,12 @@ import { recordedEnvironment } from '../../system/module-environment.ts';
 import type { SystemObserver } from '../../system/observer.ts';
 import { createCluster } from '../backend.ts';
 import { searchNodeLogs } from '../check/check-logs.ts';
-import { checkRun, stoppedOpName } from '../check/check-run.ts';
+import { checkRun } from '../check/check-run.ts';
 import { recordRuleViolations } from '../check/check-traces.ts';
 import { driveRun } from '../drive.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
-import { executeRun, type Phase, type RunStart } from '../run.ts';
+import { executeRun } from '../run.ts';
+import type { Phase, RunStart } from '../run-context.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
@@ -112,9 +114,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   // Record an interrupt, such as Ctrl-C, in the history, so that checking the stored run again
   // gives the same verdict.
   const unsubscribe = interrupt.onRequest(() => {
-    for (const type of ['invoke', 'info'] as const) {
-      recorder.record({ type, process: 'nemesis', f: stoppedOpName });
-    }
+    recordEvent((operation) => recorder.record(operation), 'stopped', undefined);
   });
   let failure: unknown = null;
   try {
@@ -237,15 +237,11 @@ async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: st
       return null;
     }
     // Record the findings in the history, so that the run can be checked from its history alone.
-    recorder.record({ type: 'invoke', process: 'nemesis', f: 'node-logs' });
+    const record: RecordOperation = (operation) => recorder.record(operation);
+    beginEvent(record, 'node-logs');
     const value = searchNodeLogs(readNodeLogs(folder), cluster.system, recorder.damagedNodes);
-    recorder.record({ type: 'info', process: 'nemesis', f: 'node-logs', value });
-    await recordRuleViolations(
-      recorder.record.bind(recorder),
-      traceFilesIn(folder),
-      recorder.test,
-      cluster.system.observer,
-    );
+    endEvent(record, 'node-logs', value);
+    await recordRuleViolations(record, traceFilesIn(folder), recorder.test, cluster.system.observer);
     return null;
   } catch (error) {
     return writeError(error, logs);
@@ -400,8 +396,7 @@ class Recorder {
     if (this.#isClosed || ++this.#driverErrorCount > maxDriverErrors) {
       return;
     }
-    this.record({ type: 'invoke', process: 'nemesis', f: 'driver-error', value: { node: value.node } });
-    this.record({ type: 'info', process: 'nemesis', f: 'driver-error', value });
+    recordEvent((operation) => this.record(operation), 'driver-error', value, { node: value.node });
   }
 
   /** Returns the history's hash. Must be called at most once, after the last operation. */

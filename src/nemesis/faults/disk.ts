@@ -1,7 +1,9 @@
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
+import { isTexts, recordOf } from '../../base/value-checks.ts';
 import type { Cluster, DiskFaults } from '../../cluster/cluster.ts';
+import type { NewOperation } from '../../history/operation.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
@@ -229,4 +231,13 @@ function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFli
       };
     },
   };
+}
+
+/** Returns the nodes whose disks this operation fills up, makes fail or corrupts. */
+export function nodesDamagedBy({ process, f, value }: NewOperation): readonly string[] {
+  if (process !== 'nemesis' || f !== 'start-disk') {
+    return [];
+  }
+  const { hit, target } = recordOf(value);
+  return isTexts(hit) && recordOf(target)['fault'] !== 'slow' ? hit : [];
 }

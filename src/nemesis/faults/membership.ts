@@ -56,6 +56,7 @@ export const membership: NemesisKind = {
     };
   },
   needsMultipleNodes: true,
+  wipesNodes: true,
   requiredAdminAction: 'changeMembers',
   createFault: (target, cluster) => createFault(String(target['shape']), parseStages(target, cluster), cluster),
   randomOptions: (random) => ({

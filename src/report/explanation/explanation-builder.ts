@@ -1,7 +1,8 @@
 import { truncateText } from '../../base/format.ts';
-import { externalCauses, type NodeCrashValue } from '../../checker/health/crashes.ts';
-import { describeRole, type NodeRole } from '../../checker/health/fault-coverage.ts';
+import { externalCauses } from '../../checker/health/crashes.ts';
+import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
+import type { NodeCrashValue, NodeRole } from '../../history/event-values.ts';
 import { indicesOf, type Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer } from '../../system/observer.ts';

@@ -1,11 +1,9 @@
-import { isRecord } from '../../base/value-checks.ts';
-import type { NodeCrashValue } from '../../checker/health/crashes.ts';
-import type { NodeRole } from '../../checker/health/fault-coverage.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { MergedTraces } from '../../controller/store/merged-traces.ts';
 import { traceFilesIn } from '../../controller/store/trace-files.ts';
-import { nemesisEvents, type Pair, pairOperations } from '../../history/operation.ts';
+import { eventsOf } from '../../history/events.ts';
+import { type Pair, pairOperations } from '../../history/operation.ts';
 import type { AnomalyFocus } from '../../system/explanation.ts';
 import type { TracedEvent } from '../../system/observer.ts';
 import type { ReportInput, RunData } from '../input.ts';
@@ -146,10 +144,7 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[], tra
       add(stopTime, (builder) => builder.addFaultEnd(fault, index, stopTime));
     }
   }
-  for (const { time = 0, value } of nemesisEvents(operations, 'node-crash')) {
-    if (!isCrash(value)) {
-      continue;
-    }
+  for (const { time = 0, value } of eventsOf(operations, 'node-crash')) {
     add(time, (builder) => builder.addCrash(value, time));
     const servedNs = pairs.find(
       ({ invocation, completion }) =>
@@ -159,12 +154,8 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[], tra
       add(servedNs, (builder) => builder.addSignOfLife(value.node, servedNs));
     }
   }
-  for (const { time = 0, value } of tracesRoles ? [] : nemesisEvents(operations, 'node-role')) {
-    add(time, (builder) => builder.addRole(value as NodeRole, time));
+  for (const { time = 0, value } of tracesRoles ? [] : eventsOf(operations, 'node-role')) {
+    add(time, (builder) => builder.addRole(value, time));
   }
   return events;
-}
-
-function isCrash(value: unknown): value is NodeCrashValue {
-  return isRecord(value) && typeof value['node'] === 'string' && typeof value['output'] === 'string';
 }

@@ -1,5 +1,6 @@
 import { gzipSync } from 'node:zlib';
-import { nemesisEvents, type Pair } from '../../history/operation.ts';
+import { eventsOf } from '../../history/events.ts';
+import type { Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import type { RunData } from '../input.ts';
 import { distanceFrom } from '../rows/embed.ts';
@@ -27,7 +28,7 @@ export class StepSampler {
     this.#focus = focus;
     const momentsNs = [
       ...results.faults.flatMap(({ startTime, stopTime }) => [startTime, stopTime]),
-      ...nemesisEvents(operations, 'node-crash').map(({ time }) => time),
+      ...eventsOf(operations, 'node-crash').map(({ time }) => time),
       ...focus.operations.map(({ invocation, completion }) => (completion ?? invocation).time),
     ].filter((timeNs) => timeNs !== undefined);
     this.#momentsNs = momentsNs.length === 0 ? [0] : momentsNs.sort((a, b) => a - b);

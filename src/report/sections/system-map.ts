@@ -1,7 +1,8 @@
 import { addToSet, getOrCreate } from '../../base/multimap.ts';
 import { isTexts, recordOf } from '../../base/value-checks.ts';
-import { type NodeConnection, recordedConnections } from '../../checker/health/fault-coverage.ts';
+import { recordedConnections } from '../../checker/health/fault-coverage.ts';
 import type { Link } from '../../cluster/cluster.ts';
+import type { NodeConnection } from '../../history/event-values.ts';
 import { cutLinks, type PartitionShape } from '../../nemesis/faults/partition-shapes.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';

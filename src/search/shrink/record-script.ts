@@ -1,10 +1,10 @@
-import { firstOperations } from '../../checker/health/healthy-windows.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { failureName, failureOf } from '../../controller/failure.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
 import { simulateUnchecked } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import { lastEvent } from '../../history/events.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { extractFaultPlan } from '../../nemesis/plan.ts';
@@ -75,7 +75,7 @@ export default async function recordScript(
     return null;
   }
   const ending = options.script?.ending ?? fullEnding;
-  const loadStartNs = history.find(({ f, type }) => f === firstOperations && type === 'info')?.time ?? 0;
+  const loadStartNs = lastEvent(history, 'first-operations')?.time ?? 0;
   const offsetByLoadStart = (requests: readonly ScriptedOperation[]): readonly ScriptedOperation[] =>
     requests.map((operation) => ({ ...operation, atNs: operation.atNs + loadStartNs }));
   const run = {

@@ -1,4 +1,3 @@
-import { convergenceOpName } from '../../checker/invariants/convergence.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { failureName, failureOf } from '../../controller/failure.ts';
 import { convergenceTimeoutMsOf } from '../../controller/phases/convergence.ts';
@@ -6,6 +5,7 @@ import { type Reseed, simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { RunSize } from '../../controller/store/shrink-record.ts';
+import { eventsOf, isEventStart, lastEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import type { SimulationPool } from '../pool.ts';
 
@@ -54,7 +54,7 @@ export default async function runTrial(task: TrialTask, definitions: Definitions
     { ...options, system, ...(hasShortRecovery ? { recoveryTimeoutMs: shortTimeoutMs } : {}) },
     simulationOptions,
   );
-  const wait = operations.findLast(({ f }) => f === convergenceOpName);
+  const wait = lastEvent(operations, 'convergence');
   const timedOutEarly =
     wait !== undefined && wait.value !== 'converged' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
   const hasShortFinalChecks = failure === 'final-check' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
@@ -96,9 +96,8 @@ export function sizeOf(
   { faults }: Results,
   history: readonly Operation[],
 ): RunSize {
-  const [recoveryStart, recoveryEnd] = ['invoke', 'info'].map(
-    (type) => history.find((operation) => operation.f === 'recovery' && operation.type === type)?.index,
-  );
+  const recoveryStart = history.find((operation) => isEventStart(operation, 'recovery'))?.index;
+  const recoveryEnd = eventsOf(history, 'recovery')[0]?.index;
   const isDuringRecovery = ({ index }: Operation): boolean =>
     index > (recoveryStart ?? history.length) && index < (recoveryEnd ?? history.length);
   const all = clientPairs(history).map(({ invocation }) => invocation);

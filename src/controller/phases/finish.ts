@@ -1,0 +1,138 @@
+// The phases after the faults are healed: the cluster recovers, clients read what it has kept, and
+// they read it again after a restart. A shrunk run leaves out some of them (see `ScriptEnding`).
+
+import { cancellableSleep } from '../../base/ports/clock.ts';
+import { servingNodes } from '../../cluster/cluster.ts';
+import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import { finishWorkload } from '../../workload/final-reads.ts';
+import type { WorkloadRun } from '../../workload/workload.ts';
+import type { Run } from '../run-state.ts';
+import { awaitConvergence } from './convergence.ts';
+import { runFinalChecks } from './final-checks.ts';
+import { awaitRecovery } from './recovery.ts';
+/** Ends the load, and waits for the cluster to recover. Resolves to the nodes that did. */
+export async function recover(run: Run): Promise<readonly string[]> {
+  const { cluster, record } = run;
+  run.context.onPhase('recovering');
+
+  // Do not wait for pending operations yet. Recovery is tested with new operations, so pending ones
+  // that succeed do not count.
+  const clientsStopped = run.clients.stop();
+  const nodes = run.ending.kind === 'reads' ? servingNodes(cluster) : await awaitNodes(run);
+
+  // Every node has just served a client, so all its connections are open.
+  if (cluster.system.tuning?.skipSetupChecks !== true) {
+    beginEvent(record, 'connections');
+    endEvent(record, 'connections', await cluster.connections().catch(() => []));
+  }
+
+  await clientsStopped;
+  return nodes;
+}
+
+/**
+ * Performs the final reads and checks on the nodes that recovered. On others they would only time
+ * out. Resolves to whether all nodes were read completely.
+ */
+export async function readFinalState(run: Run, nodes: readonly string[]): Promise<boolean> {
+  const { cluster, interrupt, context } = run;
+  if (run.ending.kind === 'recovery') {
+    return false;
+  }
+
+  const { quietTimeMs = 0 } = run.options;
+  if (quietTimeMs > 0 && nodes.length > 0 && !interrupt.requested) {
+    context.onPhase('quiet time');
+    const sleeper = cancellableSleep(cluster.clock);
+    const unsubscribe = interrupt.onRequest(() => sleeper.cancel());
+    await sleeper.sleep(quietTimeMs);
+    unsubscribe();
+  }
+
+  context.onPhase('final reads');
+  const isRead = await readAndCheck(run, nodes);
+  return isRead && nodes.length === servingNodes(cluster).length;
+}
+
+/**
+ * Kills and restarts all nodes, and repeats the final reads, because a node that serves from memory
+ * hides what is wrong with its files. Dependencies keep running: a service need not start without
+ * its database.
+ */
+export async function restartAndReadAgain(run: Run): Promise<void> {
+  const { cluster, record } = run;
+  const isWanted = run.options.finalRestart === 'all' && run.ending.kind === 'whole' && !run.interrupt.requested;
+  // A node whose files a fault has damaged may rightly refuse to start.
+  if (!isWanted || run.damagedNodes.size > 0) {
+    return;
+  }
+
+  run.context.onPhase('final restart');
+  const nodes = servingNodes(cluster);
+  beginEvent(record, 'final-restart', nodes);
+  await Promise.all(nodes.map((node) => cluster.kill(node)));
+  await Promise.all(nodes.map((node) => cluster.restart(node)));
+  endEvent(record, 'final-restart', nodes);
+
+  const recoveredNodes = await awaitNodes(run);
+  const isRead = await readAndCheck(run, recoveredNodes);
+  // The check of convergence reports missing reads itself.
+  if (!isRead && run.workloadDefinition.converges !== true) {
+    recordEvent(record, 'unread-after-restart', null, null);
+  }
+}
+
+function awaitNodes({
+  cluster,
+  workload,
+  perform,
+  record,
+  options,
+  machine,
+  crashes,
+}: Run): Promise<readonly string[]> {
+  return awaitRecovery(cluster, workload, perform, record, {
+    timeoutMs: options.recoveryTimeoutMs,
+    deadline: machine.deadline(options.recoveryTimeoutMs),
+    restoresMembership: cluster.system.administration?.changeMembers !== undefined,
+    crashes,
+  });
+}
+
+async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean> {
+  const isRead = await readNodes(run, nodes);
+  // An invariant may depend on work that a node which has not recovered still has to do.
+  if (run.options.system.hasFinalChecks && nodes.length === servingNodes(run.cluster).length) {
+    await runFinalChecks(run);
+  }
+  return isRead;
+}
+
+/** Resolves to whether all final reads succeeded and, if replicas may lag, converged. */
+async function readNodes(run: Run, nodes: readonly string[]): Promise<boolean> {
+  const { ending, record } = run;
+  const workload = withFinalReads(run.workload, ending.kind === 'reads' ? ending.readIndexes : null);
+  if (run.workloadDefinition.converges !== true || nodes.length === 0) {
+    const deadline = run.machine.deadline(run.options.recoveryTimeoutMs);
+    return finishWorkload(workload, { nodes, clock: run.cluster.clock }, run.perform, deadline);
+  }
+
+  beginEvent(record, 'convergence');
+  const outcome = await awaitConvergence(run, workload, nodes);
+  endEvent(record, 'convergence', outcome);
+  return outcome === 'converged';
+}
+
+/**
+ * Restricts the workload's final reads to the indexes listed in `readIndexes`. If `readIndexes` is
+ * null, all final reads are kept.
+ */
+function withFinalReads(workload: WorkloadRun, readIndexes: readonly number[] | null): WorkloadRun {
+  if (readIndexes === null) {
+    return workload;
+  }
+  return {
+    ...workload,
+    finalReads: (nodes) => (workload.finalReads?.(nodes) ?? []).filter((_, index) => readIndexes.includes(index)),
+  };
+}

@@ -1,0 +1,126 @@
+// The main phase of a run: clients apply load while nemeses inject faults. A scripted run takes
+// both from its script instead of choosing them.
+
+import { asChaosError } from '../../base/errors.ts';
+import { replayFaults } from '../../nemesis/plan.ts';
+import { type FaultDeps, faultWindows, type RunningNemesis, scheduleNemesis } from '../../nemesis/rounds.ts';
+import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
+import type { Run } from '../run-state.ts';
+/** Runs clients and nemeses until time is up and all faults are healed. The load goes on. */
+export async function applyLoadAndFaults(run: Run): Promise<void> {
+  const { options, clients, context } = run;
+  context.onPhase('running');
+  if (options.script === null) {
+    clients.start();
+  } else {
+    clients.runScript(options.script.operations);
+  }
+
+  const nemeses = createNemeses(run);
+  const faultsDone = nemeses.map((nemesis) => nemesis.run());
+  const stopNemeses = (): void => {
+    for (const nemesis of nemeses) {
+      nemesis.stop();
+    }
+  };
+
+  try {
+    await awaitEndOfPhase(run, Promise.all(faultsDone));
+    if (run.ending.kind === 'cut-off') {
+      return;
+    }
+
+    context.onPhase('healing');
+    stopNemeses();
+    await Promise.all(faultsDone);
+    await run.cluster.healAll();
+  } catch (error) {
+    stopNemeses();
+    await clients.stop();
+    throw error;
+  }
+}
+
+function createNemeses(run: Run): readonly RunningNemesis[] {
+  const { context, cluster, failoverTest, writes } = run;
+  const ports: FaultDeps = {
+    cluster,
+    userNemeses: context.definitions.userNemeses,
+    record: (operation) => run.record({ process: 'nemesis', ...operation }),
+    failoverTest,
+    writes,
+    load: { restrict: (limit) => run.clients.restrict(limit), acknowledgedWrites: writes.acknowledgedWrites },
+  };
+
+  const plan = context.scriptedFaults ?? run.options.script?.faults;
+  return plan === undefined ? scheduleNemeses(run, ports) : [replayFaults(plan, ports, run.offsets.originNs)];
+}
+
+/** Gives each of the run's nemeses its own random stream and its window of time. */
+function scheduleNemeses(run: Run, ports: FaultDeps): readonly RunningNemesis[] {
+  const { options, cluster } = run;
+  const nemeses = options.nemeses.map((spec, index) => {
+    const random = run.random.fork(`nemesis ${index}`);
+    const environment = { random, nodes: cluster.nodes, hosts: cluster.hosts, userNemeses: ports.userNemeses };
+    return { random, nemesis: createNemesis(spec, environment, options.timeLimitMs) };
+  });
+
+  const schedules = nemeses.map(({ nemesis }) => nemesis.schedule);
+  const startNs = cluster.clock.nowNs();
+  const testsFailover = run.failoverTest !== undefined;
+  const windows = faultWindows(schedules, startNs, startNs + options.timeLimitMs * 1e6, testsFailover);
+
+  return nemeses.map(({ nemesis, random }, index) => {
+    const timing = { ...windows[index]!, random: random.fork('gaps') };
+    return scheduleNemesis(`${nemesis.name}-${index + 1}`, nemesis, ports, timing);
+  });
+}
+
+/**
+ * Waits until the time limit is reached and all faults are healed, or the run is interrupted. A run
+ * that is cut off does not wait for its faults. Rejects if a nemesis or the workload fails.
+ */
+function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> {
+  const { options, interrupt } = run;
+  const { clock } = run.cluster;
+  // Nemeses enforce the time limit themselves. If they have a fixed number of faults, the run ends
+  // after the last one.
+  const hasFixedCount = options.script === null && requestedFaultCount(options.nemeses) !== null;
+  const minDurationMs = hasFixedCount ? 0 : options.timeLimitMs;
+
+  return clock.promise((resolve, reject) => {
+    if (interrupt.requested) {
+      resolve();
+      return;
+    }
+    const end = (settle: () => void): void => {
+      timer.cancel();
+      unsubscribe();
+      settle();
+    };
+
+    // These are flags rather than promises, so that the timer callback can end the phase directly.
+    // Waiting for one more promise to settle would let virtual time advance.
+    let isTimeUp = false;
+    let areFaultsDone = run.ending.kind === 'cut-off';
+    const endIfDone = (): void => {
+      if (isTimeUp && areFaultsDone) {
+        end(resolve);
+      }
+    };
+
+    const timer = clock.setTimer(minDurationMs, () => {
+      isTimeUp = true;
+      endIfDone();
+    });
+    const unsubscribe = interrupt.onRequest(() => end(resolve));
+    run.workloadFailure.catch((error: unknown) => end(() => reject(error)));
+    faultsDone.then(
+      () => {
+        areFaultsDone = true;
+        endIfDone();
+      },
+      (error: unknown) => end(() => reject(asChaosError(error, 'nemesis'))),
+    );
+  });
+}

@@ -1,0 +1,133 @@
+// The phases before the first fault. They establish that the cluster and its clients work, so that
+// a mistake in the setup is an error of the run, and is not blamed on the system.
+
+import { ChaosError } from '../../base/errors.ts';
+import { sleep } from '../../base/ports/clock.ts';
+import type { RuleViolation } from '../../checker/protocol.ts';
+import type { ClusterMetadata } from '../../cluster/cluster.ts';
+import { crashedAtStart } from '../../cluster/startup.ts';
+import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import { formatNemesis, isInjectable, mayWipeNodes, nemesisSpec } from '../../nemesis/spec.ts';
+import { suggestBackend } from '../../system/definition.ts';
+import { interruptedError } from '../harness-failure.ts';
+import { watchRoles } from '../monitors/role-monitor.ts';
+import { StatusRules } from '../monitors/status-rules.ts';
+import type { RunContext } from '../run-context.ts';
+import type { Run } from '../run-state.ts';
+import { requireWorkingClients } from './recovery.ts';
+import { electionTimesOut, measureClockOffsets, noLeaderError } from './startup-checks.ts';
+/** Throws `cannot-inject` if the cluster does not support one of the faults. */
+export function requireInjectable({ options, scriptedFaults, cluster, definitions }: RunContext): void {
+  const faults = scriptedFaults ?? options.script?.faults;
+  const specs = faults?.map(({ nemesis }) => nemesisSpec(nemesis)) ?? options.nemeses;
+  const unsupported = specs.filter((spec) => !isInjectable(spec, cluster, definitions.userNemeses));
+  const names = [...new Set(unsupported.map(formatNemesis))];
+  if (names.length === 0) {
+    return;
+  }
+  throw new ChaosError('cannot-inject', `the ${cluster.backend} backend cannot inject: ${names.join(', ')}`, {
+    remedy: `Remove these nemeses.${suggestBackend('sim', cluster.system)}`,
+  });
+}
+
+/**
+ * Starts the nodes, waits for a leader, and begins the history. Resolves to false if the run is
+ * already over, because a node crashed at its start or the user interrupted it.
+ */
+export async function startCluster(run: Run): Promise<boolean> {
+  const { cluster, options, interrupt, machine } = run;
+  cluster.onCrash((crash) => recordEvent(run.record, 'node-crash', crash, { node: crash.node }));
+  cluster.onRuleViolation?.((violation) => recordViolation(run, violation));
+
+  run.context.onPhase('starting the cluster');
+  const metadata = await startNodes(run);
+  if (metadata === null) {
+    // The crash determines the verdict, so nothing else is recorded.
+    await sleep(cluster.clock, 0);
+    run.beginHistory({ metadata: {}, originNs: cluster.clock.nowNs(), traceOffsetsNs: {} });
+    return false;
+  }
+  machine.start();
+
+  if (cluster.system.status !== undefined) {
+    const isLeaderless = await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt);
+    // If a node has already crashed or violated a rule, continue, so that the verdict reports it.
+    if (isLeaderless && !run.hasEarlyEvents) {
+      throw await noLeaderError(cluster);
+    }
+  }
+  if (interrupt.requested) {
+    return false;
+  }
+
+  const offsets = await measureClockOffsets(cluster);
+  run.beginHistory({ metadata, ...offsets });
+  return true;
+}
+
+/**
+ * Resolves to null if a node crashed. Rejects immediately if interrupted, since there is nothing to
+ * heal or check yet.
+ */
+function startNodes({ cluster, interrupt }: Run): Promise<ClusterMetadata | null> {
+  const started = cluster.clock.promise<ClusterMetadata>((resolve, reject) => {
+    const unsubscribe = interrupt.onRequest(() => reject(interruptedError('before the cluster was up')));
+    cluster.start().then(resolve, reject).finally(unsubscribe);
+  });
+  return started.catch((error: unknown) => {
+    if (error instanceof ChaosError && error.code === crashedAtStart) {
+      return null;
+    }
+    throw error;
+  });
+}
+
+/** Starts to record the machine's load and the nodes' roles. */
+export function startMonitors(run: Run): void {
+  const { cluster } = run;
+  const { status, observer } = cluster.system;
+  run.machine.recordTo(run.record);
+
+  const areRolesTraced =
+    cluster.backend === 'sim' && observer?.traces !== undefined && observer.traceFile === undefined;
+  if (status !== undefined && !areRolesTraced) {
+    // A system's own monitor checks Raft's invariants better than polls can.
+    const rules = observer?.createMonitor === undefined ? createStatusRules(run) : null;
+    run.onClose(watchRoles(cluster, run.record, rules));
+  }
+}
+
+function createStatusRules(run: Run): StatusRules {
+  const { survives = ['kill'] } = run.cluster.system;
+  const keepsData = survives.includes('kill') && !run.options.nemeses.some(mayWipeNodes);
+  const keepsTerms = () => keepsData && run.damagedNodes.size === 0;
+  return new StatusRules((violation) => recordViolation(run, violation), keepsTerms);
+}
+
+function recordViolation({ record }: Run, violation: RuleViolation): void {
+  recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
+}
+
+/** A scripted run needs no `verifyClients`, because the run that it was recorded from passed it. */
+export function needsClientCheck({ cluster, options }: Run): boolean {
+  return cluster.system.tuning?.skipSetupChecks !== true && options.script === null;
+}
+
+/**
+ * Rejects with `no-operation-succeeds` unless every node serves a client while there is no fault.
+ */
+export async function verifyClients(run: Run): Promise<void> {
+  const { interrupt, record } = run;
+  const timeout = run.machine.deadline(run.options.recoveryTimeoutMs);
+  const deadline = { isExpired: () => run.hasWorkloadFailed || interrupt.requested || timeout.isExpired() };
+
+  beginEvent(record, 'first-operations');
+  try {
+    await requireWorkingClients(run.cluster, run.workload, run.perform, deadline, run.crashes);
+  } catch (error) {
+    if (!interrupt.requested) {
+      throw error;
+    }
+  }
+  endEvent(record, 'first-operations', undefined);
+}

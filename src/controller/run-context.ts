@@ -1,0 +1,58 @@
+// The input of a run, and the progress that it reports to its caller.
+
+import type { Interrupt } from '../base/interrupt.ts';
+import type { SeekableRandom } from '../base/random.ts';
+import type { Cluster, ClusterMetadata } from '../cluster/cluster.ts';
+import type { RecordOperation } from '../history/operation.ts';
+import type { PlannedFault } from '../nemesis/plan.ts';
+import type { OperationListener } from './clients/clients.ts';
+import type { Definitions } from './spec/definitions.ts';
+import type { RunSpec } from './spec/run-spec.ts';
+export interface RunContext {
+  readonly options: RunSpec;
+  readonly definitions: Definitions;
+  /** The faults to inject, if they are fixed in advance. Otherwise the nemeses choose them. */
+  readonly scriptedFaults?: readonly PlannedFault[] | undefined;
+  readonly cluster: Cluster;
+  /** Appends to the history. It is first called after `onStart`. */
+  readonly record: RecordOperation;
+  /**
+   * The random number generator for clients and nemeses. By default it is seeded from the options.
+   */
+  readonly random?: SeekableRandom;
+  /**
+   * Signals that the run should stop early. An interrupted run heals all faults, performs its final
+   * reads and returns.
+   */
+  readonly interrupt: Interrupt;
+  readonly onPhase: (phase: Phase) => void;
+  /** Called once the cluster is up and history recording begins. */
+  readonly onStart: (start: RunStart) => void;
+  /** Called whenever a client asks the workload for its next operation. */
+  readonly onNextOperation?: OperationListener | undefined;
+}
+
+export type Phase =
+  | 'starting the cluster'
+  | 'running'
+  | 'healing'
+  | 'recovering'
+  | 'quiet time'
+  | 'final reads'
+  | 'final restart'
+  | 'collecting logs'
+  | 'checking';
+
+export interface RunStart extends ClockOffsets {
+  readonly metadata: ClusterMetadata;
+}
+
+export interface ClockOffsets {
+  /** The time on the cluster's clock at which the history begins, in nanoseconds. */
+  readonly originNs: number;
+  /**
+   * For each node, the offset in nanoseconds to add to a trace timestamp to convert it to history
+   * time.
+   */
+  readonly traceOffsetsNs: Readonly<{ [node: string]: number }>;
+}

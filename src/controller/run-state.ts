@@ -1,0 +1,197 @@
+// The state that the phases of a run share: its clients, its workload, and the monitors that watch
+// the cluster and the history. Every operation passes through `Run.record`, so each monitor sees
+// the history in the order in which it is written.
+
+import { present } from '../base/assert.ts';
+import type { ChaosError } from '../base/errors.ts';
+import type { Interrupt } from '../base/interrupt.ts';
+import { type SeekableRandom, seekableRandom } from '../base/random.ts';
+import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
+import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
+import { nodesDamagedBy } from '../nemesis/faults/disk.ts';
+import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
+import { guardedRun } from '../workload/guarded-run.ts';
+import { typedClient } from '../workload/typed-client.ts';
+import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
+import { clientOpener } from '../workload/workloads.ts';
+import { Bursts } from './clients/bursts.ts';
+import { Clients, type ClientsDeps } from './clients/clients.ts';
+import { CrashMonitor } from './monitors/crash-monitor.ts';
+import { createFailoverTest } from './monitors/failover-monitor.ts';
+import { delayToleranceOf, LoadMonitor } from './monitors/load-monitor.ts';
+import { createWriteMonitor } from './monitors/write-monitor.ts';
+import type { ClockOffsets, RunContext, RunStart } from './run-context.ts';
+import { fullEnding, type ScriptEnding } from './script.ts';
+import { workloadOf } from './spec/definitions.ts';
+import type { RunSpec } from './spec/run-spec.ts';
+export class Run {
+  readonly context: RunContext;
+  readonly options: RunSpec;
+  readonly cluster: Cluster;
+  readonly interrupt: Interrupt;
+  readonly random: SeekableRandom;
+  readonly ending: ScriptEnding;
+
+  readonly workloadDefinition: Workload;
+  readonly workload: WorkloadRun;
+  /** Rejects if the workload's own code throws. It never resolves. */
+  readonly workloadFailure: Promise<never>;
+  readonly clients: Clients;
+
+  readonly machine: LoadMonitor;
+  readonly crashes: CrashMonitor;
+  readonly writes: ReturnType<typeof createWriteMonitor>;
+  /** Undefined for systems that state no failover time. */
+  readonly failoverTest: ReturnType<typeof createFailoverTest> | undefined;
+  /** The nodes whose disks a fault has filled up, made fail or corrupted. */
+  readonly damagedNodes = new Set<string>();
+  /**
+   * The history so far, without times. It is kept only for a workload that waits for convergence.
+   */
+  readonly history: Operation[] = [];
+
+  /** Crashes and rule violations during startup wait here. Null once the history has begun. */
+  #earlyOperations: NewOperation[] | null = [];
+  #offsets: ClockOffsets | undefined;
+  #hasWorkloadFailed = false;
+  #rejectWorkload: (error: ChaosError) => void = () => {};
+  readonly #cleanups: (() => Promise<void>)[] = [];
+
+  constructor(context: RunContext) {
+    const { options, cluster } = context;
+    this.context = context;
+    this.options = options;
+    this.cluster = cluster;
+    this.interrupt = context.interrupt;
+    this.random = context.random ?? seekableRandom(options.seed);
+    this.ending = options.script?.ending ?? fullEnding;
+
+    const { failoverMs } = options.system;
+    this.machine = new LoadMonitor(cluster, delayToleranceOf(options));
+    this.crashes = new CrashMonitor(cluster);
+    this.writes = createWriteMonitor(servingNodes(cluster), options.recoveryTimeoutMs);
+    this.failoverTest = failoverMs === null ? undefined : createFailoverTest(cluster.clock, failoverMs);
+
+    this.workloadFailure = cluster.clock.promise<never>((_, reject) => {
+      this.#rejectWorkload = reject;
+    });
+    // Prevents an unhandled rejection if the workload fails before anything awaits this promise.
+    this.workloadFailure.catch(() => {});
+
+    const bursts = new Bursts(this.random.fork('workload'));
+    this.workloadDefinition = workloadOf(options, context.definitions);
+    this.workload = this.#startWorkload(bursts.random);
+    this.clients = this.#createClients(bursts);
+  }
+
+  /** How the clocks relate to the history's times. Available after `beginHistory`. */
+  get offsets(): ClockOffsets {
+    return present(this.#offsets, 'the history has not begun');
+  }
+
+  get hasWorkloadFailed(): boolean {
+    return this.#hasWorkloadFailed;
+  }
+
+  /** Whether a crash or a rule violation is waiting for the history to begin. */
+  get hasEarlyEvents(): boolean {
+    return this.#earlyOperations !== null && this.#earlyOperations.length > 0;
+  }
+
+  /** Appends an operation to the history, or holds it back until `beginHistory`. */
+  readonly record: RecordOperation = (operation) => {
+    if (this.#earlyOperations !== null) {
+      this.#earlyOperations.push(operation);
+      return;
+    }
+
+    for (const node of nodesDamagedBy(operation)) {
+      this.damagedNodes.add(node);
+    }
+    if (this.workloadDefinition.converges === true) {
+      this.history.push({ ...operation, index: this.history.length });
+    }
+    this.failoverTest?.observe(operation);
+    this.writes.observe(operation);
+    this.context.record(operation);
+  };
+
+  /** Performs one operation outside the load, such as a probe or a final read. */
+  readonly perform: Perform = (node, invocation) => this.clients.perform(node, invocation);
+
+  /** Begins the history with the events that happened during startup. */
+  beginHistory(start: RunStart): void {
+    this.#offsets = start;
+    this.context.onStart(start);
+
+    const early = this.#earlyOperations ?? [];
+    this.#earlyOperations = null;
+    for (const operation of early) {
+      this.record(operation);
+    }
+  }
+
+  /** Registers a function that `close` calls and awaits. */
+  onClose(cleanup: () => Promise<void>): void {
+    this.#cleanups.push(cleanup);
+  }
+
+  /** Closes the clients and stops the monitors. The cluster keeps running. */
+  async close(): Promise<void> {
+    this.clients.close();
+    await Promise.all([this.machine.stop(), ...this.#cleanups.map((cleanup) => cleanup())]);
+  }
+
+  #startWorkload(random: SeekableRandom): WorkloadRun {
+    const { cluster, options, workloadDefinition } = this;
+    const environment = {
+      keyPrefix: keyPrefixOf(cluster),
+      nodes: servingNodes(cluster),
+      clock: cluster.clock,
+      random,
+      options: { ...workloadDefinition.options, ...options.workload.options },
+      optionalGuarantees: options.system.optionalGuarantees,
+    };
+    return guardedRun(workloadDefinition, environment, (error) => {
+      this.#hasWorkloadFailed = true;
+      this.#rejectWorkload(error);
+    });
+  }
+
+  #createClients(bursts: Bursts): Clients {
+    const { cluster, options } = this;
+    const [shortTimeoutMs, longTimeoutMs] = options.opTimeoutMs;
+    const ports: ClientsDeps = {
+      clock: cluster.clock,
+      random: this.random.fork('clients'),
+      record: this.record,
+      workload: this.workload,
+      bursts,
+      openClient: (node, hasLongTimeout) => this.#openClient(node, hasLongTimeout ? longTimeoutMs : shortTimeoutMs),
+      describeNodes: () => cluster.plan.nodes,
+      onNextOperation: this.context.onNextOperation,
+    };
+    return new Clients(ports, { ...options, nodes: servingNodes(cluster) });
+  }
+
+  #openClient(node: string, timeoutMs: number): Client {
+    const { cluster, workloadDefinition } = this;
+    const { clock, plan, system } = cluster;
+    const clientFactory = present(clientOpener(workloadDefinition, system), 'the system lacks this workload');
+
+    // Allow real nodes twice the operation timeout to respond, because the machine may be busy.
+    const requestTimeoutMs = cluster.machine === null ? timeoutMs : 2 * timeoutMs;
+    const requests: LoggedRequest[] = [];
+    const testedNode = new TestedNode(node, cluster, requestTimeoutMs, requests);
+
+    return typedClient(workloadDefinition, {
+      clock,
+      node,
+      timeoutMs,
+      requests,
+      lostMs: () => this.machine.lostMs,
+      open: () => clientFactory(testedNode, plan),
+      isStarting: () => startingClients.has(testedNode),
+    });
+  }
+}

@@ -1,0 +1,194 @@
+// The values that harness events carry. Each schema gives both a TypeScript type and the guard that
+// readers apply, because a stored history is untrusted. `events.ts` says which event has which.
+
+import * as v from 'valibot';
+
+type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> } : T;
+
+/** The type of the values that a schema accepts. */
+export type ValueOf<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<Schema>>;
+
+/**
+ * A field that the harness passes on as it got it, from the user's `status` function for example.
+ * It is not validated: an odd value there must not make readers skip the whole event.
+ */
+function asReported<T>() {
+  return v.custom<T>(() => true);
+}
+
+const strings = v.array(v.string());
+const numbersByName = v.record(v.string(), v.number());
+
+const exitCause = v.picklist([
+  // It exited or crashed on its own.
+  'itself',
+  // The kernel killed it for exceeding its container's memory limit.
+  'memory-limit',
+  // The kernel killed it because the machine ran out of memory.
+  'machine-memory',
+  // Someone ran a command that stopped, killed or removed the container.
+  'operator',
+  // Its Kubernetes container has a probe, and exited as if the kubelet had stopped it.
+  'liveness-probe',
+  // It received SIGKILL from an unknown source.
+  'unknown-signal',
+]);
+/** Why a process exited when no fault was responsible. */
+export type ExitCause = ValueOf<typeof exitCause>;
+
+export const nodeCrash = v.object({
+  node: v.string(),
+  /** Defaults to `itself`. */
+  cause: v.optional(exitCause),
+  exitCode: asReported<number | null>(),
+  /** The last lines that the process printed. */
+  output: v.string(),
+  /**
+   * The number of consecutive restarts, including the one after this crash. Absent if the node was
+   * not restarted.
+   */
+  restart: v.optional(v.number()),
+});
+export type NodeCrashValue = ValueOf<typeof nodeCrash>;
+
+export const nodeRole = v.object({
+  node: v.string(),
+  /** `silent` means that the node is not responding. */
+  role: v.picklist(['leader', 'follower', 'silent']),
+  /** Null if the system has no terms. */
+  term: asReported<number | null>(),
+  /** Present if Raft's invariants were checked in the responses. Null if the node reports none. */
+  commitIndex: v.optional(asReported<number | null>()),
+});
+export type NodeRole = ValueOf<typeof nodeRole>;
+
+/** A `RuleViolation`, which `checker/protocol.ts` describes with the names of the rules. */
+export const brokenRule = v.object({
+  rule: v.string(),
+  nodes: strings,
+  sentence: v.string(),
+  entry: v.optional(asReported<number>()),
+  term: v.optional(asReported<number>()),
+  timeNs: v.optional(asReported<number>()),
+});
+
+export const driverError = v.object({
+  /** The node that the driver was connected to. Empty if it served all nodes. */
+  node: v.string(),
+  code: asReported<string>(),
+  message: asReported<string>(),
+});
+export type DriverErrorValue = ValueOf<typeof driverError>;
+
+export const machineLoad = v.object({
+  /** The worst timer delay, for the `controller` and for each node's machine. */
+  timersLateMs: numbersByName,
+  /** The time that each node spent waiting for a CPU, if the kernel reports it. */
+  processorWaitMs: numbersByName,
+  /** The latency of a small synced disk write on each node's machine. */
+  diskWriteMs: numbersByName,
+  /** The share of time that processes were stalled (Linux PSI), if the kernel reports it. */
+  pressurePercent: asReported<Record<'cpu' | 'io' | 'memory', number> | null>(),
+});
+export type MachineLoadValue = ValueOf<typeof machineLoad>;
+
+/** The part of a node's status that can explain why the cluster did not recover. */
+export interface ReportedState {
+  readonly isLeader: boolean;
+  readonly leader?: string | null | undefined;
+  readonly term?: number;
+  readonly lastIndex?: number | undefined;
+  readonly commitIndex?: number | undefined;
+  readonly matchIndexes?: Readonly<Record<string, number>> | null | undefined;
+  readonly members?: readonly { readonly id: string; readonly role: string }[];
+}
+
+const unresponsiveNode = v.object({
+  /** The error from the last operation sent to the node. */
+  error: v.string(),
+  /** The last lines that the node printed. */
+  output: v.string(),
+  /** Present if the node exited for good, in which case the run stopped waiting for it. */
+  exited: v.optional(v.literal(true)),
+});
+export type UnresponsiveNode = ValueOf<typeof unresponsiveNode>;
+
+/** The optional collections of nodes are absent if they are empty. */
+export const recovery = v.object({
+  timeoutMs: v.number(),
+  recovered: v.boolean(),
+  /** How long each node took to respond, or null if it never did. */
+  answeredAfterMs: v.record(v.string(), v.nullable(v.number())),
+  /** The nodes that did not respond. */
+  silent: v.optional(v.record(v.string(), unresponsiveNode)),
+  /** The nodes that were still crashing and being restarted after the timeout. */
+  crashLooping: v.optional(strings),
+  /** The nodes that declined every operation until the timeout, for example with "sold out". */
+  declining: v.optional(strings),
+  /**
+   * The nodes that responded only with `NotLeader`, and report no commit index to show that they
+   * have caught up.
+   */
+  redirecting: v.optional(strings),
+  /** Each node's state when the wait ended, or null for no response. Absent if all recovered. */
+  states: v.optional(v.record(v.string(), asReported<ReportedState | null>())),
+  /** The time until all nodes were voters. Null if they never were, and absent if not checked. */
+  membersAfterMs: v.nullish(v.number()),
+});
+export type RecoveryValue = ValueOf<typeof recovery>;
+
+export const nodeConnection = v.object({
+  from: v.string(),
+  /** The name of a node, or the name or address of another machine. */
+  to: v.string(),
+  port: v.number(),
+  /** Whether `to` is outside the cluster. Faults cannot affect such a connection. */
+  isOutside: v.boolean(),
+});
+/** A connection from the node `from` to a port on another machine. */
+export type NodeConnection = ValueOf<typeof nodeConnection>;
+
+export const convergenceOutcome = v.picklist(['converged', 'timeout', 'interrupted', 'unresponsive', 'progressing']);
+export type ConvergenceOutcome = ValueOf<typeof convergenceOutcome>;
+
+export const finalCheckOutcome = v.object({
+  name: v.string(),
+  /** The number of violations, or null if the check could not run. */
+  violations: v.nullable(v.number()),
+  /** The first violations, or the reason why the check could not run. */
+  detail: v.string(),
+});
+/** The last attempt of one final check. */
+export type FinalCheckOutcome = ValueOf<typeof finalCheckOutcome>;
+
+const logMatch = v.object({
+  kind: v.string(),
+  node: v.string(),
+  source: v.string(),
+  line: v.number(),
+  text: v.string(),
+});
+export type LogMatch = ValueOf<typeof logMatch>;
+
+export const nodeLogs = v.object({
+  /** How many logs and lines were searched. */
+  logs: v.number(),
+  lines: v.number(),
+  /** The first few matching lines for each kind of anomaly, such as `crash`. */
+  failing: v.array(logMatch),
+  /** For each kind of anomaly, the number of further matching lines. */
+  unlisted: numbersByName,
+});
+export type NodeLogsValue = ValueOf<typeof nodeLogs>;
+
+export const nodeTraces = v.object({
+  nodes: strings,
+  lines: v.number(),
+  /** The nodes whose traces have gaps. Steps are not checked from a gap until the next restart. */
+  incomplete: strings,
+  /** Only for traces that may be partial: the events that each rule lacked. */
+  missingEvents: v.optional(v.record(v.string(), strings)),
+  /** Why traces were unusable. */
+  problems: v.optional(strings),
+});
+export type CheckedTraces = ValueOf<typeof nodeTraces>;

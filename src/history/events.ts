@@ -1,0 +1,125 @@
+// Harness events: what the harness itself did or saw during a run, apart from injecting faults.
+// They are part of the history, so that a run can be checked from that file alone.
+//
+// An event is two operations of the process `nemesis`. The invocation marks its beginning, and may
+// name a subject for people who read the file. The completion marks its end, and has the value:
+//
+//   {"type":"invoke","process":"nemesis","f":"node-role","value":{"node":"n1"}}
+//   {"type":"info","process":"nemesis","f":"node-role","value":{"node":"n1","role":"leader",...}}
+//
+// Events are written and read only through this file, so a misspelt name or field does not compile.
+
+import * as v from 'valibot';
+import * as values from './event-values.ts';
+import type { NewOperation, Operation, RecordOperation } from './operation.ts';
+
+const noValue = v.optional(v.null());
+
+/** Every event's name and the schema of its value, roughly in the order of a run. */
+const eventSchemas = {
+  /** Spans the end of startup, until every node has served a client. */
+  'first-operations': noValue,
+  /** A node's reported role changed, or its commit index stalled. */
+  'node-role': values.nodeRole,
+  /** For the first time, `status` showed that field, a snapshot, or a catch-up by snapshot. */
+  reached: v.picklist(['snapshotIndex', 'snapshot', 'catch-up']),
+  /** Spans about a second of real time, and has the machine's worst delays in it. */
+  'machine-load': values.machineLoad,
+  /** A node exited, and no fault was the cause. */
+  'node-crash': values.nodeCrash,
+  /** A node violated one of Raft's invariants for the first time. */
+  'broken-rule': values.brokenRule,
+  /** A database driver raised an error outside any operation. */
+  'driver-error': values.driverError,
+  /** A signal, such as Ctrl-C, stopped the run. */
+  stopped: noValue,
+  /** Spans the wait for every node to serve clients again, after all faults were healed. */
+  recovery: values.recovery,
+  /** The connections that the nodes had open after the recovery. */
+  connections: v.array(values.nodeConnection),
+  /** Spans final reads that are repeated until the replicas agree. */
+  convergence: values.convergenceOutcome,
+  /** Spans the system's `finalChecks`. */
+  'final-checks': v.array(values.finalCheckOutcome),
+  /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */
+  'final-restart': v.array(v.string()),
+  /** Some reads after the final restart never succeeded. */
+  'unread-after-restart': noValue,
+  /** Warnings about what the run skipped, because the cluster does not support it. */
+  'not-tried': v.array(v.string()),
+  /** The nodes' logs were searched for lines that show a failure. */
+  'node-logs': values.nodeLogs,
+  /** The nodes' traces were checked for violations of Raft's invariants. */
+  'node-traces': values.nodeTraces,
+};
+
+export type EventName = keyof typeof eventSchemas;
+export type EventValue<Name extends EventName> = values.ValueOf<(typeof eventSchemas)[Name]>;
+
+/** The completion of an event, with its typed value. */
+export interface HarnessEvent<Name extends EventName> extends Operation {
+  readonly value: EventValue<Name>;
+}
+
+/** Records the beginning of an event that takes time. */
+export function beginEvent(record: RecordOperation, name: EventName, subject?: unknown): void {
+  record({ type: 'invoke', process: 'nemesis', f: name, value: subject });
+}
+
+/** Records the end of an event that `beginEvent` has begun. */
+export function endEvent<Name extends EventName>(record: RecordOperation, name: Name, value: EventValue<Name>): void {
+  record({ type: 'info', process: 'nemesis', f: name, value });
+}
+
+/** Records an event that takes no time, such as a crash. */
+export function recordEvent<Name extends EventName>(
+  record: RecordOperation,
+  name: Name,
+  value: EventValue<Name>,
+  subject?: unknown,
+): void {
+  beginEvent(record, name, subject);
+  endEvent(record, name, value);
+}
+
+/** Whether an operation is the beginning or the end of the event `name`. */
+export function isEvent({ process, f }: NewOperation, name: EventName): boolean {
+  return process === 'nemesis' && f === name;
+}
+
+/** Whether an operation is the beginning of the event `name`. */
+export function isEventStart(operation: NewOperation, name: EventName): boolean {
+  return isEvent(operation, name) && operation.type === 'invoke';
+}
+
+/** Whether an operation is the end of the event `name`, and its value has the right type. */
+export function isEventEnd<Name extends EventName>(operation: Operation, name: Name): operation is HarnessEvent<Name> {
+  return isEvent(operation, name) && operation.type === 'info' && v.is(eventSchemas[name], operation.value);
+}
+
+/** Returns the completed events of one name, in history order. Malformed ones are skipped. */
+export function eventsOf<Name extends EventName>(history: readonly Operation[], name: Name): HarnessEvent<Name>[] {
+  return history.filter((operation) => isEventEnd(operation, name));
+}
+
+/** Returns the last of `eventsOf`, if there is one. */
+export function lastEvent<Name extends EventName>(
+  history: readonly Operation[],
+  name: Name,
+): HarnessEvent<Name> | undefined {
+  return history.findLast((operation) => isEventEnd(operation, name));
+}
+
+/**
+ * Finds an event that readers skip because its value has the wrong type. A run that has one must
+ * not be valid: the event may have been a crash.
+ */
+export function findMalformedEvent(history: readonly Operation[]): Operation | undefined {
+  return history.find(({ process, type, f, value }) => {
+    return process === 'nemesis' && type === 'info' && isEventName(f) && !v.is(eventSchemas[f], value);
+  });
+}
+
+function isEventName(f: string): f is EventName {
+  return Object.hasOwn(eventSchemas, f);
+}
