@@ -1,28 +1,10 @@
-import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { isLong } from './support/long.ts';
-import { needsChromium } from './support/needs.ts';
+import { describe, expect, it } from 'vitest';
+import { folder, page, runFound, setUp } from './found.fixtures.ts';
 import { root } from './support/pages.ts';
 
-let folder = '';
-beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'raft-chaos-found-'));
-});
-afterEach(() => rmSync(folder, { recursive: true }));
-
-function runFound(args: readonly string[], env = process.env) {
-  const paths = ['--results', folder, '--page', join(folder, 'found.md'), '--runs-dir', join(folder, 'runs')];
-  return spawnSync(process.execPath, ['bench/found/run.mjs', ...paths, ...args], {
-    cwd: root,
-    env,
-    encoding: 'utf8',
-  });
-}
-
-const page = () => readFileSync(join(folder, 'found.md'), 'utf8');
+setUp();
 
 /** Changes the stored runs of one part of the row `lowdb`, and writes the page from them. */
 function runWithEdit(part: string, change: object) {
@@ -84,16 +66,5 @@ describe('npm run found', () => {
   it('does not show the runs of another command', () => {
     runWithEdit('bug', { command: 'raft-chaos run' });
     expect(page()).not.toContain('lowdb');
-  });
-
-  const chromium = isLong && needsChromium();
-  it.runIf(chromium)('measures a simulated row, and does not repeat finished runs', { timeout: 300_000 }, () => {
-    const env = { ...process.env, RAFT_CHAOS_CHROMIUM: String(chromium) };
-    const args = ['--runs', '1', '--controls', '1', 'lowdb'];
-    expect(runFound(['--part', 'bug', ...args], env).stdout).toMatch(/^lowdb, bug, seed 1, .*\n$/);
-    expect(existsSync(join(folder, 'found/lowdb.webp'))).toBe(true);
-    const resumed = runFound(['--part', 'bug', '--part', 'control', ...args], env);
-    expect(resumed).toMatchObject({ status: 0, stdout: expect.stringMatching(/^lowdb, control, seed 1, .*\n$/) });
-    expect(page()).toMatch(/\| 1 of 1, \d+ s \| 1 of 1 valid \(10 simulations each\) \| not run \|/);
   });
 });

@@ -1,4 +1,4 @@
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import {
@@ -9,15 +9,12 @@ import {
   defineSchedule,
   defineSystem,
   defineWorkload,
-  nightly,
-  type ProgressEvent,
   replay,
   runChaos,
   shrink,
 } from '../../src/index.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
 import { withDirectory } from '../cli/command-line.ts';
-import { isLong } from '../support/long.ts';
 
 const small: ChaosOptions = { backend: 'sim', nodes: 3, timeLimit: 2, rate: 20, seed: 1 };
 
@@ -80,24 +77,6 @@ describe('options are values', () => {
 });
 
 describe('a swarm in a test', () => {
-  it.runIf(isLong)('fails with the shrunk run, which can be checked and replayed', async () => {
-    await withDirectory(async (runsDir) => {
-      const types = new Set<ProgressEvent['type']>();
-      const nemesis = 'partition:shape=isolate-leader:every=1:for=0.9';
-      const options = { ...small, backend: undefined, runsDir, nemesis, bug: 'lost-ack', seeds: 4, shrink: 1 };
-      const result = await runChaos({ ...options, onProgress: ({ type }) => types.add(type) });
-      const { folder = '', report = '' } = result.shrunk ?? {};
-      expect(result).toMatchObject({ valid: false, shrunk: { valid: false, backend: 'sim' } });
-      expect(result.assertValid).toThrow(
-        expect.objectContaining({ shrunk: result.shrunk, message: expect.stringContaining(report) }),
-      );
-      expect([...types]).toEqual(expect.arrayContaining(['log', 'swarm', 'phase', 'run', 'shrink']));
-      const [checked, replayed] = await Promise.all([check(folder), replay(folder, { runsDir })]);
-      expect(checked).toMatchObject({ status: 1, valid: false });
-      expect(replayed).toMatchObject({ status: 1, identical: 1 });
-    });
-  });
-
   it('runs and shrinks an inline system', async () => {
     const system = defineSystem({
       name: 'repeating',
@@ -122,17 +101,6 @@ describe('a swarm in a test', () => {
       expect(await replay(folder, { system, runsDir })).toMatchObject({ status: 1, identical: 1 });
     });
   });
-
-  it.runIf(isLong)('has no verdict if it is aborted', async () => {
-    await withDirectory(async (runsDir) => {
-      const abort = new AbortController();
-      const onProgress = ({ type }: ProgressEvent) => type === 'swarm' && abort.abort();
-      const result = await runChaos({ ...small, runsDir, seeds: 100_000, signal: abort.signal, onProgress });
-      expect(result).toMatchObject({ valid: 'unknown', details: { interrupted: true } });
-      expect(result.assertValid).toThrow(expect.objectContaining({ code: 'unknown' }));
-      await expect(runChaos({ ...small, runsDir, signal: abort.signal })).rejects.toMatchObject({ name: 'AbortError' });
-    });
-  });
 });
 
 it('shrinks a history file', async () => {
@@ -151,16 +119,6 @@ it('shrinks a history file', async () => {
     const path = join(directory, 'history.jsonl');
     writeFileSync(path, lines.join('\n'));
     expect(await shrink(path, { model: 'register' })).toMatchObject({ status: 1, from: 6, to: 4 });
-  });
-});
-
-it.runIf(isLong)('executes a nightly run', async () => {
-  await withDirectory(async (directory) => {
-    const output = { nightlyDir: directory, knownFailures: join(directory, 'failures.json') };
-    const tests = [{ workload: ['set', 'register'] }];
-    const { status, report, record } = await nightly({ ...small, ...output, nemesis: 'kill', seeds: 2, tests });
-    expect([status, existsSync(report)]).toEqual([0, true]);
-    expect(record.tests.map(({ counts }) => counts.valid)).toEqual([2, 2]);
   });
 });
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { checkTotalOrder } from '../../src/checker/total-order.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 import { Script } from './planted.ts';
 
 afterEach(() => void vi.restoreAllMocks());
@@ -9,7 +9,7 @@ afterEach(() => void vi.restoreAllMocks());
 const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const batch = 100;
 
-const messages = isLong ? 200_000 : 40_000;
+const messages = scaled(40_000, 200_000);
 
 /**
  * Every node is read in batches. A diverged node delivers two messages fewer, so that all its later

@@ -3,13 +3,14 @@ import { expect, test } from 'vitest';
 import { checkTotalOrder } from '../../src/checker/total-order.ts';
 import type { Anomaly } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { scaled, testSeed } from '../support/scale.ts';
 import { bruteForce } from './brute-force.ts';
 import { Choices, CorrectSystem, mutate } from './histories.ts';
 
 // A failing run prints its seed and the shrunk choices. Set `RAFT_CHAOS_TEST_SEED` to reproduce it,
 // and `RAFT_CHAOS_HISTORIES` for the number of runs.
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
-const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 150);
+const seed = testSeed();
+const runs = scaled(150);
 const decisions = fc.array(fc.nat(119), { minLength: 60, maxLength: 400, size: 'max' });
 
 function check(name: string, numRuns: number, property: (choices: Choices) => void): void {

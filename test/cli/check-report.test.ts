@@ -1,52 +1,16 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { isLong } from '../support/long.ts';
-import { run, runInProcess, withDirectory } from './command-line.ts';
+import { historyOf, inDirectory, read, report, textOf, valid, write } from './check-report.fixtures.ts';
 
-const line = (operation: object, index: number): string => JSON.stringify({ index, ...operation });
-const historyOf = (...operations: object[]): string => `${operations.map(line).join('\n')}\n`;
-const write = (value: unknown, process = 0): object[] =>
-  ['invoke', 'ok'].map((type) => ({ type, process, f: 'write', value }));
-const read = (value: unknown, process = 1): object[] => [
-  { type: 'invoke', process, f: 'read', value: null },
-  { type: 'ok', process, f: 'read', value },
-];
-
-const valid = historyOf(...write(1), ...read(1));
 const stale = historyOf(...write(1), ...write(2), ...read(1));
 const xssPayload = `</script><img src=x onerror="document.title='broken'">`;
-
-/** Runs `check FILE --report` on a history; `page` is null if none was written. */
-async function report(history: string, reportPath: (directory: string) => string, ...args: string[]) {
-  return await withDirectory(async (directory) => {
-    const file = join(directory, 'history.jsonl');
-    writeFileSync(file, history);
-    const path = reportPath(directory);
-    const result = await runInProcess(['check', file, '--report', path, ...args]);
-    const page = path.endsWith('.html') && existsSync(path) ? readFileSync(path, 'utf8') : null;
-    return { ...result, page, history: readFileSync(file, 'utf8') };
-  });
-}
-const textOf = (page: string | null): string =>
-  (page ?? '').replaceAll(/<style>[\s\S]*<\/style>|<[^>]*>/g, ' ').replaceAll(/\s+/g, ' ');
-const inDirectory = (directory: string): string => join(directory, 'out.html');
 
 describe('check --report', () => {
   it('shows the longest linearizable prefix, and the operation that cannot follow it', async () => {
     const { status, stdout, page } = await report(stale, inDirectory);
     expect([status, stdout.slice(0, 7)]).toEqual([1, 'INVALID']);
     expect(textOf(page)).toContain('2 write(2) the newer value client 1 read() → 1 impossible');
-  });
-
-  it.runIf(isLong)('includes the command that reruns the check', async () => {
-    await withDirectory(async (directory) => {
-      const file = join(directory, 'history.jsonl');
-      writeFileSync(file, valid);
-      await run(['check', file, '--report', inDirectory(directory)]);
-      const page = readFileSync(inDirectory(directory), 'utf8');
-      expect(textOf(page)).toMatch(/Reproduce raft-chaos check \S+history\.jsonl /);
-    });
   });
 
   it('also writes a report for valid and unknown histories, and prints one JSON document', async () => {
@@ -81,12 +45,5 @@ describe('check --report', () => {
     expect(good.stdout).toContain('The history is valid');
     const asJson = await report(valid, () => '/dev/full', '--json');
     expect(JSON.parse(asJson.stdout)).toMatchObject({ status: 255, valid: true });
-  });
-
-  it.runIf(isLong)('stays small with 20,000 operations', async () => {
-    const many = Array.from({ length: 10_000 }, (_, value) => write(value)).flat();
-    const { page } = await report(historyOf(...many, ...read(7)), inDirectory);
-    expect(page).toContain('returned 7');
-    expect(page?.length).toBeLessThan(500_000);
   });
 });

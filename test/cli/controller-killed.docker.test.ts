@@ -5,11 +5,12 @@ import { seededRandom } from '../../src/base/random.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { needsDocker } from '../support/needs.ts';
+import { scaled, testSeed } from '../support/scale.ts';
 import { run, start, withDirectory } from './command-line.ts';
 import { leftoversOf } from './engine-leftovers.ts';
 
-const kills = Number(process.env['RAFT_CHAOS_KILLS'] ?? 1);
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? 1);
+const kills = scaled(1, 3);
+const seed = testSeed(1);
 const cleanupTimeoutMs = 30_000;
 
 describe.skipIf(!(await needsDocker()))(`a controller killed with SIGKILL, ${kills} times (seed ${seed})`, () => {

@@ -3,8 +3,6 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { generateSystemSource } from '../../src/cli/compose-system.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
-import { isLong } from '../support/long.ts';
-import { needsDocker } from '../support/needs.ts';
 import { run, withDirectory } from './command-line.ts';
 
 const packageDirectory = join(import.meta.dirname, '../..');
@@ -87,16 +85,5 @@ it('reports an invalid Compose file, and writes nothing', async () => {
     const { status, stderr } = await run(['init'], {}, directory);
     expect([status, stderr]).toEqual([254, expect.stringContaining('compose.yaml: ')]);
     expect(readdirSync(directory)).toEqual(['compose.yaml']);
-  });
-});
-
-it.runIf(isLong && (await needsDocker()))('the generated files pass `raft-chaos run` unchanged', async () => {
-  await withDirectory(async (directory) => {
-    mkdirSync(join(directory, 'node_modules'));
-    symlinkSync(packageDirectory, join(directory, 'node_modules', 'raft-chaos'));
-    await run(['init'], {}, directory);
-    const { status, stdout, stderr } = await run(['run', '--time-limit', '20'], {}, directory);
-    expect(stdout, stderr).toMatch(/^VALID .*\n(.*\n)*.* --system \.\/system\.ts /);
-    expect(status).toBe(0);
   });
 });

@@ -1,31 +1,12 @@
-import { readFileSync, realpathSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runChaos } from '../../src/api/index.ts';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { SwarmRun } from '../../src/search/swarm/worker.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
-import { probeProgram } from '../settings/scenario.ts';
-import { isLong } from '../support/long.ts';
-import { run, runInProcess, start, withDirectory, writeFiles } from './command-line.ts';
-
-const simulated = ['run', '--backend', 'sim', '--seed', '1'];
-
-function system(fields: string): string {
-  return `import { defineSystem } from 'raft-chaos';
-export default defineSystem({ ...{
-  name: 'probe', program: ${probeProgram}, port: 3000, nodes: 3,
-  clients: { 'unique-ids': (node) => ({ generate: () => node.get('/id') }) },
-}, ${fields} });`;
-}
-
-function runSystem(fields: string, args = '--nemesis none --time-limit 1') {
-  return withDirectory((directory) => {
-    writeFiles(directory, { 'system.mjs': system(fields) });
-    const paths = ['--system', join(directory, 'system.mjs'), '--runs-dir', join(directory, 'runs')];
-    return runInProcess([...simulated, ...paths, ...args.split(' ')]);
-  });
-}
+import { runInProcess, start, withDirectory, writeFiles } from './command-line.ts';
+import { client, racing, runSystem, simulated, system } from './limited-verdicts.fixtures.ts';
 
 describe('a run that a signal stops', () => {
   it('is unknown, in its output, its files and a later check', () =>
@@ -43,12 +24,8 @@ describe('a run that a signal stops', () => {
 
 describe('a crash during the first start', () => {
   it('is an anomaly if the other nodes start', async () => {
-    const racing = `environment: ({ name }) => (name === 'n2' ? { CRASH: 'at-start' } : {})`;
     const { status, stdout } = await runSystem(racing);
     expect([status, stdout]).toEqual([1, expect.stringMatching(/node-crash.*n2 lost a race/)]);
-    if (isLong) {
-      expect((await runSystem(racing, '--seeds 2 --shrink 0')).status).toBe(1);
-    }
   });
 
   it('is bad usage if no node starts', async () => {
@@ -67,30 +44,7 @@ it('names an undefined environment variable', async () => {
   expect([status, stderr]).toEqual([254, expect.stringContaining('found undefined for B')]);
 });
 
-it.runIf(isLong)('gives up on a queue that never removes its elements', async () => {
-  const fields = `nodes: 1, guarantees: () => ({ queue: 'at-least-once' }), clients: { queue: (node) => {
-    return { enqueue: () => node.get('/id'), dequeue: () => node.get('/id').then(() => 1) } } }`;
-  const { status, stdout } = await runSystem(fields, '--workload queue --nemesis none --time-limit 1 --rate 20');
-  expect([status, stdout]).toEqual([2, expect.stringContaining('the queue was not drained')]);
-  expect(Number(/enqueued before \((\d+)\)/.exec(stdout)?.[1])).toBeLessThan(2000);
-});
-
-it.runIf(isLong)('points runs/latest at the run if the package of the program is not the current folder', () =>
-  withDirectory(async (directory) => {
-    writeFiles(directory, { 'system.mjs': system('') });
-    const args = [...simulated, '--system', './system.mjs', '--nemesis', 'none', '--time-limit', '1', '--json'];
-    const { folder } = JSON.parse((await run(args, {}, directory)).stdout);
-    expect(realpathSync(join(directory, 'runs/latest'))).toBe(realpathSync(folder));
-    const { startedAt } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8'));
-    expect(Math.abs(Date.now() - Date.parse(startedAt))).toBeLessThan(600_000);
-  }),
-);
-
 describe('a bug in a client', () => {
-  const client = (methods: string) => `nodes: 1, clients: { set: (node) => ({
-    add: (key, value) => node.get('/add/' + key + '/' + value), read: (key) => node.get('/set/' + key),
-    ${methods} }) }`;
-
   it.each([
     ['add: (key) => nod.get(key)', /nod is not defined \(system.mjs:7\)/],
     ['read: (key) => node.gett(key)', /bug in read: TypeError: node.gett is not a function \(system.mjs:7\)/],
@@ -113,19 +67,9 @@ describe('a bug in a client', () => {
     const { status, stderr } = await runSystem(`${client(late)}, guarantees: () => ({ set: 'eventual' })`);
     expect([status, stderr]).toEqual([254, expect.stringContaining('node.gett is not a function')]);
   });
-
-  it.runIf(isLong)('is bad usage in a swarm too', async () => {
-    expect((await runSystem(client('add: (key) => nod.get(key)'), '--seeds 2')).status).toBe(254);
-  });
 });
 
 describe('a swarm', () => {
-  it.runIf(isLong)('shows the warnings of its runs', async () => {
-    const fields = `environment: () => ({ CRASH: 'once' }), restart: 'on-failure'`;
-    const { status, stdout } = await runSystem(fields, '--seeds 2 --nemesis none --rate 30 --time-limit 5');
-    expect([status, stdout]).toEqual([0, expect.stringMatching(/warning: +nodes crashed/)]);
-  });
-
   it('is valid despite a few unknown runs, but not despite many, or all of a workload', () => {
     const statusOf = (valid: number, unknown: readonly string[]) => {
       const tally = new SwarmTally(valid + unknown.length, []);

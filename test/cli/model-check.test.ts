@@ -1,8 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { isLong } from '../support/long.ts';
-import { runInProcess, start, withDirectory } from './command-line.ts';
+import { runInProcess, withDirectory } from './command-line.ts';
 
 const check = (...args: string[]) => runInProcess(['model', 'check', ...args]);
 
@@ -133,15 +132,6 @@ describe('model check', () => {
       'Election Safety',
       'State Machine Safety',
     ]);
-  });
-
-  it.runIf(isLong).each(['1', '2'])('reports partial results on the first Ctrl-C, with %s workers', async (workers) => {
-    const running = start(['model', 'check', '--depth', 'none', '--workers', workers]);
-    await running.waitForStderr('Checking.');
-    running.kill('SIGINT');
-    const { status, stdout } = await running.finished;
-    expect(status).toBe(2);
-    expect(stdout).toContain('Interrupted.');
   });
 
   it.each([

@@ -1,44 +1,10 @@
 import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { isLong } from '../support/long.ts';
-import { freePort, runInProcess, start } from './command-line.ts';
+import { freePort, runInProcess } from './command-line.ts';
+import { testServesUntil } from './model-explore.fixtures.ts';
 
 describe('raft-chaos model explore', () => {
-  it.each(isLong ? (['SIGINT', 'SIGTERM'] as const) : (['SIGINT'] as const))(
-    'prints its address, serves the requested model, and exits on %s',
-    async (signal) => {
-      const port = await freePort();
-      const running = start(['model', 'explore', '--model', 'examples/two-phase-commit.ts', '--port', String(port)]);
-      await running.waitForStderr('Ctrl-C');
-      const model = (await (await fetch(`http://127.0.0.1:${port}/api/model`)).json()) as {
-        name: string;
-        command: string;
-      };
-      expect(model).toMatchObject({
-        name: 'two-phase commit, 3 resource managers',
-        command: `raft-chaos model explore --model examples/two-phase-commit.ts --port ${port}`,
-      });
-      running.kill(signal);
-      const { status, stdout } = await running.finished;
-      expect(stdout).toBe(`http://127.0.0.1:${port}/\n`);
-      expect(status).toBe(0);
-    },
-  );
-
-  it.runIf(isLong)('explores Raft with the requested scope, symmetry off', async () => {
-    const port = await freePort();
-    const running = start(['model', 'explore', '--nodes', '2', '--crashes', '0', '--port', String(port)]);
-    await running.waitForStderr('Ctrl-C');
-    const response = (await (await fetch(`http://127.0.0.1:${port}/api/state`)).json()) as {
-      actions: { description: string }[];
-    };
-    expect(response.actions.map(({ description }) => description)).toEqual([
-      'n1: election timeout',
-      'n2: election timeout',
-    ]);
-    running.kill('SIGINT');
-    expect((await running.finished).status).toBe(0);
-  });
+  testServesUntil(['SIGINT']);
 
   it('reports a port that is in use: status 255', async () => {
     const port = await freePort();

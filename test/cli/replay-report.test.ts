@@ -1,39 +1,15 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { CheckedRun } from '../../src/api/run-result.ts';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
 import { commandOf } from '../../src/controller/spec/command.ts';
 import { readRunToReplay } from '../../src/controller/store/replay.ts';
 import { readRunHistory, readTestRecord } from '../../src/controller/store/run-folder.ts';
 import { extractFaultPlan } from '../../src/nemesis/plan.ts';
 import { renderRunReport } from '../../src/report/write-report.ts';
-import { isLong } from '../support/long.ts';
 import { runInProcess } from './command-line.ts';
+import { directory, original, page, replay, runsDir, save, setUp } from './replay-report.fixtures.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
-const runsDir = ['--runs-dir', join(directory, 'runs')];
-let original: CheckedRun;
-let page: string;
-
-beforeAll(async () => {
-  const options = '--nemesis partition:shape=isolate-leader:at=1:for=2 --time-limit 4 --rate 20 --nodes 3 --seed 1';
-  const { stdout } = await runInProcess([
-    ...`run --backend sim --bug lost-ack --json ${options}`.split(' '),
-    ...runsDir,
-  ]);
-  original = JSON.parse(stdout);
-  page = readFileSync(original.report, 'utf8');
-});
-afterAll(() => rmSync(directory, { recursive: true }));
-
-function save(content: string): string {
-  const path = join(directory, 'copy.html');
-  writeFileSync(path, content);
-  return path;
-}
-
-const replay = (path: string) => runInProcess(['replay', path, '--json', ...runsDir]);
+setUp();
 
 it('replays a simulated run from a copy of its report', async () => {
   const { status, stdout } = await replay(save(page));
@@ -70,19 +46,6 @@ it('does not load a module that a report names', async () => {
   expect(stdout).toContain(`--system ${module}`);
   expect(status).toBe(254);
   expect(readdirSync(directory)).not.toContain('evil.mjs.ran');
-});
-
-it.runIf(isLong)('shrinks a report to one that links to it, and that replays alone', async () => {
-  const { run } = JSON.parse(
-    (await runInProcess(['shrink', save(page), '--budget', '10', '--json', ...runsDir])).stdout,
-  );
-  const shrunk = readFileSync(run.report, 'utf8');
-  const [, link = ''] = /<b>Shrunk<\/b> from <a href="([^"]*)"/.exec(shrunk) ?? [];
-  expect(link).toBe('./../../../copy.html');
-  expect(existsSync(join(dirname(run.report), link))).toBe(true);
-  const replayed = JSON.parse((await replay(save(shrunk))).stdout);
-  expect(replayed).toMatchObject({ identical: 1, historySha256: run.historySha256 });
-  expect(readFileSync(replayed.runs[0].report, 'utf8')).toContain('<b>Shrunk</b> from the original run');
 });
 
 it('leaves secret options out of a report, and says so in its replay', async () => {

@@ -3,16 +3,8 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { CheckedRun } from '../../src/api/run-result.ts';
 import { wrap } from '../../src/cli/terminal.ts';
-import { isLong } from '../support/long.ts';
-import { runInProcess, withDirectory } from './command-line.ts';
-
-const cli = (args: string, environment = {}) => runInProcess(args.split(' '), { COLUMNS: '', ...environment });
-const linesOf = (text: string): string[] => text.trimEnd().split('\n');
-const widerThan = (columns: number, text: string): string[] =>
-  linesOf(text).filter((line) => line.length > columns && !/^ {2}(reproduce|report|history):/.test(line));
-
-const lostAck = 'run --backend sim --bug lost-ack --nodes 3 --time-limit 3 --rate 30 --seed 1';
-const partition = '--nemesis partition:shape=isolate-leader:at=1:for=1.5';
+import { withDirectory } from './command-line.ts';
+import { cli, linesOf, lostAck, partition, widerThan } from './terminal.fixtures.ts';
 
 it('wraps at spaces, but not within a path, a command or a quantity', () => {
   const path = `/${'long/'.repeat(8)}`;
@@ -58,19 +50,6 @@ it('colours only without NO_COLOR, and ends a check with its report', async () =
     const { stdout } = await cli(check, { FORCE_COLOR: '1', NO_COLOR: '1' });
     expect(stdout).not.toContain('\u001b');
     expect(stdout).toMatch(/^VALID .*report: +\S+h\.html\n$/s);
-  });
-});
-
-it.runIf(isLong)('prints the shrunk failure of a swarm in full, and a line for each other', async () => {
-  await withDirectory(async (runs) => {
-    const { stdout } = await cli(`${lostAck} ${partition} --seeds 4 --keep-going --shrink 5 --runs-dir ${runs}`);
-    const [, invalid] = /(\d+) invalid/.exec(stdout) ?? [];
-    expect(stdout.match(/^INVALID /gm)).toHaveLength(1);
-    expect(stdout.match(/^ {2}INVALID {2}seed /gm)).toHaveLength(Number(invalid) - 1);
-    expect(widerThan(100, stdout)).toEqual([]);
-    const [, run, seed] = /failed: +run (\d+), with seed (\d+)\n/.exec(stdout) ?? [];
-    expect(Number(seed) - Number(run) + 1).toBe(Number(/seeds: +from (\d+)/.exec(stdout)?.[1] ?? 0));
-    expect(stdout).toMatch(/shrunk: +from .*reproduce: +raft-chaos replay .*report\.html\n$/s);
   });
 });
 

@@ -1,93 +1,11 @@
-import type Docker from 'dockerode';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { noLinkFaults } from '../../src/cluster/agent/protocol.ts';
-import { plannedContainer } from '../../src/cluster/containers/planned-container.ts';
-import { attachPods, type ComposeAgent } from '../../src/cluster/docker/compose/attach-pods.ts';
-import { clientNetworks, findServices, restoreServices } from '../../src/cluster/docker/compose/compose-project.ts';
-import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
-import { clusterLabels, connectEngine, labelNames } from '../../src/cluster/docker/engine.ts';
-import { podImages } from '../../src/cluster/docker/images/images.ts';
-import { createNetwork } from '../../src/cluster/docker/network.ts';
-import type { NodeWatch } from '../../src/cluster/docker/node-watch.ts';
-import { raftSystem } from '../../src/node/raft.ts';
-import { isLong } from '../support/long.ts';
+import { describe, expect, it } from 'vitest';
+import { clientNetworks, findServices } from '../../src/cluster/docker/compose/compose-project.ts';
 import { needsDocker } from '../support/needs.ts';
-import { clusterConformance } from './conformance.ts';
-import { leftovers, log, newRunId, until } from './docker-support.ts';
-
-const system = raftSystem();
-const services = ['db1', 'db2', 'db3', 'db4', 'db5'];
-const project = newRunId();
-const runIds: string[] = [];
-let docker: Docker;
-
-/** Starts containers with the labels of docker-compose and a restart policy. */
-async function composeUp(): Promise<void> {
-  const images = await podImages(docker, { system, environment: process.env, log });
-  const labels = { 'com.docker.compose.project': project };
-  const network = await createNetwork(docker, {
-    name: project,
-    labels,
-    nodeCount: services.length,
-    subnet: null,
-  });
-  const nodes = services.map((name, index) => ({ name, host: network.addresses[index] ?? '' }));
-  await Promise.all(
-    nodes.map(async (node) => {
-      const { environment } = plannedContainer(system, node, {
-        id: project,
-        seed: 1,
-        nodes,
-        dependencies: [],
-        options: {},
-      });
-      const container = await docker.createContainer({
-        name: `${project}-${node.name}`,
-        Image: images.node?.reference ?? '',
-        Env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
-        Labels: { ...labels, 'com.docker.compose.service': node.name },
-        HostConfig: { NetworkMode: project, RestartPolicy: { Name: 'always' } },
-        NetworkingConfig: { EndpointsConfig: { [project]: { IPAMConfig: { IPv4Address: node.host } } } },
-      });
-      await container.start();
-    }),
-  );
-}
-
-const containersOf = () =>
-  docker.listContainers({ all: true, filters: { label: [`com.docker.compose.project=${project}`] } });
+import { attached, containersOf, docker, project, runIds, services, setUp } from './compose-project-docker.fixtures.ts';
+import { leftovers, newRunId, until } from './docker-support.ts';
 
 describe.skipIf(!(await needsDocker()))('the containers of a compose project', { timeout: 120_000 }, () => {
-  beforeAll(async () => {
-    ({ docker } = await connectEngine());
-    await composeUp();
-  }, 180_000);
-  afterAll(async () => {
-    for (const { Id } of await containersOf()) {
-      await docker.getContainer(Id).remove({ force: true, v: true });
-    }
-    await docker.getNetwork(project).remove();
-  });
-
-  const attached = (runId: string, nodes = services) => {
-    runIds.push(runId);
-    const image = { compose: project, services: nodes };
-    return new DockerCluster(
-      { runId, nodes, seed: 1 },
-      { log, system: { ...system, image, keepFiles: /^/ }, clockFaultsEnabled: true },
-    );
-  };
-
-  if (isLong) {
-    clusterConformance('A compose project', () => ({
-      isAttached: true,
-      cluster: attached(newRunId()),
-      crash: async (node) => {
-        const found = (await containersOf()).find(({ Labels }) => Labels['com.docker.compose.service'] === node);
-        await docker.getContainer(found?.Id ?? '').kill();
-      },
-    }));
-  }
+  setUp();
 
   it('are restored when the cluster stops, regardless of active faults', async () => {
     const before = (await containersOf()).map(({ Id }) => Id).sort();
@@ -117,64 +35,6 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
       expect(await again.observe(node)).toMatchObject({ state: 'running' });
     }
     await again.stop();
-  });
-
-  it.runIf(isLong)('report connections to other machines', async () => {
-    const cluster = attached(newRunId(), ['db1', 'db2', 'db3']);
-    await cluster.start();
-    const peers = (await cluster.connections()).flatMap(({ from, to, isOutside }) =>
-      isOutside ? `${from} ${to}` : [],
-    );
-    await cluster.stop();
-    const others = ['db1', 'db2', 'db3'].flatMap((node) => [`${node} db4`, `${node} db5`]);
-    expect(peers?.toSorted()).toEqual(others);
-  });
-
-  it.runIf(isLong)('have a single agent each, despite simultaneous requests', async () => {
-    const runId = newRunId();
-    const labels = clusterLabels(runId, runId);
-    const { agent } = await podImages(docker, { system, environment: process.env, log });
-    const services = await findServices(docker, project, ['db1']);
-    const links: ComposeAgent[] = [];
-    const watches: NodeWatch[] = [];
-    const ignore = () => undefined;
-    await attachPods(await connectEngine(), {
-      ...{ services, runId, labels, portOf: () => 8000, agentImage: agent.reference, diskFaultsEnabled: false },
-      ...{
-        onExit: async () => undefined,
-        onStart: () => undefined,
-        onPodCreated: ignore,
-        onRestart: () => Promise.resolve(),
-        linkFaultsFor: () => noLinkFaults,
-      },
-      onWatch: (begun) => void watches.push(begun),
-      onAgentStarted: (_, agent) => void links.push(agent),
-    });
-    const [link] = links;
-    await Promise.all([link?.attach(), link?.request('probe', { round: 1, peers: [], waitMs: 1 }), link?.attach()]);
-    expect(await docker.listContainers({ filters: { label: [`${labelNames.run}=${runId}`] } })).toHaveLength(1);
-    await link?.close();
-    for (const watch of watches) {
-      watch.close();
-    }
-    await restoreServices(docker, runId, []);
-  });
-
-  it.runIf(isLong)('keep their restart policy after a run', async () => {
-    const cluster = attached(newRunId());
-    await cluster.start();
-    await cluster.pause('db1', 'freezer');
-    await cluster.resume('db1');
-    await cluster.stop();
-    const found = (await containersOf()).find(({ Labels }) => Labels['com.docker.compose.service'] === 'db1');
-    const container = docker.getContainer(found?.Id ?? '');
-    const before = await container.inspect();
-    process.kill(before.State.Pid, 'SIGKILL');
-    const restarted = await until('it runs again', 10_000, async () => {
-      const { RestartCount, State } = await container.inspect();
-      return State.Status === 'running' && RestartCount > before.RestartCount ? RestartCount : null;
-    });
-    expect(restarted).toBe(before.RestartCount + 1);
   });
 
   it('are rejected if faults would also hit other processes', async () => {

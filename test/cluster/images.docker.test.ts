@@ -1,16 +1,15 @@
-import { chmodSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { nodeHooks } from '../../src/cluster/docker/images/base-image.ts';
 import { podImages } from '../../src/cluster/docker/images/images.ts';
 import { prepareSystem } from '../../src/controller/spec/user-module.ts';
-import { defineSystem } from '../../src/system/define-system.ts';
 import { type ImageSource, imageOf } from '../../src/system/definition.ts';
-import { withDirectory, writeFiles } from '../cli/command-line.ts';
-import { isLong } from '../support/long.ts';
+import { withDirectory } from '../cli/command-line.ts';
 import { needsDocker } from '../support/needs.ts';
 import { log } from './docker-support.ts';
+import { printedBy, system } from './images-docker.fixtures.ts';
 
 /** Does what `micromamba create` does with a package that has a program and a link to it. */
 const installer = `#!/bin/sh
@@ -24,41 +23,6 @@ printf '#!/bin/sh\\necho %s from %s\\n' "$package" "$final" > "$folder/bin/serve
 chmod +x "$folder/bin/server"
 ln -s server "$folder/bin/alias"
 `;
-
-const system = defineSystem({
-  name: 'versions',
-  options: { version: { summary: 'of the server', default: '1.0' } },
-  image: ({ version }) => ({ conda: [`server=${version}`] }),
-  port: 80,
-  clients: { register: () => ({ read: async () => null, write: async () => null }) },
-});
-
-/** Runs a program of an image, and then removes the image. */
-async function printedBy(image: string, program: string): Promise<string> {
-  const { docker } = await connectEngine();
-  const container = await docker.createContainer({ Image: image, Cmd: [program], Tty: true });
-  try {
-    await container.start();
-    await container.wait();
-    return `${await container.logs({ stdout: true })}`.trim();
-  } finally {
-    await container.remove();
-    await docker.getImage(image).remove();
-  }
-}
-
-it.runIf(isLong && (await needsDocker()))('copies programs with their links before it runs commands', async () => {
-  await withDirectory(async (folder) => {
-    writeFiles(folder, { 'bin/server': '#!/bin/sh\ncat /greeting\n', 'text.txt': 'hello' });
-    chmodSync(join(folder, 'bin/server'), 0o755);
-    symlinkSync('server', join(folder, 'bin/alias'));
-    const image = { files: { '/usr/local/bin': './bin', '/a text': './text.txt' }, run: ['cp "/a text" /greeting'] };
-    const { definition } = await prepareSystem({ ...system, image: () => image }, 'own', join(folder, 'own.ts'));
-    const { docker } = await connectEngine();
-    const { node } = await podImages(docker, { system: definition, environment: process.env, log });
-    expect(await printedBy(node?.reference ?? '', 'alias')).toBe('hello');
-  });
-});
 
 it.each([undefined, { files: { 'usr/bin/server': './server' } }])(
   'rejects %j as the image for an option',

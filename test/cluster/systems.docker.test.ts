@@ -5,58 +5,16 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { RedisContainer } from '@testcontainers/redis';
-import type Docker from 'dockerode';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
-import { connectEngine } from '../../src/cluster/docker/engine.ts';
-import { baseImage, ensureImage } from '../../src/cluster/docker/images/base-image.ts';
-import { defineSystem } from '../../src/system/define-system.ts';
+import { ensureImage } from '../../src/cluster/docker/images/base-image.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';
-import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { log, newRunId } from './docker-support.ts';
-
-/** Reports its configuration, and whether the other nodes can be reached by name. */
-const server = `
-  const { readFileSync, writeFileSync } = require('node:fs');
-  const { lookup } = require('node:dns/promises');
-  writeFileSync('/data/kept.log', 'kept'); writeFileSync('/data/large.db', 'large');
-  require('node:http').createServer(async (request, response) => {
-    const { GREETING, FROM_CONTAINER } = process.env;
-    const others = await Promise.all(['n1', 'n2'].map(async (name) => (await lookup(name)).address));
-    const told = { GREETING, FROM_CONTAINER, others, words: process.argv.slice(2), copied: readFileSync('/etc/copied', 'utf8') };
-    response.setHeader('content-type', 'application/json').end(JSON.stringify(told));
-  }).listen(8080, () => console.log('listening'));`;
+import { docker, setUp, system } from './systems-docker.fixtures.ts';
 
 describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
-  let docker: Docker;
-  let base: string;
-  beforeAll(async () => {
-    docker = (await connectEngine()).docker;
-    base = (await baseImage(docker, process.env, log)).reference;
-  }, 120_000);
-
-  const system = defineSystem({
-    name: 'teller',
-    options: { greeting: { summary: 'what the nodes say', default: 'hello' } },
-    image: {
-      container: ({ name }) =>
-        // The `start` method of this module adds the password to the command.
-        new RedisContainer(base)
-          .withPassword('secret')
-          .withCommand(['node', '/app/server.js'])
-          .withEnvironment({ FROM_CONTAINER: name })
-          .withCopyContentToContainer([{ content: 'by testcontainers', target: '/etc/copied' }]),
-    },
-    environment: (_node, { options }) => ({ GREETING: options.greeting }),
-    files: () => ({ '/app/server.js': server }),
-    port: 8080,
-    ready: { cluster: async (nodes) => Promise.all(nodes.map((node) => node.get('/'))) },
-    version: async (node) => (await node.get<{ GREETING: string }>('/')).GREETING,
-    keepFiles: /\.log$/,
-    clients: { register: () => ({ read: async () => null, write: async () => undefined }) },
-  });
+  setUp();
 
   describe('a testcontainers module as a node', () => {
     const cluster = new DockerCluster(
@@ -92,61 +50,6 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
       expect(await readFile(join(directory, 'n1', 'stdout.log'), 'utf8')).toBe('listening\n');
       await rm(directory, { recursive: true });
     });
-  });
-
-  it.runIf(isLong)(
-    'reports which condition was not met and the output of the nodes, even if the check hangs',
-    async () => {
-      const ready = { cluster: () => new Promise(() => undefined), clusterTimeoutMs: 500 };
-      const cluster = new DockerCluster(
-        { runId: newRunId(), nodes: ['n1'], seed: 1 },
-        { log, system: { ...system, ready }, systemOptions: { greeting: 'hello' } },
-      );
-      await expect(cluster.start()).rejects.toThrow(
-        /the cluster is not, after 0.5 s.*: no response yet\nn1 printed: listening/,
-      );
-      await cluster.stop();
-    },
-  );
-
-  it.runIf(isLong)('restarts nodes like a supervisor, but not during a fault that killed them', async () => {
-    // The program exits once during its start, and again when a client asks it to.
-    const files = () => ({
-      '/app/server.js': `
-        const { existsSync, writeFileSync } = require('node:fs');
-        if (!existsSync('/data/began')) { writeFileSync('/data/began', ''); process.exit(1); }
-        require('node:http').createServer((request, response) => {
-          response.end('1');
-          if (request.url === '/leave') process.exit(1);
-        }).listen(8080);`,
-    });
-    const cluster = new DockerCluster(
-      { runId: newRunId(), nodes: ['n1'], seed: 1 },
-      { log, system: { ...system, files, restart: 'on-failure' }, systemOptions: { greeting: 'hello' } },
-    );
-    const restarts: unknown[] = [];
-    cluster.onCrash(({ restart }) => restarts.push(restart));
-    await cluster.start();
-    expect(restarts).toEqual([1]);
-    await new TestedNode('n1', cluster, 1000).get('/leave').catch(() => undefined);
-    await expect.poll(() => restarts).toEqual([1, 2]);
-    await cluster.kill('n1');
-    await new Promise((resolve) => setTimeout(resolve, 2000));
-    expect(await cluster.observe('n1')).toMatchObject({ state: 'dead' });
-    await cluster.stop();
-  });
-
-  it.runIf(isLong)('shows the error of a node that exited, without its stack trace', async () => {
-    const files = () => ({ '/app/server.js': 'throw new Error("no such setting: ports")' });
-    const cluster = new DockerCluster(
-      { runId: newRunId(), nodes: ['n1'], seed: 1 },
-      { log, system: { ...system, files }, systemOptions: { greeting: 'hello' } },
-    );
-    await expect(cluster.start()).rejects.toMatchObject({
-      message: expect.stringMatching(/n1 exited with code 1\nn1 printed: .*no such setting: ports/s),
-      remedy: expect.stringContaining("restart: 'on-failure'"),
-    });
-    await cluster.stop();
   });
 
   it('pulls an image from a registry', async () => {

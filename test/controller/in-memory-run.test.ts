@@ -1,29 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { isProtocolRule } from '../../src/checker/protocol.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
-import { type SimulatedRun, simulateRun } from '../../src/controller/simulation.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { plantedBugs } from '../../src/node/program/bugs.ts';
-import { isLong } from '../support/long.ts';
-import { specOf, type TestRequest } from '../support/spec.ts';
+import { scaled } from '../support/scale.ts';
+import { specOf } from '../support/spec.ts';
+import { quicklyFound, runInMemory, testFaultDurations, testMixes, testPlantedBugs } from './in-memory-run.fixtures.ts';
 
 /** For tests that only need a short run. */
-const briefMs = isLong ? 6000 : 3000;
-
-/** A simulated run of five nodes. A minute of it takes about two seconds. */
-function runInMemory({ seed, ...overrides }: Partial<TestRequest> & { seed: number }): Promise<SimulatedRun> {
-  const timeLimitMs = isLong ? 30_000 : 15_000;
-  return simulateRun(specOf({ backend: 'sim', rate: 50, nemeses: ['partition'], timeLimitMs, ...overrides }, seed));
-}
-
-const mixes = [
-  ['partition', 'pause', 'kill'],
-  ...(isLong ? [['kill:target=all:every=6:for=3'], ['partition'], ['pause'], ['kill']] : []),
-];
-const seeds = [1];
-/** Bugs that a single run reveals. */
-const quicklyFound = ['unanimous-quorum', 'early-writes'];
+const briefMs = scaled(3000, 6000);
 
 describe('a run in memory', () => {
   it('produces the same history for the same seed, and a different one for another seed', async () => {
@@ -68,24 +54,7 @@ describe('a run in memory', () => {
     }
   });
 
-  it.each(['broadcast', 'register'])(
-    'is valid under every mix of faults, each with evidence (%s)',
-    async (workload) => {
-      for (const nemeses of mixes) {
-        for (const seed of seeds) {
-          const { results } = await runInMemory({ seed, workload, nemeses });
-          const run = `seed ${seed}, ${nemeses}: ${results.summary}`;
-          expect(results.anomalies, run).toEqual([]);
-          expect(results.valid, run).toBe(true);
-          expect(results.faults.length, run).toBeGreaterThanOrEqual(2);
-          expect(
-            results.faults.filter((fault) => !fault.effective),
-            run,
-          ).toEqual([]);
-        }
-      }
-    },
-  );
+  testMixes([['partition', 'pause', 'kill']]);
 
   it.each(nodeNemesisKinds)('injects faults of the kind $name with evidence', async ({ name }) => {
     const { results } = await runInMemory({
@@ -102,28 +71,7 @@ describe('a run in memory', () => {
     }
   });
 
-  it.each(plantedBugs.filter(({ name }) => isLong || quicklyFound.includes(name)))(
-    'finds the planted bug $name with its workload and nemeses',
-    async (bug) => {
-      const { name, workload, nemeses } = bug;
-      let results: SimulatedRun['results'] | null = null;
-      for (let seed = 1; seed <= 8 && results?.valid !== false; seed++) {
-        // Frequent enough that snapshots are sent in such a short run.
-        ({ results } = await runInMemory({
-          seed,
-          bug: name,
-          workload,
-          nemeses,
-          systemOptions: { 'snapshot-every': '200' },
-        }));
-      }
-      expect(results?.valid, results?.summary).toBe(false);
-      // The sentence names two operations, or one and the value that replaced it, or the node that
-      // violated a Raft invariant.
-      const [{ kind = '', operations = [], nodes = [] } = {}] = results?.anomalies ?? [];
-      expect(isProtocolRule(kind) ? nodes.length + 1 : operations.length).toBeGreaterThanOrEqual(2);
-    },
-  );
+  testPlantedBugs(plantedBugs.filter(({ name }) => quicklyFound.includes(name)));
 
   it('names the lost message and the nodes without it', async () => {
     const { results, operations } = await runInMemory({ seed: 1, bug: 'lost-ack' });
@@ -133,42 +81,7 @@ describe('a run in memory', () => {
     expect(acknowledged?.f).toBe('broadcast');
   });
 
-  it.each(isLong ? [1, 30, 45] : [1])(
-    'runs each fault for its full duration, and at least one fault per nemesis, in %i s',
-    async (seconds) => {
-      const timeLimitMs = 1000 * seconds;
-      const { results } = await runInMemory({
-        seed: 2,
-        rate: 10,
-        timeLimitMs,
-        nemeses: ['partition', 'kill', 'pause'],
-      });
-      expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(3);
-      const durationMs = results.faults.map(({ injectedTime = 0, stopTime = 0 }) => (stopTime - injectedTime) / 1e6);
-      const fullMs = Math.min(5000, timeLimitMs / 2);
-      for (const duration of durationMs) {
-        expect(duration).toBeGreaterThan(fullMs - 0.01);
-        // The fault may last twice as long if it hit the leader and no other node replaced it.
-        expect(duration).toBeLessThan(2 * fullMs + 600);
-      }
-    },
-  );
-
-  it.runIf(isLong)('tests progress in every run of 15 s or more, whatever the faults', async () => {
-    for (const seed of isLong ? [1, 2, 3] : [1]) {
-      for (const [nodeCount, seconds] of [
-        [3, 15],
-        [5, 30],
-      ] as const) {
-        const overrides = { seed, rate: 20, nodeCount, timeLimitMs: 1000 * seconds, nemeses: ['partition', 'kill'] };
-        const correct = await runInMemory(overrides);
-        expect(correct.results.checkers['progress']?.stats?.['healthyWindowsUnderFault']).toBeGreaterThan(0);
-        expect(correct.results.valid, correct.results.summary).toBe(true);
-        const { results } = await runInMemory({ ...overrides, bug: 'unanimous-quorum' });
-        expect(results.anomalies.map(({ kind }) => kind)).toContain('no-progress');
-      }
-    }
-  });
+  testFaultDurations([1]);
 
   it('works with a single node', async () => {
     const { results } = await runInMemory({

@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { loadRequest } from '../../src/api/run.ts';
@@ -11,8 +10,6 @@ import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import { shortCommandOf } from '../../src/controller/spec/short-command.ts';
 import { definitionsOf } from '../../src/controller/spec/user-module.ts';
 import { drawSpec } from '../../src/search/swarm/draw.ts';
-import { run, withDirectory } from '../cli/command-line.ts';
-import { isLong } from '../support/long.ts';
 
 const etcd = join(import.meta.dirname, '../../systems/etcd.ts');
 
@@ -98,21 +95,4 @@ it('does not trust a stored command', async () => {
   ]) {
     expect(restoreCommand(spec, stored)).toBe(commandOf(spec));
   }
-});
-
-it.runIf(isLong)('ignores the configuration file of a folder only if that would change the run', async () => {
-  await withDirectory(async (directory) => {
-    const config = "export default { nodes: 1, timeLimit: 1, nemesis: 'none', rate: 10 };";
-    writeFileSync(join(directory, 'raft-chaos.config.ts'), config);
-    const cli = async (args: string) => JSON.parse((await run([...args.split(' '), '--json'], {}, directory)).stdout);
-    const [plain, overriding] = await Promise.all([
-      cli('run --backend sim --seed 1'),
-      cli('run --backend sim --seed 1 --rate 100'),
-    ]);
-    expect(plain.command).toBe(
-      'raft-chaos run --nemesis none --backend sim --nodes 1 --seed 1 --time-limit 1 --rate 10',
-    );
-    expect(overriding.command).toMatch(/--time-limit 1 --config none$/);
-    expect((await cli(overriding.command.replace('raft-chaos ', ''))).historySha256).toBe(overriding.historySha256);
-  });
 });

@@ -1,24 +1,15 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import type { LoadedSystem } from '../../src/controller/spec/user-module.ts';
+import { createSimulation } from '../../src/controller/simulation.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { simulatedSystem } from '../../src/simulator/nodejs/simulated-system.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
-import { isLong } from '../support/long.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
+import { gossip, root, simulated } from './simulated-systems.fixtures.ts';
 
-const root = join(import.meta.dirname, '../..');
 const example = join(root, 'examples/register.ts');
-const gossip = join(root, 'test/support/gossip.ts');
-const lastWriterWins = join(root, 'test/support/last-writer-wins.ts');
-
-function simulated(system: LoadedSystem, seed: number, overrides: Partial<TestRequest> = {}) {
-  const options = specOf({ backend: 'sim', system, nodeCount: 3, timeLimitMs: 5000, ...overrides }, seed);
-  return simulateRun(options, { system: system.definition });
-}
 
 it('a register on the Raft library is linearizable, but not without the read barrier', async () => {
   const correct = await simulated(await loadSystem(example), 1);
@@ -32,20 +23,6 @@ it('a register on the Raft library is linearizable, but not without the read bar
     const broken = await simulated(system, 1);
     expect(broken.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
     expect((await simulated(system, 1)).historySha256).toBe(broken.historySha256);
-  });
-});
-
-it.runIf(isLong)('simulates a module that imports the harness by its path', async () => {
-  const module = `import { defineSystem, postgres } from ${JSON.stringify(join(root, 'dist/index.js'))};
-    export default defineSystem({
-      name: 'ids', program: './server.cjs', port: 80, nodes: 1, dependencies: { db: postgres({ server: 'pglite' }) },
-      clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
-    });`;
-  const server = "let last = 0; require('node:http').createServer((_, out) => out.end(String(++last))).listen(80);";
-  await withProgramFiles({ 'system.mjs': module, 'server.cjs': server }, async (folder) => {
-    const system = await loadSystem(join(folder, 'system.mjs'));
-    const { results } = await simulated(system, 1, { nodeCount: 1, nemeses: [] });
-    expect(results.valid, results.summary).toBe(true);
   });
 });
 
@@ -151,16 +128,6 @@ it.each([
   });
 });
 
-it.runIf(isLong)('reports the messages between services that preceded an anomaly', async () => {
-  await withDirectory(async (directory) => {
-    const args = ['--backend', 'sim', '--seed', '1', '--time-limit', '5', '--nemesis', 'partition:every=2:for=1.5'];
-    const result = await run(['run', '--system', gossip, ...args, '--runs-dir', directory]);
-    expect(result.status, result.stderr).toBe(1);
-    const report = readFileSync(join(directory, 'latest/report.html'), 'utf8');
-    expect(report).toMatch(/n\d sends n\d POST \/k\d+\?copy \d+/);
-  });
-});
-
 /** A node that gives every client the same id, and whose observer knows why. */
 const observed = `
   export default {
@@ -188,35 +155,5 @@ it('reports the findings of a system observer', async () => {
     const result = await run(['run', '--system', file, ...args, '--runs-dir', directory]);
     expect(result.status, result.stderr).toBe(1);
     expect(readFileSync(join(directory, 'latest/report.html'), 'utf8')).toContain('n1 has forgotten the last id');
-  });
-});
-
-it.runIf(isLong)('a swarm finds the bug in a naive store and shrinks it, and its run is replayed exactly', async () => {
-  await withDirectory(async (directory) => {
-    const args = ['--system', lastWriterWins, '--runs-dir', join(directory, 'runs'), '--json'];
-    const swarm = await run([
-      'run',
-      '--workload',
-      'register',
-      '--seeds',
-      '20',
-      '--seed',
-      '1',
-      // The search ends by itself. A budget that a busy machine could use up would make the result
-      // depend on the load.
-      '--shrink',
-      '10m',
-      ...args,
-    ]);
-    const { notValid, shrunk } = JSON.parse(swarm.stdout);
-    expect(swarm.status, swarm.stderr).toBe(1);
-    expect(notValid[0].valid).toBe(false);
-    expect(shrunk.to.faults).toBeLessThanOrEqual(1);
-    expect(shrunk.to.operations).toBeLessThanOrEqual(10);
-    const replayed = await run(['replay', shrunk.run.folder, ...args]);
-    expect(JSON.parse(replayed.stdout)).toMatchObject({ status: 1, identical: 1 });
-    // A run folder may be untrusted, so it does not determine which module is loaded.
-    const refused = await run(['replay', shrunk.run.folder]);
-    expect(refused).toMatchObject({ status: 254, stderr: expect.stringContaining('pass it with --system') });
   });
 });

@@ -1,12 +1,8 @@
-import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { withDirectory, writeFiles } from '../cli/command-line.ts';
-import { isFull } from '../support/long.ts';
-import { pageAt, root, rowsOf } from '../support/pages.ts';
-import { preparation, readme, runInClone, runStep, stepsOf } from './readme-commands.ts';
+import { pageAt, rowsOf } from '../support/pages.ts';
+import { preparation, readme } from './readme-commands.ts';
 
-const [main, tests, bug, nightly, install, ...untested] = readme;
+const [main, tests, , , , ...untested] = readme;
 
 describe('the README', () => {
   it('has only commands that are tested', () => {
@@ -21,47 +17,5 @@ describe('the README', () => {
     for (const system of systems) {
       expect(pageAt('README.md')).toContain(`**${system}**`);
     }
-  });
-});
-
-describe.runIf(isFull)('the commands of the README', () => {
-  it('simulate the main run without Docker, and say so', async () => {
-    const { status, stdout, stderr } = await runInClone(main, { DOCKER_HOST: 'unix:///nowhere' });
-    expect([status, stdout]).toEqual([0, expect.stringMatching(/^VALID.*report\.html/s)]);
-    expect(stderr).toContain('this leaves out containers');
-  });
-
-  it('end the tests with a line on what was skipped', async () => {
-    await withDirectory(async (directory) => {
-      const parallel = join(root, 'test/support/run-parallel.mjs');
-      const skip = (need: string): string => `echo ${need} >> "$RAFT_CHAOS_SKIPPED"`;
-      const scripts = { nested: `node '${parallel}' go docker`, go: skip('go'), docker: skip('Docker') };
-      writeFiles(directory, { 'package.json': JSON.stringify({ scripts }) });
-      const env = { ...process.env, RAFT_CHAOS_SKIPPED: undefined };
-      const { stdout } = spawnSync('node', [parallel, 'nested', 'docker'], { cwd: directory, env, encoding: 'utf8' });
-      expect(stdout.match(/Passed.*/gs)).toEqual([expect.stringMatching(/here: Docker, go\.\n$/)]);
-    });
-  });
-
-  it('find the planted bug', async () => {
-    expect((await runInClone(bug)).status).toBe(1);
-  });
-
-  it('make a nightly run', async () => {
-    const { status, stdout, stderr } = await runInClone(nightly);
-    expect(status, stdout + stderr).toBe(0);
-  });
-
-  it('install the package, with which docs/tutorials/find-the-cause.md works', async () => {
-    await withDirectory(async (project) => {
-      writeFiles(project, { 'package.json': '{}' });
-      const installed = await runStep({ ...install, script: install.script.replace('/path/to/clone', root) }, project);
-      expect(installed.status, installed.stderr).toBe(0);
-      const verdicts = [];
-      for (const step of stepsOf('docs/tutorials/find-the-cause.md')) {
-        verdicts.push(/^(IN)?VALID/m.exec((await runStep(step, project)).stdout)?.[0]);
-      }
-      expect(verdicts).toEqual(['INVALID', 'INVALID', 'INVALID', 'VALID']);
-    });
   });
 });

@@ -1,10 +1,8 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { isFull } from '../support/long.ts';
-import { needsProgram } from '../support/needs.ts';
 import { captured, pageAt, root } from '../support/pages.ts';
-import { followTutorial, missingFrom, parseTutorial, tutorialAt } from './tutorial.ts';
+import { missingFrom, parseTutorial, tutorialAt } from './tutorial.ts';
 
 /** The last two are followed in tutorials.docker.test.ts. */
 const tutorials = ['check-a-history', 'node-service', 'your-own-raft', 'your-own-system'];
@@ -48,14 +46,3 @@ describe('your-own-raft', () => {
     expect(modules.map((module) => module.replace('@', ' '))).toEqual(required);
   });
 });
-
-it.runIf(isFull && needsProgram('python3', '--version'))('a reader can follow check-a-history', async () => {
-  await followTutorial('check-a-history');
-});
-
-it.runIf(isFull)(
-  'a reader can follow node-service, without shrinking, whose result depends on the machine load',
-  async () => {
-    await followTutorial('node-service', { environment: { RAFT_CHAOS_SHRINK: '0' } });
-  },
-);

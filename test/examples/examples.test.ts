@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { isLong } from '../support/long.ts';
 import { dist } from './redis-nodes.ts';
 
 function run(example: string) {
@@ -13,14 +12,6 @@ it('dinner: three guests agree', () => {
   const places = [...stdout.matchAll(/^Guest \d: we'll have dinner at (.+)!$/gm)].map(([, place]) => place);
   expect(places, stderr).toHaveLength(3);
   expect(new Set(places).size).toBe(1);
-  expect(status).toBe(0);
-});
-
-it.runIf(isLong)('kv: the store survives a leader restart, and the old leader catches up from a snapshot', () => {
-  const { status, stdout, stderr } = run('kv.js');
-  expect(stderr).toBe('');
-  expect(stdout).toContain('500 increments were applied, each exactly once');
-  expect(stdout).toMatch(/restarted and caught up from a snapshot: 501 changes/);
   expect(status).toBe(0);
 });
 

@@ -4,7 +4,7 @@ import { checkRwRegister } from '../../src/checker/elle/check.ts';
 import { checkLinearizability, getModel } from '../../src/checker/linearizability/check.ts';
 import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 
 /** A call on a register. Times are in milliseconds. */
 interface Call {
@@ -56,7 +56,7 @@ describe('clock skew', () => {
 
   it('allows exactly the orders within the skew', () => {
     const verdicts = new Map<string, number>();
-    for (let seed = 1; seed <= (isLong ? 5000 : 100); seed++) {
+    for (let seed = 1; seed <= scaled(100); seed++) {
       const random = seededRandom(seed);
       const calls = randomCalls(seed);
       const errorMs = random.integer(1, 12);

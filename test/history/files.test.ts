@@ -9,7 +9,7 @@ import type { NewOperation, Operation } from '../../src/history/operation.ts';
 import { readHistory, streamHistory } from '../../src/history/read-file.ts';
 import { formatOperation, HistoryWriter } from '../../src/history/writer.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 
 let folder: string;
 let path: string;
@@ -142,7 +142,7 @@ describe('reading', () => {
         expect(read.operations.length - complete).toBeOneOf([0, 1]);
         expect(read.warnings.length).toBeLessThanOrEqual(1);
       }),
-      { numRuns: isLong ? 200 : 40 },
+      { numRuns: scaled(40) },
     );
   });
 

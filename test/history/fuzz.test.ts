@@ -6,11 +6,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
 import type { HistoryFormat } from '../../src/history/formats/format.ts';
 import { type HistoryFile, readHistory } from '../../src/history/read-file.ts';
+import { scaled, testSeed } from '../support/scale.ts';
 
 // A failing run prints its seed and the shrunk corruption. Set `RAFT_CHAOS_TEST_SEED` to reproduce
 // it, and `RAFT_CHAOS_FUZZ_RUNS` for more runs.
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
-const numRuns = Number(process.env['RAFT_CHAOS_FUZZ_RUNS'] ?? 8);
+const seed = testSeed();
+const numRuns = scaled(8);
 
 let folder: string;
 beforeAll(() => {

@@ -1,23 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
-import type { HistoryFormat } from '../../src/history/formats/format.ts';
-import { readHistory } from '../../src/history/read-file.ts';
-import { isLong } from '../support/long.ts';
+import { folder, read, setUp } from './third-party.fixtures.ts';
 
-let folder: string;
-beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'raft-chaos-foreign-'));
-});
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
-
-function read(text: string | Uint8Array, format: HistoryFormat | 'auto' = 'auto') {
-  const path = join(folder, 'history');
-  writeFileSync(path, text);
-  return readHistory(path, format);
-}
+setUp();
 
 const invokeAndOk = [
   { index: 0, type: 'invoke', process: 3, f: 'write', value: 1 },
@@ -167,13 +153,6 @@ describe('Jepsen EDN', () => {
     ]);
     expect(() => read(bytes)).toThrow('line 2: not UTF-8');
   });
-
-  it.runIf(isLong)('reads a line of any length in chunks', () => {
-    const pair = '{:type :invoke, :process 0, :f :read, :value nil} {:type :ok, :process 0, :f :read, :value "é€"} ';
-    const { operations } = read(`[${pair.repeat(30_000)}]`);
-    expect(operations).toHaveLength(60_000);
-    expect(operations.every(({ type, value }) => value === (type === 'ok' ? 'é€' : null))).toBe(true);
-  });
 });
 
 describe("Jepsen's operations in JSON", () => {
@@ -226,12 +205,6 @@ describe("Jepsen's operations in JSON", () => {
     expect(() => read(text, 'json')).toThrow(UsageError);
     expect(() => read(text, 'json')).toThrow(problem);
     expect(() => read(text, 'json')).toThrow(join(folder, 'history'));
-  });
-
-  it.runIf(isLong)('reads a line of any length in chunks', () => {
-    const pair = '{"type":"invoke","process":0,"f":"é\\\\"},{"type":"ok","process":0,"f":"é\\\\"}';
-    const { operations } = read(`[${Array(30_000).fill(pair).join(',')}]`);
-    expect(operations).toHaveLength(60_000);
   });
 });
 

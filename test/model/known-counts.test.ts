@@ -1,23 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { twoPhaseCommit } from '../../examples/two-phase-commit.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
-import { searchDepthFirst } from '../../src/model/depth-first.ts';
-import type { Model } from '../../src/model/model.ts';
-import { isLong } from '../support/long.ts';
+import { bare, testCounts } from './known-counts.fixtures.ts';
 import { dieHard, hanoi, increment, lamps, permutations, slidingPuzzle } from './small-models.ts';
-import { withProperties } from './with-properties.ts';
-
-function bare<State, Action>(model: Model<State, Action>): Model<unknown, unknown> {
-  return withProperties(model, []) as Model<unknown, unknown>;
-}
-
-const large: [string, Model<unknown, unknown>, number][] = [
-  ['sliding puzzle, 3 by 3', bare(slidingPuzzle(3, 3)), 181_440],
-  ['two-phase commit of 5', bare(twoPhaseCommit({ managers: 5, symmetry: false })), 8832],
-];
 
 describe('state counts match known values', () => {
-  it.each<[string, Model<unknown, unknown>, number]>([
+  testCounts([
     ['lamps, 2^12', bare(lamps(12)), 4096],
     ['orders, 7!', bare(permutations(7)), 5040],
     ['sliding puzzle, 2 by 2', bare(slidingPuzzle(2, 2)), 12],
@@ -27,19 +15,10 @@ describe('state counts match known values', () => {
     ['increment, two threads', bare(increment(2, false)), 13],
     ['increment, two threads, symmetry', bare(increment(2, true)), 8],
     ['two-phase commit of 3', bare(twoPhaseCommit({ managers: 3, symmetry: false })), 288],
-    ...(isLong ? large : []),
-  ])('%s', (_, model, unique) => {
-    const breadth = searchBreadthFirst(model);
-    expect(breadth).toMatchObject({ unique, stopReason: null });
-    expect(searchDepthFirst(model)).toMatchObject({ unique, states: breadth.states, stopReason: null });
-  });
+  ]);
 });
 
 describe('depths and paths match known values', () => {
-  it.runIf(isLong)('the farthest arrangement of the 3 by 3 puzzle is 31 moves away', () => {
-    expect(searchBreadthFirst(bare(slidingPuzzle(3, 3))).depth).toBe(32);
-  });
-
   it('the towers of Hanoi are moved in 2^n - 1 moves', () => {
     expect(searchBreadthFirst(hanoi(5)).findings[0]?.path?.steps).toHaveLength(31);
   });

@@ -7,11 +7,11 @@ import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
 import type { NodeStatus } from '../../src/system/definition.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 import { specOf } from '../support/spec.ts';
 import { withOverrides } from './with-overrides.ts';
 
-it.each(isLong ? [1, 2, 3] : [1])(
+it.each(Array.from({ length: scaled(1, 3) }, (_, index) => index + 1))(
   'a default run isolates and kills the leader within the first two thirds (seed %i)',
   async (seed) => {
     const { results } = await simulateRun(specOf({ backend: 'sim', rate: 10 }, seed));

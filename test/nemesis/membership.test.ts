@@ -1,36 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import type { MemberNames } from '../../src/cluster/membership.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
-import { createSimulation } from '../../src/controller/simulation.ts';
-import type { Fault } from '../../src/nemesis/nemesis.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../src/nemesis/spec.ts';
 import { between, until, untilBroadcast } from '../cluster/conformance-steps.ts';
-import { isLong } from '../support/long.ts';
-import { specOf } from '../support/spec.ts';
+import { config, withCluster } from './membership.fixtures.ts';
 
 const allNodes = ['n1', 'n2', 'n3', 'n4', 'n5'];
-
-function config(voters: readonly string[], learners: readonly string[] = []): MemberNames {
-  return { voters, learners };
-}
-
-/** A started cluster of five nodes with a leader, and membership faults for it. */
-async function withCluster(
-  scenario: (fault: (...stages: MemberNames[]) => Fault, cluster: SimCluster) => Promise<void>,
-): Promise<void> {
-  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 5 }, 4), { traced: false });
-  const fault = (...stages: MemberNames[]): Fault =>
-    getNemesisKind('membership').createFault({ shape: 'remove', stages }, cluster);
-  const run = async (): Promise<void> => {
-    await cluster.start();
-    await untilBroadcast(cluster, 'n1', 'before');
-    await scenario(fault, cluster);
-  };
-  await cluster.drive(run());
-}
 
 async function membersOf(cluster: SimCluster, node: string): Promise<readonly string[]> {
   const status = await nodeStatus(cluster, node, 1000);
@@ -84,18 +61,6 @@ describe('a membership change', () => {
       expect(await second.inject('second')).toMatchObject({ effective: false });
       expect(await second.heal('second')).toMatchObject({ effective: false });
     }));
-
-  it.runIf(isLong)('has no effect without a quorum, and stays active if healing fails', () =>
-    withCluster(async (fault, cluster) => {
-      for (const node of ['n1', 'n2', 'n3']) {
-        await cluster.kill(node);
-      }
-      const { inject, heal } = fault(config(['n4', 'n5']));
-      const { effective, evidence } = await inject('fault');
-      expect([effective, evidence.join()]).toEqual([false, expect.stringContaining('change failed')]);
-      expect(await heal('fault')).toMatchObject({ effective: false, stillActive: true });
-    }),
-  );
 
   it('is reverted after other faults are healed', () =>
     withCluster(async (fault, cluster) => {

@@ -10,7 +10,7 @@ import type { LogView } from '../../src/raft-rules/invariants.ts';
 import { mutants } from '../raft/protocol/mutants.ts';
 import { Player, schedules } from '../raft/protocol/schedules.ts';
 import { members, smallConfig } from '../raft/protocol/setup.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 
 /**
  * Runs random schedules until the nodes violate a rule, and returns that rule. `step` replaces the
@@ -35,7 +35,7 @@ function firstViolation(maxSchedules: number, step?: Step): RuleViolation | unde
 }
 
 it('reports nothing for correct nodes, whatever the faults', () => {
-  expect(firstViolation(isLong ? 2000 : 50)).toBeUndefined();
+  expect(firstViolation(scaled(50))).toBeUndefined();
 });
 
 const empty: DurableState = { term: 0, votedFor: null, snapshot: null, entries: [] };

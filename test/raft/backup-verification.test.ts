@@ -6,7 +6,7 @@ import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { DiskFile } from '../../src/base/ports/disk.ts';
 import { backUp, Raft, type RaftConfig, recoverCluster } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { isLong } from '../support/long.ts';
+import { stride } from '../support/scale.ts';
 import { bytes, configs, newDirectory, recorder, started } from './rafts.ts';
 
 type Files = ReadonlyMap<string, Uint8Array>;
@@ -89,7 +89,7 @@ describe('recoverCluster', () => {
 
   it('rejects a flipped bit in every byte', async () => {
     for (const [name, content] of backup) {
-      for (let bit = 0; bit < 8 * content.length; bit += isLong ? 1 : 7) {
+      for (let bit = 0; bit < 8 * content.length; bit += stride(7)) {
         await expectRefusal(name, content.with(bit >> 3, (content[bit >> 3] ?? 0) ^ (1 << (bit & 7))));
       }
     }

@@ -4,11 +4,11 @@ import { RaftError } from '../../src/raft/errors.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 import { bytes } from './rafts.ts';
 
 const names = ['n1', 'n2', 'n3'];
-const loadMs = isLong ? 6000 : 2000;
+const loadMs = scaled(2000, 6000);
 
 /**
  * Three members of a cluster on virtual time, each the public `Raft` with users that call all of

@@ -8,7 +8,7 @@ import type { RecoveredState } from '../../src/raft/storage/storage.ts';
 import type { DiskOutcome } from '../../src/simulator/world/disk.ts';
 import type { DiskOperation } from '../../src/simulator/world/file-calls.ts';
 import { type MemoryHost, type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 import {
   appending,
   applied,
@@ -104,28 +104,25 @@ describe('what is reported durable survives', () => {
     return { states, durable: storage.durable.at(-1) ?? 0 };
   }
 
-  it.each(Array.from({ length: isLong ? 100 : 25 }, (_, seed) => seed))(
-    'crashes and power losses, seed %i',
-    async (seed) => {
-      const world = memoryWorld(seed);
-      const host = world.host('n');
-      let before: Guarantees = { states: [nothing], durable: 0 };
-      for (let incarnation = 0; incarnation < 6; incarnation++) {
-        before = await live(world, host, seed, incarnation, before);
-        if (world.random.integer(0, 2) === 0) {
-          host.crash();
-        } else {
-          host.powerLoss();
-        }
+  it.each(Array.from({ length: scaled(25) }, (_, seed) => seed))('crashes and power losses, seed %i', async (seed) => {
+    const world = memoryWorld(seed);
+    const host = world.host('n');
+    let before: Guarantees = { states: [nothing], durable: 0 };
+    for (let incarnation = 0; incarnation < 6; incarnation++) {
+      before = await live(world, host, seed, incarnation, before);
+      if (world.random.integer(0, 2) === 0) {
+        host.crash();
+      } else {
+        host.powerLoss();
       }
-      await opened(world, host);
-    },
-  );
+    }
+    await opened(world, host);
+  });
 
   it.each(['data', 'data/raft'])(
     'a power loss right after the very first durable write, in a new directory %s',
     async (directory) => {
-      for (let seed = 0; seed < (isLong ? 100 : 20); seed++) {
+      for (let seed = 0; seed < scaled(20); seed++) {
         const world = memoryWorld(seed);
         const host = world.host('n');
         const [incarnation] = await opened(world, host, directory);

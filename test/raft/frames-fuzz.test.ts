@@ -1,9 +1,9 @@
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import { encodeFrame, FrameReader } from '../../src/raft/transport/frames.ts';
 import { maxFrameBytes } from '../../src/raft/transport/limits.ts';
-import { isLong } from '../support/long.ts';
+import { setUp, tallies } from './frames-fuzz.fixtures.ts';
 import {
   chunks,
   fuzzCount,
@@ -19,7 +19,6 @@ import {
 
 const SEED = 20;
 const originals = validFrames(5000, SEED);
-const tallies: string[] = [];
 
 /** Runs the fuzzer. A failure reports the bytes, and the seed reproduces it. */
 function fuzz(description: string, count: number, item: (random: Random, tally: Tally) => void): void {
@@ -53,11 +52,7 @@ class Tally {
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
-afterAll(() => {
-  if (process.env['RAFT_CHAOS_FUZZ'] !== undefined) {
-    process.stdout.write(`${tallies.join('\n')}\n`);
-  }
-});
+setUp();
 
 describe('fuzzed frames', () => {
   it('are never accepted with a wrong checksum', () => {
@@ -134,23 +129,4 @@ describe('a reader', () => {
     expect(readers).toHaveLength(1000);
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * 1024 * 1024);
   });
-
-  it.runIf(isLong)('joins a long frame from small chunks with little extra memory', () => {
-    const long = encodeFrame({
-      kind: 'message',
-      number: 1,
-      message: { kind: 'forward', term: 1, requests: [ask(new Uint8Array(4 * 1024 * 1024))] },
-    });
-    const reader = new FrameReader(maxFrameBytes);
-    let taken = 0;
-    for (let at = 0; at < long.length; at += 3) {
-      reader.push(long.slice(at, at + 3));
-      if (reader.next() !== null) {
-        taken += 1;
-      }
-    }
-    expect(taken).toBe(1);
-  });
 });
-
-const ask = (payload: Uint8Array) => ({ requestId: 1, request: { type: 'broadcast', payload, stamp: null } }) as const;

@@ -5,10 +5,11 @@ import type { Random } from '../../src/base/random.ts';
 import { checksum } from '../../src/raft/checksum.ts';
 import { encodeFrame, type Frame, FrameReader } from '../../src/raft/transport/frames.ts';
 import { maxFrameBytes } from '../../src/raft/transport/limits.ts';
+import { scaled } from '../support/scale.ts';
 import { frame } from './messages.ts';
 
-/** How many frames are fuzzed: RAFT_CHAOS_FUZZ, or enough to see what is badly wrong. */
-export const fuzzCount = Number(process.env['RAFT_CHAOS_FUZZ'] ?? 8000);
+/** How many frames are fuzzed: enough to see what is badly wrong. */
+export const fuzzCount = scaled(8000);
 
 export const headerBytes = 8;
 

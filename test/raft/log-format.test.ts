@@ -1,57 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { writeU32 } from '../../src/base/bytes.ts';
-import { ChaosError } from '../../src/base/errors.ts';
 import { checksum } from '../../src/raft/checksum.ts';
 import { encodeFragments, FragmentReader, sectorBytes } from '../../src/raft/storage/fragments.ts';
 import { encodeGroup } from '../../src/raft/storage/groups.ts';
-import { isLong } from '../support/long.ts';
+import { scaled, stride } from '../support/scale.ts';
+import { contentsOf, diskWith, entries, rejection, threeRecords } from './log-format.fixtures.ts';
 import { PlainDisk } from './plain-disk.ts';
-import { appending, bytes, empty, message, snapshotOf } from './storage-incarnation.ts';
+import { appending, bytes, message, snapshotOf } from './storage-incarnation.ts';
 import { incarnationOn } from './storage-script.ts';
-
-type Files = ReadonlyMap<string, Uint8Array>;
-
-const entries = ['a', 'b'.repeat(700), 'c'].map((text) => message(2, text));
-
-/**
- * A log of three records, and where each of them ends, from its header on. It has no mark, so it
- * may be torn anywhere.
- */
-async function threeRecords(): Promise<{ files: Files; ends: number[] }> {
-  const disk = new PlainDisk();
-  const incarnation = incarnationOn(disk);
-  await incarnation.open();
-  const length = (): number => disk.files.get('log-00000001.wal')?.bytes.length ?? 0;
-  const ends = [length()];
-  for (const [at, entry] of entries.entries()) {
-    await incarnation.commit(appending(at + 1, entry));
-    ends.push(length());
-  }
-  disk.files.delete('durable');
-  return { files: contentsOf(disk), ends };
-}
-
-function contentsOf(disk: PlainDisk): Files {
-  return new Map([...disk.files].map(([name, file]) => [name, file.bytes.slice()]));
-}
-
-function diskWith(files: Files, name: string, content: Uint8Array): PlainDisk {
-  return new PlainDisk(new Map([...files, [name, content] as const].map(([at, now]) => [at, { bytes: now.slice() }])));
-}
-
-async function rejection(disk: PlainDisk): Promise<ChaosError> {
-  const error: unknown = await incarnationOn(disk)
-    .open()
-    .then(
-      () => null,
-      (thrown) => thrown,
-    );
-  if (!(error instanceof ChaosError)) {
-    return expect.unreachable(`not refused: ${error}`);
-  }
-  return error;
-}
 
 describe('fragments', () => {
   it('are read as they were written, at any offset and of any length, and cross no sector', () => {
@@ -80,7 +37,7 @@ describe('fragments', () => {
           expect(read).toEqual(records.map((record) => [...record]));
         },
       ),
-      { numRuns: isLong ? 100 : 25 },
+      { numRuns: scaled(25) },
     );
   });
 
@@ -108,50 +65,6 @@ describe('fragments', () => {
 });
 
 describe('a log', () => {
-  it.runIf(isLong)(
-    'drops a record that is torn at any byte, reports its length, and continues after the last complete one',
-    async () => {
-      const { files, ends } = await threeRecords();
-      const content = files.get('log-00000001.wal') ?? bytes(0);
-      for (let cut = ends[0] ?? 0; cut <= content.length; cut++) {
-        const whole = ends.findLastIndex((end) => end <= cut);
-        const disk = diskWith(files, 'log-00000001.wal', content.slice(0, cut));
-        const incarnation = incarnationOn(disk);
-        const retained = entries.slice(0, whole);
-        const voted = whole === 0 ? empty : { ...empty, term: 2, votedFor: 'a' };
-        expect(await incarnation.open(), `cut at ${cut}`).toEqual({
-          durable: { ...voted, entries: retained },
-          tornBytes: cut - (ends[whole] ?? 0),
-        });
-        // Shorter than the torn record, none of whose bytes may remain.
-        await incarnation.commit(appending(1, message(9, '')));
-        await incarnation.close();
-        expect((await incarnationOn(disk).open()).durable, `cut at ${cut}`).toEqual({
-          ...empty,
-          term: 9,
-          votedFor: 'a',
-          entries: [...retained, message(9, '')],
-        });
-      }
-    },
-  );
-
-  it.runIf(isLong)('rejects every flipped bit, even in the last record, and names the sector', async () => {
-    const { files } = await threeRecords();
-    const content = files.get('log-00000001.wal') ?? bytes(0);
-    for (let at = 0; at < 8 * content.length; at++) {
-      const flipped = content.slice();
-      flipped[at >> 3] = (flipped[at >> 3] ?? 0) ^ (1 << (at & 7));
-      const error = await rejection(diskWith(files, 'log-00000001.wal', flipped));
-      expect(error.code, `bit ${at}`).toBe('corrupt-log');
-      const [, path, offset] = /^(\S+) .*\(offset (\d+)\)$/.exec(error.message) ?? [];
-      expect([path, Math.floor(Number(offset) / sectorBytes)]).toEqual([
-        ...['data/log-00000001.wal', Math.floor((at >> 3) / sectorBytes)],
-      ]);
-      expect(error.remedy).toContain('rejoin');
-    }
-  });
-
   it('rejects a record after a torn one, but accepts other fragments of the torn one', async () => {
     const { files, ends } = await threeRecords();
     const content = files.get('log-00000001.wal') ?? bytes(0);
@@ -232,7 +145,7 @@ describe('a snapshot', () => {
     await incarnation.close();
     const files = contentsOf(disk);
     const content = files.get('snapshot-1.snap') ?? bytes(0);
-    for (let at = 0; at < 8 * content.length; at += isLong ? 1 : 31) {
+    for (let at = 0; at < 8 * content.length; at += stride(31)) {
       const flipped = content.slice();
       flipped[at >> 3] = (flipped[at >> 3] ?? 0) ^ (1 << (at & 7));
       const error = await rejection(diskWith(files, 'snapshot-1.snap', flipped));

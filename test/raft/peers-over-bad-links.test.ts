@@ -3,10 +3,10 @@ import type { LinkCondition } from '../../src/base/ports/conditions.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
 import { staleHelloWindowMs } from '../../src/raft/transport/limits.ts';
 import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 import { forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 
-const SEEDS = range(1, isLong ? 10 : 2);
+const SEEDS = range(1, scaled(2, 10));
 /** By then every message that others have passed has come. */
 const latestMs = 6000;
 

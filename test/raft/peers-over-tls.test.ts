@@ -1,91 +1,23 @@
-import { connect } from 'node:net';
 import { type TLSSocket, connect as tlsConnect } from 'node:tls';
-import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { sleep, toPromise } from '../../src/base/ports/clock.ts';
-import { formatAddress, type Network, type TlsOptions } from '../../src/base/ports/network.ts';
-import { realClock } from '../../src/base/real/clock.ts';
+import { describe, expect, it } from 'vitest';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { tcpNetwork } from '../../src/base/real/network.ts';
 import { tlsNetwork } from '../../src/base/real/tls-network.ts';
-import { maxPendingHandshakes } from '../../src/raft/transport/limits.ts';
-import { PeerTransport } from '../../src/raft/transport/peer-transport.ts';
-import { type Authority, makeAuthority } from '../support/certificates.ts';
-import { isLong } from '../support/long.ts';
-import { needsOpenssl } from '../support/needs.ts';
+import { makeAuthority } from '../support/certificates.ts';
 import { directories } from './peers.ts';
+import {
+  authority,
+  clock,
+  type Node,
+  openssl,
+  proofOfA,
+  proofOfB,
+  setUp,
+  start,
+  talk,
+} from './peers-over-tls.fixtures.ts';
 
-const clock = realClock();
-const openssl = needsOpenssl();
-const running: PeerTransport[] = [];
-
-let authority: Authority;
-let proofOfA: TlsOptions;
-let proofOfB: TlsOptions;
-
-beforeAll(() => {
-  if (!openssl) {
-    return;
-  }
-  authority = makeAuthority();
-  proofOfA = authority.member('a');
-  proofOfB = authority.member('b');
-});
-
-afterEach(() => {
-  for (const transport of running.splice(0)) {
-    transport.stop();
-  }
-});
-
-interface Node {
-  readonly id: string;
-  readonly address: string;
-  readonly transport: PeerTransport;
-  readonly received: string[];
-  readonly noticed: string[];
-}
-
-async function start(id: string, network: Network, memory = directories(clock)): Promise<Node> {
-  let address = '';
-  const noting: Network = {
-    ...network,
-    listen: (where, accept, done) =>
-      network.listen(where, accept, (outcome) => {
-        if (outcome.ok) {
-          address = formatAddress(outcome.value.address);
-        }
-        done(outcome);
-      }),
-  };
-  const listen = { host: '127.0.0.1', port: 0 };
-  const transport = new PeerTransport(
-    clock,
-    noting,
-    { clusterId: 'cluster', id, boot: 1, listen, address: `${id}:1` },
-    memory,
-  );
-  running.push(transport);
-  const received: string[] = [];
-  const noticed: string[] = [];
-  const events = {
-    onReceived: (from: string) => void received.push(from),
-    onSent: () => {},
-    onDropped: () => {},
-    onNotice: (description: string) => void noticed.push(description),
-  };
-  await toPromise<void>(clock, (done) => transport.start(events, done));
-  return { id, address, transport, received, noticed };
-}
-
-/** The nodes send to each other until `happened`, and a while longer. */
-async function talk(a: Node, b: Node, happened: () => boolean): Promise<void> {
-  a.transport.setPeers([b], 0);
-  b.transport.setPeers([a], 0);
-  for (let turnsLeft = 20; turnsLeft > 0; turnsLeft -= happened() ? 1 : 0) {
-    a.transport.send(b.id, { kind: 'timeout-now', term: 1 });
-    b.transport.send(a.id, { kind: 'timeout-now', term: 1 });
-    await sleep(clock, 10);
-  }
-}
+setUp();
 
 const reports = ({ noticed }: Node, description: RegExp): boolean => noticed.some((item) => description.test(item));
 
@@ -151,42 +83,6 @@ describe.skipIf(!openssl)('peers over TLS', () => {
     expect(heard).toBe(0);
     expect(b.noticed).toEqual([]);
   });
-
-  it.runIf(isLong)(
-    'close connections without a certificate, with one notice for each direction',
-    async () => {
-      const b = await start('b', tlsNetwork(proofOfB));
-      const port = Number(b.address.split(':')[1]);
-      let open = 0;
-      const sockets = Array.from({ length: 2 * maxPendingHandshakes }, () => {
-        const socket = connect({ host: '127.0.0.1', port });
-        socket.on('connect', () => void open++);
-        socket.on('error', () => {});
-        socket.on('close', () => void open--);
-        return socket;
-      });
-      let opened = 0;
-      for (const socket of sockets) {
-        socket.on('connect', () => void opened++);
-      }
-      while (opened < sockets.length || open > maxPendingHandshakes) {
-        await sleep(clock, 10);
-      }
-      while (open > 0) {
-        await sleep(clock, 10);
-      }
-      expect(b.noticed).toEqual([
-        `closed a connection from 127.0.0.1: more than ${maxPendingHandshakes} handshakes are pending`,
-        'rejected connection: handshake timed out',
-      ]);
-      for (const socket of sockets) {
-        socket.destroy();
-      }
-      const a = await start('a', tlsNetwork(proofOfA));
-      await talk(a, b, () => b.received.length > 0);
-    },
-    120_000,
-  );
 
   it('speak TLS 1.3 and nothing older', async () => {
     const b = await start('b', tlsNetwork(proofOfB));

@@ -1,21 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import type { DurableState } from '../../src/raft/protocol/state.ts';
-import { isLong } from '../support/long.ts';
+import { scaled } from '../support/scale.ts';
 import { type DiskChange, PlainDisk } from './plain-disk.ts';
 import { type Cut, type CutSettings, PowerCuts } from './power-cuts.ts';
 import { appending, bytes, message, type StorageIncarnation, textOf } from './storage-incarnation.ts';
 import { incarnationOn, Script } from './storage-script.ts';
 
-/**
- * RAFT_CHAOS_POWER_CUTS=full tries all subsets of up to 8 unsynced parts, and 1,000 if there are
- * more.
- */
-const full = process.env['RAFT_CHAOS_POWER_CUTS'] === 'full';
-const incarnations = full ? 12 : isLong ? 3 : 1;
-const settings: CutSettings = full ? { allSubsetsOf: 8, drawnSubsets: 1000 } : { allSubsetsOf: 5, drawnSubsets: 40 };
+const incarnations = scaled(1, 3);
+const settings: CutSettings = { allSubsetsOf: scaled(5, 8), drawnSubsets: scaled(40) };
 /** Every nth power failure is followed by another one during recovery. */
-const cutAgainEvery = full ? 50 : 100;
+const cutAgainEvery = 100;
 const whileStarting: CutSettings = { allSubsetsOf: 3, drawnSubsets: 8 };
 
 describe('a power failure at any moment', () => {
@@ -25,7 +20,7 @@ describe('a power failure at any moment', () => {
       const random = seededRandom(seed);
       const moments: { readonly change: DiskChange; readonly possible: ReadonlySet<string> }[] = [];
       const script: Script = new Script(random, (change) => moments.push({ change, possible: script.possible() }));
-      await script.run(isLong ? 40 : 15);
+      await script.run(scaled(15, 40));
 
       const cuts = new PowerCuts();
       let count = 0;
@@ -43,7 +38,6 @@ describe('a power failure at any moment', () => {
       }
       process.stdout.write(`power cuts, life ${seed}: ${count} at ${moments.length} changes of the disk\n`);
     },
-    full ? 3_600_000 : 120_000,
   );
 });
 

@@ -1,16 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { defaultCompaction, type RaftConfig } from '../../src/raft/index.ts';
-import { isLong } from '../support/long.ts';
-import { aloneInMemory, bytes, configs, eventually, newDirectory, node, received, recorder, started } from './rafts.ts';
-
-/**
- * Twice `half` is more than is kept without a snapshot by default: in bytes, or in messages, which
- * takes long.
- */
-const amounts: [what: string, half: number, eachBytes: number][] = [
-  ['large they are', 9, 4 * 1024 * 1024],
-  ['many there are', defaultCompaction.snapshotEvery / 2 + 500, 1],
-];
+import type { RaftConfig } from '../../src/raft/index.ts';
+import { bytes, configs, eventually, newDirectory, node, received, recorder, started } from './rafts.ts';
 
 describe('messages', () => {
   it('are delivered on all nodes in the same order, and again after a restart', async () => {
@@ -63,24 +53,6 @@ describe('messages', () => {
     await (await started(all))[0]?.read();
     expect(texts).toEqual(before);
   });
-
-  it.runIf(isLong).each(amounts)(
-    'are never compacted if compaction is disabled, however %s',
-    async (_, half, eachBytes) => {
-      const stateMachine = { ...recorder().machine, apply: () => undefined };
-      await aloneInMemory({ stateMachine, compaction: null }, async (raft) => {
-        const message = bytes('m'.repeat(eachBytes));
-        for (let times = 0; times < 2; times++) {
-          await Promise.all(Array.from({ length: half }, () => raft.broadcast(message)));
-        }
-        expect(await received(raft, 1)).toEqual(['m'.repeat(eachBytes)]);
-        expect(raft.status()).toMatchObject({
-          commitIndex: expect.toSatisfy((index) => index > 2 * half),
-          snapshotIndex: 0,
-        });
-      });
-    },
-  );
 });
 
 describe('a node', () => {

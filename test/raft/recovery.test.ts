@@ -2,21 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { backUp, type Raft, type RaftConfig, recoverCluster } from '../../src/raft/index.ts';
-import { isLong } from '../support/long.ts';
 import { bytes, configs, eventually, newDirectory, received, recorder, started } from './rafts.ts';
-
-/** A cluster of which only the third node survives, with that node's messages. */
-async function corruptions(count: number, more: (index: number) => Partial<RaftConfig> = () => ({})) {
-  const all = await configs(3, more);
-  const rafts = (await started(all)) as [Raft, Raft, Raft];
-  const texts = Array.from({ length: count }, (_, at) => `m${at + 1}`);
-  for (const text of texts) {
-    await rafts[0].broadcast(bytes(text));
-  }
-  await eventually(() => rafts[2].status().position === count);
-  await Promise.all(rafts.map((raft) => raft.stop({ graceful: false })));
-  return { from: (all[2] as RaftConfig).path, texts };
-}
+import { corruptions } from './recovery.fixtures.ts';
 
 function contents(directory: string): readonly string[] {
   // Inspecting a directory locks it, which leaves a new lock file.
@@ -44,21 +31,6 @@ describe('recoverCluster', () => {
     for (const each of [raft, joining]) {
       expect(await received(each, 6)).toEqual([...texts, 'new']);
     }
-  });
-
-  it.runIf(isLong)('copies the snapshot and the messages after it', async () => {
-    const compaction = { snapshotEvery: 10, keptEntries: 2 };
-    const { from, texts } = await corruptions(25, () => ({ stateMachine: recorder().machine, compaction }));
-    expect(readdirSync(from).some((name) => name.endsWith('.snap'))).toBe(true);
-    const { texts: state, machine } = recorder();
-    const [config] = (await configs(1, () => ({ clusterId: 'new', stateMachine: machine }))) as [
-      RaftConfig & { peers: Record<string, string> },
-    ];
-    const address = config.peers['n1'] ?? '';
-    await recoverCluster({ from, path: config.path, self: 'n1', address, clusterId: 'new' });
-    const [raft] = (await started([config])) as [Raft];
-    expect(await raft.read()).toBe(25);
-    expect(state).toEqual(texts);
   });
 
   it('rejects a running node, a non-empty destination and a source that is not a data directory', async () => {

@@ -5,7 +5,6 @@ import type { Raft } from '../../src/raft/raft.ts';
 import { withRetries } from '../../src/raft/requests/retry.ts';
 import { Session } from '../../src/raft/requests/session.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
-import { isLong } from '../support/long.ts';
 import { aloneInMemory, bytes, inMemory, recorder } from './rafts.ts';
 
 /**
@@ -142,17 +141,6 @@ describe('a broadcast of a session', () => {
     // One for the response, and one for the timeout of those that wait: nobody waits twice.
     expect(timers).toBe(2 * count - 100);
   });
-});
-
-it.runIf(isLong)('messages that wait for a number count for the memory limit of the node', async () => {
-  const large = new Uint8Array(1024 * 1024);
-  const outcomes = await aloneInMemory({}, async (raft) => {
-    const session = await raft.openSession();
-    return await Promise.allSettled(Array.from({ length: 120 }, () => session.broadcast(large)));
-  });
-  const codes = outcomes.map((outcome) => (outcome.status === 'fulfilled' ? 'done' : outcome.reason.code));
-  expect(new Set(codes)).toEqual(new Set(['done', 'overloaded']));
-  expect(codes.filter((code) => code === 'done')).toHaveLength(63);
 });
 
 it('a message with the same stamp is delivered once, even if it is broadcast on several nodes', async () => {

@@ -3,12 +3,13 @@ import { ChaosError } from '../../src/base/errors.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import { markFileName } from '../../src/raft/storage/durable-mark.ts';
 import { FragmentReader } from '../../src/raft/storage/fragments.ts';
+import { scaled } from '../support/scale.ts';
 import { PlainDisk, type PlainFile, resized } from './plain-disk.ts';
 import { bytes, textOf } from './storage-incarnation.ts';
 import { incarnationOn, Script } from './storage-script.ts';
 
 /** How many corrupt directories are opened, of which each has one to three faults. */
-const count = Number(process.env['RAFT_CHAOS_FUZZ'] ?? 500);
+const count = scaled(500);
 const sectorBytes = 512;
 const seeds = 8;
 

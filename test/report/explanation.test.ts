@@ -1,25 +1,18 @@
 import { createHash } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Anomaly } from '../../src/checker/verdict.ts';
-import { clientPairs, type Pair } from '../../src/history/operation.ts';
+import type { Pair } from '../../src/history/operation.ts';
 import { ClusterView } from '../../src/raft-rules/explanation/cluster-view.ts';
 import { RaftExplainer } from '../../src/raft-rules/explanation/raft-explainer.ts';
 import type { RecoveredTrace, TraceEvent, TraceLine } from '../../src/raft-rules/trace.ts';
 import { chooseSteps, maxSteps } from '../../src/report/explanation/choose-steps.ts';
-import type { RunSteps } from '../../src/report/explanation/diagram-data.ts';
 import { ExplanationBuilder } from '../../src/report/explanation/explanation-builder.ts';
 import { describeNoReturn, noReturnNs } from '../../src/report/explanation/no-return.ts';
 import { responseStep } from '../../src/report/explanation/operations.ts';
 import { readDiagram } from '../../src/report/explanation/read-explanation.ts';
 import { StepSampler } from '../../src/report/explanation/run-steps.ts';
 import type { AnomalyFocus, ExplanationStep } from '../../src/system/explanation.ts';
-import { isLong } from '../support/long.ts';
-import { simulate } from '../support/simulate.ts';
-import { drawnSpecOf, specOf } from '../support/spec.ts';
+import { quick, setUp, testExplanations, unpacked } from './explanation.fixtures.ts';
 import { lostRun } from './fixture-run.ts';
 
 type Untimed<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
@@ -548,10 +541,6 @@ describe('the point of no return', () => {
   });
 });
 
-function unpacked({ packed }: Pick<RunSteps, 'packed'>): ExplanationStep[] {
-  return JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
-}
-
 describe('the steps of a whole run', () => {
   it('are limited in size, and complete within the stated distance of each fault', () => {
     const run = lostRun();
@@ -583,55 +572,8 @@ describe('the steps of a whole run', () => {
   });
 });
 
-/** Runs whose explanation must name the cause. */
-const causes = [
-  ['lost-ack', 1, /responds to client .* although only n\d has entry \d+ on disk/],
-  ['stale-read', 1, /although its commit index is \d+ and entry \d+ was committed before the read began/],
-  ['half-applied', 1, /appends entry .* only part of the transaction/],
-  ['hasty-membership', 1, /applies a new configuration.* without joint consensus with n1, n2, n3/],
-  ['unanimous-quorum', 1, /steps down, although n\d has just responded/],
-] as const;
-
 describe('of a simulated run', () => {
-  let runsDirectory = '';
-  beforeAll(() => {
-    runsDirectory = mkdtempSync(join(tmpdir(), 'story-'));
-  });
-  afterAll(() => rmSync(runsDirectory, { recursive: true }));
+  setUp();
 
-  it.runIf(isLong).each(causes)(
-    'with the bug %s, seed %i, the explanation names the cause',
-    async (bug, seed, cause) => {
-      const run = await simulate(
-        specOf({ backend: 'sim', bug, nodeCount: 3, timeLimitMs: 20_000 }, seed),
-        runsDirectory,
-      );
-      const [explanation] = (await readDiagram(run.folder, run)).explanations;
-      expect(explanation?.steps.length).toBeLessThanOrEqual(maxSteps);
-      const wrong = explanation?.steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
-      expect(wrong?.join('\n')).toMatch(cause);
-      expect(explanation?.cause?.isViolation).toBe(true);
-    },
-  );
-
-  // Fast seeds, whose runs include power cuts, kills, membership changes and snapshots.
-  const quick = [14, 17, 21, 23, 26, 33, 34, 38, 54, 58].map((seed) => [seed, 2000] as const);
-  const slow = [1, 5, 10, 13, 24].map((seed) => [seed, 15_000] as const);
-  it.each(isLong ? [...quick, ...slow] : quick)(
-    'without a bug (seed %i, %i ms) no step is flagged',
-    async (seed, timeLimitMs) => {
-      const run = await simulate(drawnSpecOf({ backend: 'sim', timeLimitMs }, seed), runsDirectory);
-      const pairs = clientPairs(run.operations);
-      const operations = pairs.filter((_, at) => at % Math.ceil(pairs.length / 300) === 0);
-      // The operations of a finding are checked against the traces.
-      const findings = operations.map(({ invocation }) => {
-        return { kind: 'lost', title: '', count: 1, anomalies: [], operations: [invocation.index], faults: [] };
-      });
-      const steps = unpacked(
-        (await readDiagram(run.folder, { ...run, results: { ...run.results, findings } })).runSteps,
-      );
-      expect(steps.length).toBeGreaterThan(operations.length);
-      expect(steps.filter(({ isViolation }) => isViolation)).toEqual([]);
-    },
-  );
+  testExplanations(quick);
 });

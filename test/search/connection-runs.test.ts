@@ -1,9 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { resetFaults } from '../../src/base/ports/conditions.ts';
-import { simulateRun } from '../../src/controller/simulation.ts';
-import { loadSystem } from '../../src/controller/spec/user-module.ts';
-import { isFull } from '../support/long.ts';
 import { root } from '../support/pages.ts';
 import { drawnSpecOf, nemesesIn, type TestRequest } from '../support/spec.ts';
 
@@ -73,25 +70,4 @@ it('resets and cuts the links between programs, but not those of the built-in no
   expect(faults).toMatch(outages);
   const builtIn = Array.from({ length: 24 }, (_, seed) => nemesesIn(drawnSpecOf({ backend: 'sim' }, seed)));
   expect(builtIn.join()).not.toMatch(/cut-responses|at=/);
-});
-
-describe.runIf(isFull)('after an outage', { timeout: 120_000 }, () => {
-  /** The seeds that kill the dependency for 20 and for 70 seconds. */
-  const short = 6;
-  const long = 54;
-  async function anomaliesOf(style: string, seed: number, request: Partial<TestRequest> = {}) {
-    const system = await loadSystem(join(root, 'bench/accuracy/systems/worker.mjs'));
-    const spec = drawnSpecOf({ backend: 'sim', system, systemOptions: { style }, ...request }, seed);
-    const { valid, anomalies } = (await simulateRun(spec, { system: system.definition })).results;
-    return valid === true ? [] : [valid, ...new Set(anomalies.map(({ kind }) => kind))];
-  }
-
-  it('a worker that has given up is named', async () => {
-    expect(await anomaliesOf('bad-gives-up', short)).toEqual([false, 'not-resumed', 'lost']);
-  });
-
-  it('a client gets the time to back off', async () => {
-    expect(await anomaliesOf('ok-backoff', long)).toEqual([]);
-    expect(await anomaliesOf('ok-backoff', long, { recoveryTimeoutMs: 30_000 })).toContain('no-recovery');
-  });
 });

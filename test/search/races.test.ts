@@ -1,5 +1,3 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
@@ -14,11 +12,7 @@ import { postgres } from '../../src/simulator/databases/postgres.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
-import { run, withDirectory } from '../cli/command-line.ts';
-import { isLong } from '../support/long.ts';
 import { needsPostgres } from '../support/needs.ts';
-import { root } from '../support/pages.ts';
-import { runWithPostgres } from '../support/postgres-world.ts';
 import { nemesesIn, requestOf, specOf, type TestRequest } from '../support/spec.ts';
 
 function service(fields: Partial<SystemDefinition>): TestRequest {
@@ -85,19 +79,6 @@ describe('late writes', () => {
     expect(() => specOf({ ...service(withPglite), nemeses }, 1)).toThrow('has no PostgreSQL server');
     expect(() => specOf({ ...service(withServer), backend: 'docker', nemeses }, 1)).toThrow('requires --backend sim');
   });
-
-  it.runIf(isLong && needsPostgres())('stay hidden while they wait, and get the usual responses', async () => {
-    const program = join(root, 'test/simulator/databases/programs/writes.mjs');
-    const usual = await runWithPostgres(program, { server: 'installed' });
-    expect(usual.filter((line) => line.startsWith('visible'))).toHaveLength(5);
-    for (const point of ['run', 'commit'] as const) {
-      const late = await runWithPostgres(program, {
-        server: 'installed',
-        nextWriteDelay: (points) => ({ before: points.includes(point) ? point : 'run', delayMs: 100 }),
-      });
-      expect(late).toEqual(usual.map((line) => line.replace('visible', 'hidden')));
-    }
-  });
 });
 
 describe.runIf(needsPostgres())('a swarm', () => {
@@ -122,31 +103,4 @@ describe.runIf(needsPostgres())('a swarm', () => {
     expect(drawn({ ...service(withServer), nemeses: ['kill'] }, 0).burst).toBeUndefined();
     expect(drawn(service({}), 0).burst).toBeUndefined();
   });
-
-  it.runIf(isLong).each([
-    [
-      1,
-      /`SELECT stock FROM items WHERE id = ('\d+')`.* overlaps with .*`UPDATE items SET stock = stock - 1 WHERE id = \1`/,
-    ],
-    [4, /`UPDATE pairs .*` .*is aborted by a deadlock, and then .*`UPDATE pairs /],
-    [7, /`INSERT INTO used SELECT ('\d+').*` .*overlaps with .*`INSERT INTO used SELECT \1/],
-  ])('finds the race of handler %i in two runs, and names its statements', (handler, cause) =>
-    withDirectory(async (directory) => {
-      const systems = join(root, 'bench/accuracy/systems');
-      const { stdout } = await run([
-        ...[
-          'run',
-          '--system',
-          `${systems}/races.mjs`,
-          '--workload',
-          `${systems}/races-workload.mjs:handler=${handler}`,
-        ],
-        ...'--option style=bad --backend sim --seed 1 --seeds 2 --shrink 0 --json --runs-dir'.split(' '),
-        directory,
-      ]);
-      const [{ folder, faults }] = JSON.parse(stdout).runs;
-      expect(faults).toMatchObject([{ nemesis: 'late-writes', effective: true }]);
-      expect(readFileSync(join(folder, 'summary.md'), 'utf8').replaceAll('\\', '')).toMatch(cause);
-    }),
-  );
 });

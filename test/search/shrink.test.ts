@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { checkRun } from '../../src/controller/check/check-run.ts';
@@ -9,9 +8,7 @@ import { readRunHistory } from '../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { formatOperation } from '../../src/history/writer.ts';
 import { extractFaultPlan } from '../../src/nemesis/plan.ts';
-import { withPool } from '../../src/search/pool.ts';
 import { minimizeHistory } from '../../src/search/shrink/minimize-history.ts';
-import recordScript from '../../src/search/shrink/record-script.ts';
 import {
   removeInterval,
   toScriptedRun,
@@ -20,11 +17,9 @@ import {
   withScript,
   withSmallerTargets,
 } from '../../src/search/shrink/reductions.ts';
-import { shrinkScript } from '../../src/search/shrink/shrink.ts';
-import { isLong } from '../support/long.ts';
-import { requestOf, specOf } from '../support/spec.ts';
+import { specOf } from '../support/spec.ts';
+import { storedFailures, storedRun, testStoredFailures } from './shrink.fixtures.ts';
 
-const storedRun = (name: string): string => join(import.meta.dirname, 'stored-runs', name);
 const brief = { backend: 'sim', nodeCount: 3, nemeses: [], timeLimitMs: 1000, rate: 50, workload: 'lock' } as const;
 const quick = specOf(brief, 4);
 
@@ -135,27 +130,7 @@ describe('smaller runs', () => {
 });
 
 describe('shrinking a history', () => {
-  // The other stored failures need most of their writes, because their reads return everything
-  // written before.
-  const storedFailures = [
-    ['stale-read', 4],
-    ['lost-ack', 120],
-    ['half-applied', 70],
-  ] as const;
-
-  it.each(isLong ? storedFailures : storedFailures.slice(0, 1))(
-    'of %s keeps the proof of its anomaly, and adds no other anomaly',
-    async (name, most) => {
-      const { test, results } = readOriginal(storedRun(name));
-      const { operations } = readRunHistory(storedRun(name));
-      const check = (history: readonly Operation[]) => checkRun(test.options, history);
-      const shrunk = await minimizeHistory(operations, check, () => false);
-      expect(shrunk?.results.anomalies[0]?.kind).toBe(results.anomalies[0]?.kind);
-      expect(shrunk?.count).toBeLessThanOrEqual(most);
-      const kinds = new Set(results.anomalies.map(({ kind }) => kind));
-      expect(shrunk?.results.anomalies.filter(({ kind }) => !kinds.has(kind))).toEqual([]);
-    },
-  );
+  testStoredFailures(storedFailures.slice(0, 1));
 
   it('keeps operations that show the consequences of an invariant violation', async () => {
     const { test, results } = readOriginal(storedRun('stale-read'));
@@ -193,26 +168,5 @@ describe('shrinking a history', () => {
     expect(shrunk?.operations.filter(({ type }) => type === 'ok').map(({ f, value }) => `${f} ${value}`)).toContain(
       'write 1',
     );
-  });
-});
-
-describe('shrinking', () => {
-  it.runIf(isLong)('finds a run of one fault and a few operations, the same with any number of threads', async () => {
-    const { test, results } = readOriginal(storedRun('stale-read'));
-    const lines = readRunHistory(storedRun('stale-read')).operations.map(formatOperation);
-    const original = await recordScript({ options: test.options, results, lines }, {});
-    if (original === null) {
-      throw new Error('the stored run is not the same again');
-    }
-    const request = { ...original, shouldStop: () => false, onProgress: () => {} };
-    const shrinkWith = (threads: number) =>
-      withPool(requestOf({ backend: 'sim' }), (pool) => shrinkScript({ ...request, pool }), threads);
-    const { smallest, isMinimal } = await shrinkWith(4);
-    expect(isMinimal).toBe(true);
-    expect(smallest?.size).toMatchObject({ faults: 1, nodes: 3 });
-    expect(smallest?.size.operations).toBeLessThanOrEqual(10);
-    const rerun = smallest === null ? null : await simulateRun(smallest.run);
-    expect(rerun?.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
-    expect((await shrinkWith(1)).smallest).toEqual(smallest);
   });
 });

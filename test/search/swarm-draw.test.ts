@@ -7,10 +7,9 @@ import { raft } from '../../src/node/raft.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { stepKinds } from '../../src/system/observer.ts';
 import { supportedWorkloads } from '../../src/workload/workloads.ts';
-import { isLong } from '../support/long.ts';
 import { drawnSpecOf, nemesesIn } from '../support/spec.ts';
+import { seeds, testFaultsOfBugs } from './swarm-draw.fixtures.ts';
 
-const seeds = Array.from({ length: 300 }, (_, seed) => seed);
 const drawn = seeds.map((seed) => drawnSpecOf({ backend: 'sim' }, seed));
 
 it('always gives the same options for a seed', () => {
@@ -115,16 +114,7 @@ it('keeps the other options when one is given', () => {
   }
 });
 
-it.each(plantedBugs.filter((_, index) => isLong || index % 5 === 0))(
-  'draws the faults that show $name in every other run',
-  ({ name, nemeses }) => {
-    const matching = seeds.filter(
-      (seed) => nemesesIn(drawnSpecOf({ backend: 'sim', bug: name }, seed)).join() === nemeses.join(),
-    );
-    expect(matching.length).toBeGreaterThan(seeds.length / 3);
-    expect(matching.length).toBeLessThan((2 * seeds.length) / 3);
-  },
-);
+testFaultsOfBugs(plantedBugs.filter((_, index) => index % 5 === 0));
 
 it('draws options that a run accepts, for every size of a system with and without a dependency', () => {
   const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };

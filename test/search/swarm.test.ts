@@ -1,44 +1,6 @@
-import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { Interrupt } from '../../src/base/interrupt.ts';
-import { BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
-import { withPool } from '../../src/search/pool.ts';
-import { drawSpec } from '../../src/search/swarm/draw.ts';
-import { swarm } from '../../src/search/swarm/swarm.ts';
 import type { SwarmRun } from '../../src/search/swarm/worker.ts';
-import { isLong } from '../support/long.ts';
-import { requestOf } from '../support/spec.ts';
-
-/**
- * Runs a swarm with the fake worker, starting at seed 1. Returns the runs by seed (`runs`) and in
- * the order in which they ended (`ended`).
- */
-async function runsOf(
-  count: number,
-  keepGoing: boolean,
-  { firstSeed = 1, ...limit }: { readonly firstSeed?: number; readonly runTimeoutMs?: number } = {},
-): Promise<{ runs: readonly SwarmRun[]; ended: readonly SwarmRun[]; verified: number }> {
-  const runs: SwarmRun[] = [];
-  let verified = 0;
-  const runRequest = requestOf({ backend: 'sim' });
-  await withPool(runRequest, (pool) =>
-    swarm({
-      runRequest,
-      pool,
-      firstSeed,
-      ...limit,
-      count,
-      keepGoing,
-      interrupt: new Interrupt(),
-      onRun: (run) => void runs.push(run),
-      onVerified: () => {
-        verified++;
-      },
-      worker: new URL('./swarm-worker.mjs', import.meta.url),
-    }),
-  );
-  return { runs: runs.toSorted((a, b) => a.options.seed - b.options.seed), ended: runs, verified };
-}
+import { runsOf } from './swarm.fixtures.ts';
 
 describe('a swarm', () => {
   it('only fails the run whose process dies', async () => {
@@ -47,18 +9,6 @@ describe('a swarm', () => {
     expect(runs.filter(({ valid }) => valid === null).map(({ options }) => options.seed)).toEqual([5]);
     expect(runs.filter(({ valid }) => valid === false).map(({ options }) => options.seed)).toEqual([9]);
     expect(verified).toBe(1);
-  });
-
-  it.runIf(isLong)('steers the runs of a nightly batch', async () => {
-    const kind = { system: 'raft', workload: null, nemesis: null, nodes: null, bug: null };
-    const test: TestCase = { ...kind, name: 'swarm', backend: 'sim', timeLimitMs: 5000, options: {} };
-    const scheduler = new BatchScheduler([test], 1, Number.POSITIVE_INFINITY, { number: 1, count: 1 });
-    const [, batch] = [0, 1].map(() => scheduler.next('sim', () => true));
-    const { runs } = await runsOf(batch?.runs ?? 0, true, { firstSeed: batch?.firstSeed ?? 0 });
-    const request = requestOf({ backend: 'sim' });
-    const steered = runs.filter(({ options }) => !isDeepStrictEqual(options, drawSpec(request, options.seed)));
-    expect(steered.length / runs.length).toBeGreaterThan(0.25);
-    expect(steered.length / runs.length).toBeLessThan(0.5);
   });
 
   it('stops at the first failure unless keepGoing is set', async () => {

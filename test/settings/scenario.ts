@@ -68,11 +68,13 @@ export function describeSettings(
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
   const runner = createRunner(backend, directory);
   for (const [title, cases] of Object.entries(tables)) {
+    const selected = Object.entries(cases).filter(([name]) => isSelected(`${title} ${name}`));
+    if (selected.length === 0) {
+      continue;
+    }
     describe(`${title} on the ${backend} backend`, () => {
-      for (const [name, check] of Object.entries(cases)) {
-        it.runIf(isSelected(`${title} ${name}`))(`${name} takes effect or is rejected`, () =>
-          (typeof check === 'function' ? check : check[backend])(runner),
-        );
+      for (const [name, check] of selected) {
+        it(`${name} takes effect or is rejected`, () => (typeof check === 'function' ? check : check[backend])(runner));
       }
     });
   }

@@ -1,13 +1,15 @@
 import type Docker from 'dockerode';
-import { connectEngine } from '../../src/cluster/docker/engine.ts';
-import { baseImage } from '../../src/cluster/docker/images/base-image.ts';
-import { needsDocker } from './needs.ts';
 
 /**
  * Runs once before all Docker tests. On a new engine, preparing the base image takes longer than a
  * single test may.
  */
 export default async function setup(): Promise<void> {
+  // Vitest loads all setup files before it runs the first one, which builds these modules.
+  const { connectEngine } = await import('../../src/cluster/docker/engine.ts');
+  const { baseImage } = await import('../../src/cluster/docker/images/base-image.ts');
+  const { needsDocker } = await import('./needs.ts');
+
   if (!(await needsDocker())) {
     return;
   }

@@ -91,7 +91,7 @@ function missing(need: string, reason: string): false {
   return skip(need, reason);
 }
 
-/** run-parallel.mjs names a file in RAFT_CHAOS_SKIPPED, and sums it up in its last line. */
+/** skipped-setup.ts names a file in RAFT_CHAOS_SKIPPED, and sums it up in its last line. */
 function skip(need: string, reason: string): false {
   process.stderr.write(`skipped tests that need ${need}: ${reason}\n`);
   const file = process.env['RAFT_CHAOS_SKIPPED'];

@@ -2,17 +2,15 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { run, withDirectory } from '../cli/command-line.ts';
-import { isLong } from '../support/long.ts';
 import { root } from '../support/pages.ts';
 
 const payments = join(root, 'bench/accuracy/systems/payments.mjs');
 
 /**
- * The tests that stubs must pass on both backends. The bug shows at only one of the two moments,
- * which proves when the stub has acted.
+ * The bug shows at only one of the two moments, which proves when the stub has acted.
  */
-export function testStubs(backend: 'sim' | 'docker'): void {
-  it.runIf(isLong).each([
+export function testStubErrors(backend: 'sim' | 'docker'): void {
+  it.each([
     ['bad-new-key', 'before', true],
     ['bad-new-key', 'after', false],
   ])('%s with errors %s the stub acts is valid: %s', { timeout: 240_000 }, (style, when, valid) =>

@@ -4,7 +4,6 @@ import { stubCertificate } from '../../src/base/real/stub-certificate.ts';
 import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { nemesesIn, requestOf, specOf, type TestRequest } from '../support/spec.ts';
-import { testStubs } from './stub-cases.ts';
 
 function serviceWith(name: string): TestRequest {
   const clients = { counter: () => ({ add: async () => undefined, read: async () => 0 }) };
@@ -14,8 +13,6 @@ function serviceWith(name: string): TestRequest {
 }
 
 describe('stubs', () => {
-  testStubs('sim');
-
   it.each(['a.io', `${'a'.repeat(60)}.com`])('have a certificate for %s only', (host) => {
     const certificate = new X509Certificate(stubCertificate(host).cert);
     expect(certificate.verify(certificate.publicKey)).toBe(true);

@@ -9,9 +9,10 @@ import { edgeKinds, type GraphBuilder } from '../../../src/checker/elle/cycles/g
 import { resolveOptions } from '../../../src/checker/elle/request.ts';
 import { readTransactions } from '../../../src/checker/elle/transactions.ts';
 import type { Operation } from '../../../src/history/operation.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
 
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
-const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 300);
+const seed = testSeed();
+const runs = scaled(300);
 
 type Kind = CycleStep['kind'];
 

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { checkListAppend } from '../../../src/checker/elle/check.ts';
 import type { CheckerResult } from '../../../src/checker/verdict.ts';
 import type { Operation } from '../../../src/history/operation.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
 import { Choices } from '../histories.ts';
 import { isAllowed, levels } from './axioms.ts';
 import { isAllRead, isSerializable, isSnapshotIsolated } from './brute-force.ts';
@@ -12,8 +13,8 @@ import { verifyCycle } from './verify.ts';
 
 // A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and
 // `RAFT_CHAOS_HISTORIES` sets the number of histories.
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
-const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 100);
+const seed = testSeed();
+const runs = scaled(100);
 const decisions = fc.array(fc.nat(119), { minLength: 120, maxLength: 400, size: 'max' });
 
 function property(name: string, check: (choices: Choices) => void, share = 1): void {

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import { checkRwRegister } from '../../../src/checker/elle/check.ts';
 import type { Operation } from '../../../src/history/operation.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
 import { Choices } from '../histories.ts';
 import { holds, type LevelName, type ScopeName } from './register-axioms.ts';
 import { registerHistory } from './register-histories.ts';
@@ -11,8 +12,8 @@ import { SimulatedStore } from './stores.ts';
 
 // A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and
 // `RAFT_CHAOS_HISTORIES` sets the number of histories.
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
-const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 40);
+const seed = testSeed();
+const runs = scaled(40);
 const decisions = fc.array(fc.nat(119), { minLength: 120, maxLength: 400, size: 'max' });
 
 function format(history: readonly Operation[], reason: string): string {

@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { test } from 'vitest';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
-import { isLong } from '../../support/long.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
 import { Choices } from '../histories.ts';
 
 // A failing run prints its seed and the shrunk choices. Set `RAFT_CHAOS_TEST_SEED` to reproduce it.
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
+const seed = testSeed();
 const decisions = fc.array(fc.nat(119), { minLength: 20, maxLength: 200, size: 'max' });
 
-/** The short test suite does one twentieth of the runs, with a different seed each time. */
+/** `runs` is the number at the nightly scale of 20. */
 export function checkRandomly(name: string, runs: number, property: (choices: Choices) => void): void {
-  const numRuns = isLong ? runs : runs / 20;
+  const numRuns = scaled(runs / 20);
   test(`${name} (seed ${seed})`, () => {
     fc.assert(
       fc.property(decisions, (numbers) => property(new Choices(numbers))),

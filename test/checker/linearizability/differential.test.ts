@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { defaultSemantics, type Semantics } from '../../../src/checker/linearizability/model.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
 import { linearizableByBruteForce, linearizableByPlainSearch } from './brute-force.ts';
 import { compareWithOracle, initials, sizeFor, type Tally } from './differential.ts';
 
@@ -7,8 +8,8 @@ import { compareWithOracle, initials, sizeFor, type Tally } from './differential
  * A long run: `RAFT_CHAOS_HISTORIES=200000 npx vitest run
  * test/checker/linearizability/differential.test.ts`.
  */
-const first = Number(process.env['RAFT_CHAOS_SEED'] ?? 1);
-const histories = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 100);
+const first = testSeed(1);
+const histories = scaled(100);
 
 const timeoutMs = 120_000 + 30 * histories;
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import type { Operation } from '../../../src/history/operation.ts';
-import { isLong } from '../../support/long.ts';
+import { scaled } from '../../support/scale.ts';
 
 const names = {
   'fifo-queue': ['enqueue', 'dequeue'],
@@ -45,7 +45,7 @@ function decided(history: readonly Operation[], model: string): boolean | 'unkno
   return checkLinearizability(history, getModel(model), { budget }).valid;
 }
 
-const count = isLong ? 10 : 4;
+const count = scaled(4, 10);
 
 describe('a queue with duplicate values', () => {
   it.each([

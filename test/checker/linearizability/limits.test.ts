@@ -4,12 +4,12 @@ import { checkLinearizability, getModel } from '../../../src/checker/linearizabi
 import { defineModel } from '../../../src/checker/linearizability/define.ts';
 import type { SequentialModel } from '../../../src/checker/linearizability/model.ts';
 import type { Operation } from '../../../src/history/operation.ts';
-import { isLong } from '../../support/long.ts';
+import { stride } from '../../support/scale.ts';
 import { type OperationSpec, ok, pending, recorded, unlimited } from './histories.ts';
 
 const stepMs = 100;
-/** The interval between the time limits that are tried. The short test run tries fewer. */
-const apartMs = isLong ? stepMs : 7 * stepMs;
+/** The interval between the time limits that are tried. */
+const apartMs = stride(7) * stepMs;
 
 /** A model with slow steps, measured by a fake clock that only the steps advance. */
 function slowRegister(): {

@@ -2,10 +2,11 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Call, Problem, SequentialModel } from '../../../src/checker/linearizability/model.ts';
 import { longestOrders } from '../../../src/checker/linearizability/orders.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
 import { unlimited } from './histories.ts';
 
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
-const numRuns = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 200);
+const seed = testSeed();
+const numRuns = scaled(200);
 
 interface Action {
   readonly f: 'read' | 'write';

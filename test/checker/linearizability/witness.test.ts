@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type ObjectCalls, partitionHistory } from '../../../src/checker/linearizability/calls.ts';
+import { partitionHistory } from '../../../src/checker/linearizability/calls.ts';
 import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { decide } from '../../../src/checker/linearizability/decide.ts';
 import { describeViolation } from '../../../src/checker/linearizability/explain.ts';
@@ -8,13 +8,13 @@ import { casRegister } from '../../../src/checker/linearizability/models/registe
 import { search } from '../../../src/checker/linearizability/search/search.ts';
 import { prefixUpTo, toProblem } from '../../../src/checker/linearizability/weaken.ts';
 import { findWitness } from '../../../src/checker/linearizability/witness.ts';
-import type { Operation } from '../../../src/history/operation.ts';
-import { isLong } from '../../support/long.ts';
+import { scaled } from '../../support/scale.ts';
 import { eventsOfProblem, linearizableByBruteForce, linearizableByPlainSearch } from './brute-force.ts';
 import { type OperationSpec, ok, pending, recorded, unlimited } from './histories.ts';
 import { randomHistory } from './random-histories.ts';
+import { lockedTwice } from './witness.fixtures.ts';
 
-const histories = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 50);
+const histories = scaled(50);
 
 /** Weakens one call of the problem: drops its result, or makes it optional. */
 function weakenCall<State, Action>(problem: Problem<State, Action>): Problem<State, Action>[] {
@@ -190,35 +190,6 @@ describe('messages', () => {
 });
 
 describe('the search for a witness in a long history', () => {
-  /** A lock that is repeatedly acquired and released, with one double acquire. */
-  function lockedTwice(times: number, twiceAfter: number): ObjectCalls {
-    const functions = Array.from({ length: times }, (_, turn) =>
-      turn === twiceAfter ? ['acquire', 'acquire', 'release'] : ['acquire', 'release'],
-    );
-    const history = functions.flat().flatMap((f, number): Operation[] => [
-      { index: 2 * number, type: 'invoke', process: 0, f },
-      { index: 2 * number + 1, type: 'ok', process: 0, f },
-    ]);
-    const model = getModel('mutex');
-    return partitionHistory(history, model, defaultSemantics).parts[0]!;
-  }
-
-  it.runIf(isLong)('stops at the deadline and returns the best witness so far', () => {
-    const part = lockedTwice(20_000, 18_000);
-    let steps = 0;
-    const model = {
-      ...part.problem.model,
-      step: (state: unknown, action: unknown) => {
-        steps++;
-        return part.problem.model.step(state, action);
-      },
-    };
-    const timeIsUp = { ...unlimited, deadlineReached: () => true };
-    const witness = findWitness({ ...part.problem, model }, { explained: 36_001 }, timeIsUp);
-    expect(steps).toBe(0);
-    expect(describeViolation(part, witness).operations).toHaveLength(2 * part.problem.calls.length);
-  });
-
   it('finds the few relevant operations', () => {
     const part = lockedTwice(40_000, 20_000);
     const witness = findWitness(part.problem, { explained: 40_001 }, unlimited);

@@ -3,7 +3,7 @@ import type { ChaosError } from '../../../src/base/errors.ts';
 import type { Clock } from '../../../src/base/ports/clock.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { Storage } from '../../../src/raft/storage/storage.ts';
-import { isLong } from '../../support/long.ts';
+import { scaled } from '../../support/scale.ts';
 import * as lives from '../storage-incarnation.ts';
 
 const { appending, bytes, empty, everyEntry, StorageIncarnation: Incarnation, message, snapshotOf, writing } = lives;
@@ -245,7 +245,7 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       expect(order).toEqual(titles.flatMap((title) => [`${title} returned`, `${title} done`]));
     });
 
-    it.each(Array.from({ length: isLong ? 20 : 4 }, (_, at) => at + 1))(
+    it.each(Array.from({ length: scaled(4, 20) }, (_, at) => at + 1))(
       'keeps everything that was written, seed %i',
       async (seed) => {
         subject = make();

@@ -5,8 +5,8 @@ import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { redis } from '../../../src/simulator/databases/redis.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
 import type { SimulatedMachine } from '../../../src/system/definition.ts';
-import { isLong } from '../../support/long.ts';
 import { needsSimulatedRedis } from '../../support/needs.ts';
+import { scaled } from '../../support/scale.ts';
 import { specOf } from '../../support/spec.ts';
 
 /** A machine with a Redis server, and one that sends commands to it. */
@@ -147,7 +147,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
       await begin();
       const stepMs = 20;
       const lostMs: number[] = [];
-      for (let cut = 0; cut < (isLong ? 40 : 6); cut++) {
+      for (let cut = 0; cut < scaled(6, 40); cut++) {
         const acknowledged = 60 + ((cut * 17) % 100);
         for (let count = 1; count <= acknowledged; count++) {
           expect(await sendCommands(stepMs, `INCR n${cut}`)).toEqual([`:${count}`]);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { DiskFault } from '../../../src/base/ports/conditions.ts';
-import { isLong } from '../../support/long.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
 import { createSimProgram, runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
 
 type FileOperation = readonly [form: string, name: string, ...given: unknown[]];
@@ -68,8 +68,8 @@ const operation = fc.oneof(
 ) as fc.Arbitrary<FileOperation>;
 
 it('matches a real disk on random file operations', async () => {
-  const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 1e9);
-  const numRuns = isLong ? 3000 : 60;
+  const seed = testSeed();
+  const numRuns = scaled(60);
   const cases = fc.sample(fc.array(operation, { minLength: 5, maxLength: 25 }), { seed, numRuns });
   const main = `
     const run = require('./run.cjs');

@@ -2,7 +2,6 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { run, runInProcess } from '../../cli/command-line.ts';
-import { isLong } from '../../support/long.ts';
 import { moduleOf, serverOf, withService } from '../../support/tiny-service.ts';
 
 const stored = (folder: string, file: string): string => readFileSync(join(folder, 'runs/latest', file), 'utf8');
@@ -54,21 +53,6 @@ it('gives a program the time zone and the locale of its own environment', async 
   const files = { 'system.ts': moduleOf("environment: () => ({ TZ: 'Asia/Tokyo', LANG: 'de_DE.UTF-8' })") };
   expect(await evaluated('[new Date(0).getHours(), 1234.5.toLocaleString()]', files)).toBe('9,1.234,5');
   expect(process.env['TZ']).toBe(zone);
-});
-
-it.runIf(isLong)('gives the same history in any time zone and locale', () => {
-  const values = `const { performance, monitorEventLoopDelay } = require('perf_hooks'), vm = require('vm');
-    const delay = monitorEventLoopDelay({ resolution: 1 }); delay.enable();
-    const extra = () => [new Date(), new Date().toLocaleString(), 1234.5.toLocaleString('xx'), 'ä'.localeCompare('z'),
-      new Intl.DateTimeFormat('en', { timeStyle: 'medium' }).format(), vm.runInNewContext('[Math.random(), Date(), 1.5.toLocaleString()]'),
-      performance.eventLoopUtilization().utilization, delay.max, require('v8').getHeapStatistics().used_heap_size];`;
-  return withService({ 'server.cjs': serverOf(values) }, async (args, folder) => {
-    expect((await run(args, { TZ: 'UTC', LC_ALL: 'C' })).status).toBe(0);
-    const first = stored(folder, 'history.jsonl');
-    await run(args, { TZ: 'Asia/Tokyo', LC_ALL: 'sv_SE.UTF-8' });
-    expect(stored(folder, 'history.jsonl')).toBe(first);
-    expect(first).toContain('GMT+0000 (Coordinated Universal Time)');
-  });
 });
 
 it('rewrites only real import() calls, and keeps CommonJS in sloppy mode', async () => {

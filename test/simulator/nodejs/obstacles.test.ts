@@ -1,16 +1,7 @@
 import { expect, it } from 'vitest';
 import { findWorkingProgram } from '../../../src/simulator/nodejs/modules/probes.ts';
-import { runInProcess } from '../../cli/command-line.ts';
-import { isLong } from '../../support/long.ts';
-import { moduleOf, serverOf, withService } from '../../support/tiny-service.ts';
-
-/**
- * Runs a service that executes `startup` from its second line on, and `request` for each request.
- */
-function runService(startup: string, request = '', files = {}, flags: readonly string[] = []) {
-  const server = serverOf(`const cp = require('child_process');\n${startup}\nfunction extra(n) { ${request} }`);
-  return withService({ 'server.cjs': server, ...files }, (args) => runInProcess([...args, ...flags]));
-}
+import { moduleOf } from '../../support/tiny-service.ts';
+import { probe, probeWarning, runService } from './obstacles.fixtures.ts';
 
 it.each([
   ['/usr/bin/ffmpeg -version', undefined],
@@ -25,19 +16,12 @@ it.each([
   ['grep key /data/keys', 'grep'],
 ])('tells probes from work: %s', (line, program) => expect(findWorkingProgram(line, [])).toBe(program));
 
-const probe = "try { cp.execSync('git rev-parse HEAD'); } catch {}";
-const probeWarning = /`git` failed as if it were not installed\s+\(called at server.cjs:2:\d+\)/;
-
 it('lists a probe in the verdict of a run', async () => {
   expect(await runService(probe)).toMatchObject({ status: 0, stdout: expect.stringMatching(probeWarning) });
 });
 
 it('warns that hooks on require do not run', async () => {
   expect((await runService("require('module').prototype.require = () => {};")).stdout).toContain('hooks on `require`');
-});
-
-it.runIf(isLong)('lists a probe in the verdict of a swarm', async () => {
-  expect((await runService(probe, '', {}, ['--seeds', '3'])).stdout).toMatch(probeWarning);
 });
 
 it.each([

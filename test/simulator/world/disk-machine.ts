@@ -5,9 +5,9 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
 import { type DiskOutcome, memoryDisk } from '../../../src/simulator/world/disk.ts';
 import type { DiskOperation } from '../../../src/simulator/world/file-calls.ts';
-import { isLong } from '../../support/long.ts';
+import { scaled } from '../../support/scale.ts';
 
-export const SEEDS = Array.from({ length: isLong ? 200 : 100 }, (_, i) => i + 1);
+export const SEEDS = Array.from({ length: scaled(100, 200) }, (_, i) => i + 1);
 
 /** A disk with a process on it; `reboot` starts the next one after a crash or a power loss. */
 export function machine(seed: number, decide?: (operation: DiskOperation) => DiskOutcome) {

@@ -7,10 +7,10 @@ import type { Address } from '../../../src/base/ports/network.ts';
 import type { Socket, SocketEvents } from '../../../src/base/ports/sockets.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { type MemoryWorldOptions, memoryWorld } from '../../../src/simulator/world/world.ts';
-import { isLong } from '../../support/long.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
 
 // A failing run prints its seed and the shrunk script. Set `RAFT_CHAOS_TEST_SEED` to reproduce it.
-const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
+const seed = testSeed();
 const MS = 1e6;
 const KIB = 1024;
 const steady: MemoryWorldOptions = { network: { latency: { kind: 'constant', ns: 100_000 } } };
@@ -232,10 +232,10 @@ describe('a socket', () => {
         }
       }
     });
-    await fc.assert(property, { seed, numRuns: isLong ? 3000 : 100 });
+    await fc.assert(property, { seed, numRuns: scaled(100) });
   });
 
-  it.each(Array.from({ length: isLong ? 100 : 3 }, (_, i) => seed + i))(
+  it.each(Array.from({ length: scaled(3) }, (_, i) => seed + i))(
     'delivers every byte in order under link and host faults, with seed %i',
     async (worldSeed) => {
       const { world, pair, runFor } = hosts({}, worldSeed);

@@ -1,0 +1,110 @@
+import { join } from 'node:path';
+import { describe, expect, it, vi } from 'vitest';
+import { runChaos } from '../../src/api/index.ts';
+import { needsSimulatedRedis } from '../support/needs.ts';
+import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
+import { run, start } from './command-line.ts';
+
+const shortTimeout = { RAFT_CHAOS_YIELD_TIMEOUT: '0.5' };
+const onRequest = (code: string) => ({ 'server.cjs': serverOf(`const extra = (n) => { if (n === 5) { ${code} } };`) });
+const spinning = onRequest('for (;;);');
+const inClient = (code: string) => ({
+  'system.ts': moduleOf(`clients: { 'unique-ids': () => ({ generate: async () => { ${code} } }) }`),
+});
+const withDatabase = (database: string, code: string) => ({
+  'system.ts': moduleOf(`dependencies: { db: ${database} }`),
+  ...onRequest(code),
+});
+const endlessSql = `const client = new (require('pg').Client)('postgres://postgres@db/postgres');
+  client.connect().then(() => client.query('do $$ begin loop end loop; end $$'));`;
+
+it('does not abort a run that blocks under a debugger, as it does at a breakpoint', () =>
+  withService(onRequest('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);'), async (args) => {
+    const { status, stderr } = await run(args, { ...shortTimeout, NODE_OPTIONS: '--inspect=127.0.0.1:0' });
+    expect(status, stderr).toBe(0);
+  }));
+
+describe('a run is aborted with status 2', () => {
+  const atLine = /n1 did not yield .* at \S+server.cjs:1:/;
+  it.each([
+    ['busy-waits for the clock', onRequest('const end = Date.now() + 9; while (Date.now() < end);'), atLine],
+    ['loops on microtasks', onRequest('(async () => { for (;;) await null; })();'), /n1 did not yield/],
+    ['waits in Atomics.wait', onRequest('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);'), atLine],
+    ['backtracks in a regular expression', onRequest("/(a+)+$/.test('a'.repeat(99) + '!');"), atLine],
+    ['has a client that spins', inClient('for (;;);'), /clients did not yield .* at \S+system.ts:3:/],
+    ['has a module that spins', { 'system.ts': 'for (;;);' }, /did not yield .* at \S+system.ts:1:/],
+    ['has a module that exits', { 'system.ts': 'process.exit(0);' }, /called process.exit at \S+system.ts:1:/],
+    [
+      'awaits a promise that never settles',
+      { 'system.ts': 'await new Promise(() => {});' },
+      /exited before there was a verdict/,
+    ],
+    ['has an endless query', withDatabase("postgres({ server: 'pglite' })", endlessSql), /db did not yield/],
+  ])('if it %s', (_, files, message) =>
+    withService(files, async (args) => {
+      const { status, stderr } = await run(
+        args,
+        String(message).includes('db') ? { RAFT_CHAOS_YIELD_TIMEOUT: '5' } : shortTimeout,
+      );
+      expect(stderr).toMatch(message);
+      expect(status).toBe(2);
+    }),
+  );
+
+  it.runIf(needsSimulatedRedis())('if it has an endless script', () =>
+    withService(
+      withDatabase('redis()', "new (require('ioredis'))('db').eval('while true do end', 0);"),
+      async (args) => {
+        expect(await run(args, { RAFT_CHAOS_YIELD_TIMEOUT: '2' })).toMatchObject({
+          status: 2,
+          stderr: expect.stringContaining('db did not yield'),
+        });
+      },
+    ),
+  );
+
+  it.each([
+    ['buffers', 'const all = []; for (;;) all.push(Buffer.alloc(1e7, 1));', {}],
+    [
+      'its heap',
+      'const all = []; for (;;) all.push(Array(1e6).fill(1));',
+      { NODE_OPTIONS: '--max-old-space-size=200' },
+    ],
+  ])('if it fills %s', (_, code, environment) =>
+    withService(onRequest(code), async (args) => {
+      const { status, stderr } = await run(args, environment);
+      expect(stderr).toMatch(/raft-chaos: .*(\n.*)?out of memory/);
+      expect(status).toBe(2);
+    }),
+  );
+
+  it.each([
+    ['SIGINT', []],
+    ['SIGTERM', ['--seeds', '2']],
+  ] as const)('by %s while it spins', (signal, extraArgs) =>
+    withService(spinning, async (args) => {
+      const running = start([...args, ...extraArgs], { RAFT_CHAOS_YIELD_TIMEOUT: '0' });
+      await running.waitForStderr('seed');
+      await new Promise((resolve) => setTimeout(resolve, 5000));
+      running.kill(signal);
+      expect((await running.finished).status).toBe(2);
+    }),
+  );
+});
+
+describe('a run that spins', () => {
+  it('does not abort its swarm', () =>
+    withService(spinning, async (args) => {
+      const { status, stdout } = await run([...args, '--seeds', '3', '--keep-going', '--rate', '50'], shortTimeout);
+      expect(stdout).toMatch(/UNKNOWN {2}seed 3:? +n1 did not yield/);
+      expect(stdout).toContain('3 of 3 runs');
+      expect(status).toBe(2);
+    }));
+
+  it('makes runChaos reject', () =>
+    withService(spinning, async (_, folder) => {
+      vi.stubEnv('RAFT_CHAOS_YIELD_TIMEOUT', '0.5');
+      const result = runChaos({ system: join(folder, 'system.ts'), backend: 'sim', runsDir: join(folder, 'runs') });
+      await expect(result).rejects.toMatchObject({ code: 'did-not-yield' }).finally(vi.unstubAllEnvs);
+    }));
+});

@@ -1,0 +1,94 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import type { Results } from '../../src/checker/verdict.ts';
+import { lockClean } from '../support/clean-lock.ts';
+import { needsDocker } from '../support/needs.ts';
+import { run, withDirectory } from './command-line.ts';
+import { leftoversIn } from './engine-leftovers.ts';
+
+describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
+  it('keeps a failed cluster running with --keep, until `doctor clean`', async () => {
+    await withDirectory(async (runs) => {
+      await lockClean();
+      const args = ['run', '--bug', 'lost-ack', '--nodes', '3', '--time-limit', '15', '--keep', '--runs-dir', runs];
+      const { status, stdout, stderr } = await run(args);
+      expect(status, stderr).toBe(1);
+      const [, address] = /^ {4}n1 {2}(\S+) {2}raft-chaos-\S+-n1$/m.exec(stdout) ?? [];
+      const response = await fetch(`http://${address}/status`);
+      expect(await response.json()).toMatchObject({ node: 'n1' });
+      const folder = join(runs, 'latest');
+      expect(leftoversIn(folder)).not.toEqual([]);
+      expect(stdout).toContain('remove the cluster: raft-chaos doctor clean');
+      expect((await run(['doctor', 'clean'])).status).toBe(0);
+      expect(leftoversIn(folder)).toEqual([]);
+    });
+  });
+
+  it('partitions and kills a user-defined system, and finds its keys linearizable', async () => {
+    await withDirectory(async (runs) => {
+      const system = join(import.meta.dirname, '../../examples/redis-kv/system.ts');
+      const args = ['run', '--system', system, '--nemesis', 'partition:every=5:for=2,kill:every=5:for=2'];
+      const { status, stdout, stderr } = await run([
+        ...[...args, '--time-limit', '10', '--seed', '1'],
+        ...['--runs-dir', runs, '--json'],
+      ]);
+      const results = JSON.parse(stdout) as Results & { folder: string };
+      expect(results.valid, `${results.summary}\n${stderr}`).toBe(true);
+      expect(status).toBe(0);
+      expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(2);
+      for (const fault of results.faults) {
+        expect(fault.effective, fault.evidence.join('; ')).toBe(true);
+      }
+      expect(results.checkers['logs']?.reason).toMatch(/^no error patterns in \d+ lines of 10 logs$/);
+      const history = readFileSync(join(runs, 'latest', 'history.jsonl'), 'utf8');
+      for (const f of ['read', 'write', 'cas']) {
+        expect(history).toMatch(new RegExp(`"type":"ok".*"f":"${f}"`));
+      }
+      expect(leftoversIn(results.folder)).toEqual([]);
+    });
+  });
+
+  it('finds lost-ack, and shows the message, the operation and the node', async () => {
+    await withDirectory(async (runs) => {
+      const args = ['run', '--bug', 'lost-ack', '--nemesis', 'partition:shape=isolate-leader:every=5:for=3'];
+      const { status, stdout } = await run([...args, '--time-limit', '12', '--seed', '1', '--runs-dir', runs]);
+      expect(status).toBe(1);
+      expect(stdout).toMatch(/lost: Message "n\d-\d+" was acknowledged by n\d at position \d+ \(operation #\d+\)/);
+      expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('was acknowledged by');
+    });
+  });
+
+  it('reports the Raft invariant that forgotten-vote violates, before its consequences', async () => {
+    await withDirectory(async (runs) => {
+      const args = [
+        'run',
+        '--bug',
+        'forgotten-vote',
+        '--time-limit',
+        '30',
+        '--seed',
+        '1',
+        '--runs-dir',
+        runs,
+        '--json',
+      ];
+      const { status, stdout, stderr } = await run(args);
+      const results = JSON.parse(stdout) as Results;
+      expect(status, stderr).toBe(1);
+      expect(results.summary).toMatch(/\. n\d (votes|had stored its vote) for n\d in term \d+, /);
+      expect(results.checkers['protocol']?.valid).toBe(false);
+      expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('What led to A');
+    });
+  });
+
+  it('runs once per seed, and combines the verdicts', async () => {
+    await withDirectory(async (runs) => {
+      const args = ['run', '--nodes', '3', '--nemesis', 'none', '--time-limit', '2', '--seeds', '2', '--seed', '5'];
+      const { status, stdout } = await run([...args, '--runs-dir', runs, '--json']);
+      const combined = JSON.parse(stdout) as { status: number; runs: Results[] };
+      expect(combined.runs.map((result) => result.valid)).toEqual([true, true]);
+      expect(status).toBe(0);
+    });
+  });
+});

@@ -1,0 +1,3 @@
+import { testPowerLoss } from './sim-power.fixtures.ts';
+
+testPowerLoss(['killed', 'paused']);

@@ -1,0 +1,28 @@
+import { simulateRun } from '../../src/controller/simulation.ts';
+import type { SystemOptions } from '../../src/system/tuning.ts';
+import { scaled } from '../support/scale.ts';
+import { specOf } from '../support/spec.ts';
+
+export const maxSeeds = scaled(1, 3);
+
+/**
+ * Isolates leaders that serve reads, while the other nodes elect a new leader and write. Resolves
+ * to whether a run with any of the seeds is not valid.
+ */
+export async function findsAnomaly(systemOptions: SystemOptions, rate: number, seeds: number): Promise<boolean> {
+  const nemeses = [`clock:fault=drift:rate=${rate}:every=4:for=3`, 'partition:shape=isolate-leader:every=3:for=2'];
+  const request = {
+    backend: 'sim',
+    workload: 'register',
+    timeLimitMs: scaled(8000, 20_000),
+    nemeses,
+    systemOptions,
+  } as const;
+  for (let seed = 1; seed <= seeds; seed++) {
+    const { results } = await simulateRun(specOf(request, seed));
+    if (results.valid !== true) {
+      return true;
+    }
+  }
+  return false;
+}

@@ -1,0 +1,89 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, describe, expect, it } from 'vitest';
+import { freeAddresses } from '../../examples/addresses.ts';
+import { Recipes } from './recipes.fixtures.ts';
+
+let recipes: Recipes | null = null;
+afterEach(async () => {
+  await recipes?.stop();
+  recipes = null;
+});
+
+const nodes = ['n1', 'n2', 'n3'];
+
+describe('the recipe for', () => {
+  it('a lock gives each holder a higher token, even if the previous holder never released it', async () => {
+    recipes = await Recipes.create();
+    for (const node of nodes) {
+      recipes.start('lock.mjs', node);
+    }
+    const held = await recipes.waitForLines(/^(n\d) has token (\d+)$/, 9);
+    for (const node of nodes) {
+      const tokens = held.filter(([holder]) => holder === node).map(([, token]) => Number(token));
+      expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
+    }
+    expect(new Set(held.map(([, token]) => token)).size).toBe(9);
+  });
+
+  it('jobs runs each on the leader, including those submitted to a node that crashed', async () => {
+    recipes = await Recipes.create();
+    const ports = (await freeAddresses(3)).map((address) => address.split(':')[1] ?? '');
+    for (const [index, node] of nodes.entries()) {
+      recipes.start('jobs.mjs', node, ports[index] ?? '');
+    }
+    const add = async (job: string, index: number): Promise<string> => {
+      for (;;) {
+        const url = `http://127.0.0.1:${ports[index]}`;
+        const response = await fetch(url, { method: 'POST', body: JSON.stringify(job) }).catch(() => null);
+        if (response?.ok) {
+          return await response.text();
+        }
+        await sleep(50);
+      }
+    };
+    for (const index of [0, 1, 2]) {
+      expect(await add(`early-${index}`, index)).toBe('waiting\n');
+    }
+    const [[first = ''] = []] = await recipes.waitForLines(/^(n\d) runs early-\d in term \d+$/, 3);
+    await recipes.kill(first);
+    const others = [0, 1, 2].filter((index) => nodes[index] !== first);
+    for (const index of others) {
+      await add(`late-${index}`, index);
+    }
+    const late = await recipes.waitForLines(/^(n\d) runs late-\d in term \d+$/, 2);
+    expect(late.map(([node]) => node)).not.toContain(first);
+    expect(await add('early-0', others[0] ?? 0)).toBe('done\n');
+  });
+
+  it('a readiness probe fails without a quorum, and succeeds with one', async () => {
+    recipes = await Recipes.create();
+    const [address = '', other = ''] = await freeAddresses(2);
+    const probe = () =>
+      fetch(`http://${address}`).then(async (response) => `${response.status} ${await response.text()}`);
+    recipes.start('ready.mjs', 'n1', address.split(':')[1] ?? '');
+    let reply = '';
+    while (reply === '') {
+      reply = await probe().catch(() => '');
+    }
+    expect(reply).toMatch(/^503 [a-z-]+\n$/);
+    recipes.start('ready.mjs', 'n2', other.split(':')[1] ?? '');
+    while (reply.startsWith('503')) {
+      reply = await probe();
+    }
+    expect(reply).toBe('200 ready\n');
+  });
+
+  it('SQLite applies each change exactly once, even after a kill or a snapshot install', async () => {
+    recipes = await Recipes.create();
+    for (const node of ['n1', 'n2']) {
+      recipes.start('sqlite.mjs', node);
+    }
+    await recipes.waitForLines(/visits$/, 2);
+    recipes.start('sqlite.mjs', 'n3');
+    expect((await recipes.waitForLines(/^n3 has (\d+) visits$/, 1)).at(-1)).toEqual(['45']);
+    await recipes.kill('n3');
+    recipes.start('sqlite.mjs', 'n3');
+    expect((await recipes.waitForLines(/^n3 has (\d+) visits$/, 2)).at(-1)).toEqual(['60']);
+    expect(recipes.lines.filter((line) => line.startsWith('error'))).toEqual([]);
+  });
+});

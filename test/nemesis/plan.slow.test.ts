@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
+import type { Operation } from '../../src/history/operation.ts';
+import { extractFaultPlan, type PlannedFault, replayFaults } from '../../src/nemesis/plan.ts';
+import type { FaultDeps } from '../../src/nemesis/rounds.ts';
+import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
+import { scaled } from '../support/scale.ts';
+import { specOf } from '../support/spec.ts';
+
+const nemeses = nodeNemesisKinds.map(({ name }) => `${name}:every=8:for=3`);
+const timeLimitMs = scaled(10_000, 30_000);
+
+it('replays the same faults on the same nodes at the same times', async () => {
+  const options = specOf({ backend: 'sim', nemeses, timeLimitMs }, 6);
+  const plan = extractFaultPlan((await simulateRun(options)).operations);
+  const cluster = createSimulation(options, { traced: false });
+  const recorded: Operation[] = [];
+  await cluster.drive(cluster.start());
+  const originNs = cluster.clock.nowNs();
+  const record: FaultDeps['record'] = (operation) => {
+    const time = cluster.clock.nowNs() - originNs;
+    recorded.push({ index: recorded.length, time, process: 'nemesis', ...operation });
+  };
+  await cluster.drive(replayFaults(plan, { cluster, record }, originNs).run());
+  const replayed = extractFaultPlan(recorded);
+  const identity = ({ name, nemesis, target }: PlannedFault) => ({ name, nemesis, target });
+  expect(replayed.map(identity)).toEqual(plan.map(identity));
+  expect(replayed.map(({ startNs }) => startNs)).toEqual(plan.map(({ startNs }) => startNs));
+});

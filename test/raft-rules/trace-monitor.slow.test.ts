@@ -1,0 +1,3 @@
+import { mutations, testMutations } from './trace-monitor.fixtures.ts';
+
+testMutations(mutations.slice(1));

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { plantedBug } from '../../src/node/program/bugs.ts';
+import type { Step } from '../../src/raft/protocol/events.ts';
+import { step } from '../../src/raft/protocol/step.ts';
+import { violatedGuarantees } from './busy-cluster.ts';
+
+const endlessLeases: Step = (state, event) => {
+  const { role } = state;
+  if (event.type !== 'read' || role.name !== 'leader' || role.leaseUntilMs === null) {
+    return step(state, event);
+  }
+  return step({ ...state, role: { ...role, leaseUntilMs: Number.MAX_VALUE } }, event);
+};
+
+function planted(name: string): Step {
+  const bug = plantedBug(name);
+  if (bug.target !== 'protocol') {
+    throw new Error(`${name} is no bug of the protocol`);
+  }
+  return bug.plant(step);
+}
+
+it.each([
+  ['leases never end', endlessLeases, / read up to /],
+  ['sessions are forgotten', planted('forgotten-sessions'), /applied twice/],
+  ['messages are acknowledged too early', planted('lost-ack'), / was acknowledged/],
+])('a violation is detected if %s', async (_, faulty, found) => {
+  const broken = new Set<string>();
+  for (let seed = 4; seed <= 24 && ![...broken].some((promise) => found.test(promise)); seed++) {
+    for (const promise of await violatedGuarantees(seed, faulty)) {
+      broken.add(promise);
+    }
+  }
+  expect([...broken]).toContainEqual(expect.stringMatching(found));
+});

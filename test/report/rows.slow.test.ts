@@ -1,0 +1,192 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import axe from 'axe-core';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
+import { checkRegister } from '../../src/checker/linearizability/register.ts';
+import { renderHistoryReport } from '../../src/report/history-page.ts';
+import { ok, recorded } from '../checker/linearizability/histories.ts';
+import { SharedPage, type ViewOptions } from '../support/browser.ts';
+import { needsChromium } from '../support/needs.ts';
+import { hostileRun, lostRun } from './fixture-run.ts';
+import { folder, noise, output, report, setUp } from './rows.fixtures.ts';
+
+const chromiumPath = needsChromium();
+const HOSTILE = `</script></td><img src=x onerror="document.title='broken'">\u202e`;
+
+setUp();
+
+describe.skipIf(chromiumPath === false)('operations and logs in a browser', { timeout: 60_000 }, () => {
+  let browser: SharedPage;
+
+  beforeAll(async () => {
+    const operations = recorded(ok('write', 1), ok('write', 2), ok('read', 1)).map(({ time: _, ...rest }, index) => {
+      return { ...rest, index, key: 'x' };
+    });
+    const results = analyzeHistory(operations, { linearizability: checkRegister });
+    const pages = {
+      lost: report(lostRun(), output(3000, 30)),
+      hostile: report(
+        hostileRun(HOSTILE),
+        output(50, 30, () => HOSTILE.repeat(100)),
+      ),
+      imported: renderHistoryReport({
+        name: 'h.edn',
+        format: 'edn',
+        command: 'check',
+        warnings: [],
+        results,
+        operations,
+      }),
+    };
+    for (const [name, text] of Object.entries(pages)) {
+      writeFileSync(join(folder, `${name}.html`), text);
+    }
+    browser = await SharedPage.launch(chromiumPath);
+  }, 60_000);
+
+  afterAll(() => browser.close());
+
+  async function open(name: string, fragment = '', view: ViewOptions = {}) {
+    const address = pathToFileURL(join(folder, `${name}.html`)).href;
+    const opened = await browser.open(address + fragment, view, address);
+    await opened.page.waitForSelector('main:not(:has(.rows output:empty))');
+    return opened;
+  }
+
+  const column = (page: Page, id: string, name: string) => page.locator(`#${id} td.is-${name}`).allTextContents();
+  const count = (page: Page, id: string) => page.locator(`#${id} output`).textContent();
+  const cursor = (page: Page, id: string) => page.locator(`#${id} tr[aria-current="true"]`);
+
+  async function isCursorInView(page: Page, id: string): Promise<boolean> {
+    const row = await cursor(page, id).boundingBox();
+    const box = await page.locator(`#${id} .list`).boundingBox();
+    return row !== null && box !== null && row.y >= box.y && row.y < box.y + box.height;
+  }
+
+  describe.each([
+    { width: 1280, colorScheme: 'light' },
+    { width: 390, colorScheme: 'dark' },
+  ] as const)('at $width pixels', (view) => {
+    it('filters and searches, and restores both from the URL', async () => {
+      const { page, errors } = await open('lost', '', view);
+      expect(await count(page, 'operations')).toBe('3,000 operations');
+      await page.selectOption('#operations [name=node]', 'n3');
+      await page.selectOption('#operations [name=outcome]', 'fail');
+      await page.fill('#operations [name=client]', '2');
+      await page.fill('#operations [name=search]', 'REFUSED m-81');
+      await page.selectOption('#logs [name=stream]', 'stderr');
+      await page.fill('#logs [name=search]', 'entry 2996');
+      for (const step of ['typed', 'reloaded']) {
+        if (step === 'reloaded') {
+          await open('lost', new URL(page.url()).hash, view);
+        }
+        expect(await column(page, 'operations', 'text')).toEqual([
+          'm-812 connection-refused: n3 said: connection-refused',
+        ]);
+        expect(await column(page, 'operations', 'faults')).toEqual(['F1 F2']);
+        expect(await column(page, 'logs', 'source')).toEqual(['src/apply.ts:12']);
+        expect(await page.inputValue('#operations [name=node]')).toBe('n3');
+      }
+      await page.click('#operations .count button');
+      expect(await count(page, 'operations')).toBe('3,000 operations');
+      expect(errors).toEqual([]);
+    });
+
+    it('follows the selection without scrolling the page', async () => {
+      const { page } = await open('lost', '', view);
+      await page.evaluate(
+        `history.replaceState(null, '', '#at=20.005&from=19&to=21'); dispatchEvent(new Event('hashchange'))`,
+      );
+      expect(await count(page, 'logs')).toBe('201 of 3,000 lines, from 19.000 s to 21.000 s');
+      expect(await cursor(page, 'logs').textContent()).toContain('applied entry 2000');
+      expect(await cursor(page, 'operations').textContent()).toContain('20.000 s');
+      for (const id of ['operations', 'logs']) {
+        expect(await isCursorInView(page, id)).toBe(true);
+      }
+      expect(await page.evaluate('scrollY')).toBe(0);
+    });
+
+    it('moves the cursor with a click and with the arrow keys', async () => {
+      const { page } = await open('lost', '#at=27.005', view);
+      await page.locator('#logs tr', { hasText: 'applied entry 2701' }).click();
+      expect(page.url()).toContain('at=27.01&');
+      expect(await cursor(page, 'operations').textContent()).toContain('m-2701');
+      await page.locator('#operations .list').press('ArrowDown');
+      expect(await cursor(page, 'logs').textContent()).toContain('applied entry 2702');
+      await page.locator('#logs .list').press('End');
+      expect(await cursor(page, 'logs').textContent()).toContain('applied entry 2999');
+      expect(await isCursorInView(page, 'logs')).toBe(true);
+    });
+
+    it('renders only a window of rows, which scrolling moves', async () => {
+      const { page } = await open('lost', '#at=0', view);
+      const scrollUntil = async (pixels: number, text: string): Promise<void> => {
+        while ((await page.locator('#logs td', { hasText: text }).count()) === 0) {
+          await page.evaluate(
+            `document.querySelector('#logs .list').scrollTop += ${pixels}; new Promise(requestAnimationFrame)`,
+          );
+        }
+      };
+      await scrollUntil(900, 'F1 begins: partition');
+      expect(await page.locator('#logs tbody tr').count()).toBe(90);
+      await scrollUntil(-900, 'applied entry 0');
+    });
+  });
+
+  it('lists the operations of an anomaly', async () => {
+    const { page } = await open('lost', '#operations.anomaly=A2');
+    expect(await column(page, 'operations', 'anomaly')).toEqual(['A1 A2', 'A1 A2']);
+  });
+
+  it('lists an imported history that has no times', async () => {
+    const { page, errors } = await open('imported', '#operations.key=x');
+    expect(await column(page, 'operations', 'text')).toEqual(['1', '2', '→ 1']);
+    await page.click('#operations td:text("#2")');
+    expect(await cursor(page, 'operations').textContent()).toContain('#2, #3');
+    await page.fill('#operations [name=key]', 'y');
+    expect([await count(page, 'operations'), errors]).toEqual(['0 of 3 operations', []]);
+  });
+
+  it.each([
+    ['lost', 1280, 'light'],
+    ['lost', 390, 'dark'],
+    ['hostile', 1280, 'dark'],
+    ['hostile', 390, 'light'],
+  ] as const)('is accessible and inert (%s, %d pixels, %s)', async (name, width, colorScheme) => {
+    const { page, errors } = await open(name, '#at=8.6', { width, colorScheme });
+    await page.evaluate(axe.source);
+    const violations = `axe.run('.rows').then(({ violations }) => violations.map(({ id, nodes }) => id + nodes[0].html))`;
+    expect(await page.evaluate(violations)).toEqual([]);
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
+    expect([await page.evaluate('document.images.length'), errors]).toEqual([0, []]);
+    if (name === 'hostile') {
+      expect(await cursor(page, 'logs').textContent()).toContain(`'broken'">\\u202e`);
+    }
+  });
+
+  // The same scripts have needed from 0.4 to 1.4 s on different machines, so this limit must not
+  // decide a commit's CI.
+  it('opens and filters 500,000 operations within a second of processor time each', { timeout: 240_000 }, async () => {
+    const text = report(lostRun(1000, 500), output(300_000, 500, noise(3)));
+    expect(Buffer.byteLength(text)).toBeLessThan(5_000_000);
+    writeFileSync(join(folder, 'long.html'), text);
+    const page = await browser.browser.newPage();
+    const session = await page.context().newCDPSession(page);
+    await session.send('Performance.enable', { timeDomain: 'threadTicks' });
+    const usedS = async (): Promise<number> => {
+      const { metrics } = await session.send('Performance.getMetrics');
+      return metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN;
+    };
+    await page.goto(pathToFileURL(join(folder, 'long.html')).href);
+    await page.waitForSelector('main:not(:has(.rows output:empty))');
+    const openedS = await usedS();
+    await page.fill('#operations [name=search]', 'broadcast n3');
+    expect(await count(page, 'operations')).toMatch(/^\d,\d+ of [\d,]+ operations in this page$/);
+    const filteredS = (await usedS()) - openedS;
+    expect(openedS).toBeLessThan(1);
+    expect(filteredS).toBeLessThan(1);
+  });
+});

@@ -1,0 +1,4 @@
+import { describeSettings } from './scenario.ts';
+import { slow, tables } from './sim.fixtures.ts';
+
+describeSettings('sim', tables, (setting) => slow.includes(setting));

@@ -1,0 +1,122 @@
+import { once } from 'node:events';
+import { readFileSync, symlinkSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { problemWith } from '../../../src/simulator/databases/postgres/server-choice.ts';
+import { run, withDirectory } from '../../cli/command-line.ts';
+import { type Files, write } from './migrations.fixtures.ts';
+
+/** Runs a service whose IDs begin with the row that the migrations have put into the table `t`. */
+function runService(folder: string, options: string) {
+  write(folder, {
+    'package.json': '{}',
+    'server.cjs': `const pool = new (require('pg').Pool)({ host: process.env.DB_HOST, user: 'app', database: 'shop' });
+      require('http').createServer(async (_, response) => {
+        const { rows } = await pool.query('select v from t');
+        response.setHeader('content-type', 'application/json').end(JSON.stringify(rows[0].v + Math.random()));
+      }).listen(80);`,
+    'system.mjs': `import { defineSystem, postgres } from 'raft-chaos';
+      export default defineSystem({
+        name: 'migrated', program: './server.cjs', port: 80, nodes: 1, environment: () => ({ DB_HOST: 'db' }),
+        dependencies: { db: postgres({ user: 'app', database: 'shop', ${options} }) },
+        clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
+      });`,
+  });
+  const flags = '--backend sim --seed 1 --nemesis none --time-limit 2 --rate 30'.split(' ');
+  return run(['run', '--system', join(folder, 'system.mjs'), '--runs-dir', join(folder, 'runs'), ...flags]);
+}
+
+function withProject(files: Files, test: (folder: string) => Promise<void>) {
+  return withDirectory((folder) => {
+    symlinkSync(join(import.meta.dirname, '../../../node_modules'), join(folder, 'node_modules'));
+    return test(write(folder, files));
+  });
+}
+
+const withServer = it.runIf(problemWith('installed') === null);
+
+withServer.each(['installed', 'pglite'])(
+  'commits each migration of a folder on its own: %s',
+  (server) =>
+    withProject(
+      {
+        'm/1.sql': `create type e as enum ('a'); create table t (v e)`,
+        'm/2.sql': `alter type e add value 'b'; set search_path = ''`,
+        'm/3.sql': `insert into t values ('b')`,
+      },
+      async (folder) => {
+        const { status, stderr } = await runService(folder, `server: '${server}', migrations: 'm'`);
+        expect(status, stderr).toBe(0);
+      },
+    ),
+  120_000,
+);
+
+const migrate = `const client = new (require('pg').Client)({ host: process.env.DB_HOST, port: 5432 });
+  require('assert').match(process.env.DIRECT_URL, /@127.0.0.1:/);
+  client.connect().then(() => client.query('create role r; create table t as select gen_random_uuid() v; grant all on t to r')).then(() => client.end());`;
+
+withServer.each(['installed', 'pglite'])(
+  'reuses the result of a command until the project changes: %s',
+  (server) =>
+    withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://production/shop"' }, async (folder) => {
+      const history = async (): Promise<string> => {
+        const { status, stderr } = await runService(
+          folder,
+          `server: '${server}', migrations: { command: 'node migrate.cjs' }`,
+        );
+        expect(status, stderr).toBe(0);
+        return readFileSync(join(folder, 'runs/latest/history.jsonl'), 'utf8');
+      };
+      write(folder, { '.shared/1.sql': '' });
+      symlinkSync('.shared', join(folder, 'linked'));
+      symlinkSync('.', join(folder, 'cycle'));
+      const first = await history();
+      expect(await history()).toBe(first);
+      write(folder, { 'src/runs/run.entity.ts': '' });
+      const second = await history();
+      expect(second).not.toBe(first);
+      write(folder, { '.shared/2.sql': '' });
+      expect(await history()).not.toBe(second);
+    }),
+  180_000,
+);
+
+withServer(
+  'keeps a command from a real database on another port',
+  async () => {
+    let connections = 0;
+    const real = createServer((socket) => {
+      connections++;
+      socket.destroy();
+    }).unref();
+    await once(real.listen(0, '127.0.0.1'), 'listening');
+    const { port } = real.address() as AddressInfo;
+    const script = `new (require('pg').Client)({ host: '127.0.0.1', port: ${port} }).connect();`;
+    await withProject({ 'migrate.cjs': script }, async (folder) => {
+      const { stderr } = await runService(folder, `migrations: { command: 'node migrate.cjs' }`);
+      real.close();
+      expect(connections).toBe(0);
+      expect(stderr).toContain(`127.0.0.1:${port}`);
+    });
+  },
+  120_000,
+);
+
+withServer.each([
+  [`{ command: 'echo broken >&2; exit 3' }`, /status 3.*broken/s],
+  [`{ command: 'sleep 500 &' }`, /without\s+connecting/],
+  [`{ comand: 'true' }`, /did you mean migrations.command/],
+  [`'m'`, /1.sql:\s+syntax/],
+])(
+  'gives no verdict if the migrations fail: %s',
+  (migrations, message) =>
+    withProject({ 'm/1.sql': 'nonsense' }, async (folder) => {
+      expect(await runService(folder, `migrations: ${migrations}`)).toMatchObject({
+        status: 254,
+        stderr: expect.stringMatching(message),
+      });
+    }),
+  120_000,
+);

@@ -1,0 +1,33 @@
+// The two variables of random tests: how much they try, and where they start.
+
+/** RAFT_CHAOS_TEST_SCALE: how many times their usual work random tests do. */
+export const testScale = readInteger('RAFT_CHAOS_TEST_SCALE', 1) ?? 1;
+
+/**
+ * An amount of work that grows with the scale. `max` bounds one that is costly, like a duration.
+ */
+export function scaled(amount: number, max = Number.POSITIVE_INFINITY): number {
+  return Math.min(amount * testScale, max);
+}
+
+/** The step of a loop that tries every nth case. It shrinks to 1 as the scale grows. */
+export function stride(step: number): number {
+  return Math.max(1, Math.floor(step / testScale));
+}
+
+/** RAFT_CHAOS_TEST_SEED, which repeats a failure. By default, each test run has a new seed. */
+export function testSeed(fallback = Date.now() % 2 ** 31): number {
+  return readInteger('RAFT_CHAOS_TEST_SEED', 0) ?? fallback;
+}
+
+function readInteger(name: string, min: number): number | undefined {
+  const text = process.env[name];
+  if (!text) {
+    return undefined;
+  }
+  const value = Number(text);
+  if (!Number.isSafeInteger(value) || value < min) {
+    throw new Error(`${name} is "${text}". Set it to an integer of at least ${min}.`);
+  }
+  return value;
+}
