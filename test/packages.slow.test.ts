@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freeAddresses } from '../examples/addresses.ts';
+import { freeAddresses } from '../examples/library/addresses.ts';
 import { parts, root, subpaths } from './packages.fixtures.ts';
 import { userProject } from './support/user-project.ts';
 
@@ -94,7 +94,7 @@ describe('the installed packages', () => {
     const project = mkdtempSync(join(folder, 'core-'));
     writeFileSync(join(project, 'package.json'), '{}');
     install(project, 'raft');
-    const example = readFileSync(join(root, 'examples/core.ts'), 'utf8');
+    const example = readFileSync(join(root, 'examples/library/core/main.ts'), 'utf8');
     writeFileSync(join(project, 'core.mts'), example.replace("'raft-chaos/raft'", "'@raft-chaos/raft'"));
     expect(runNode(project, tool('typescript-native/bin/tsc'), ...tscFlags, 'core.mts')).toBe('');
     const page = readFileSync(join(project, 'node_modules/@raft-chaos/raft/docs/raft/core.md'), 'utf8');

@@ -43,8 +43,8 @@ const selected = cases.filter(
 if (selected.some(({ system }) => system.startsWith('bench/npm-bugs/'))) {
   installServices();
 }
-if (selected.some(({ system }) => system === 'examples/shop.ts')) {
-  installServices(join(root, 'examples/shop'));
+if (selected.some(({ system }) => system === 'examples/services/shop/system.ts')) {
+  installServices(join(root, 'examples/services/shop/app'));
 }
 
 const startMs = Date.now();

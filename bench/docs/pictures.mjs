@@ -65,11 +65,21 @@ async function save(page, file, first, last = first) {
   writeFileSync(join(root, 'docs', file), await capture(page, { format: extname(file).slice(1), quality: 80, clip }));
 }
 
-/** The shrunk failure of examples/orders.ts, in which a retry duplicates an order. */
+/**
+ * The shrunk failure of examples/services/orders/system.ts, in which a retry duplicates an order.
+ */
 async function saveDuplicateOrder() {
-  execFileSync('npm', ['install', '--no-package-lock'], { cwd: join(root, 'examples/orders'), stdio: 'inherit' });
+  execFileSync('npm', ['install', '--no-package-lock'], {
+    cwd: join(root, 'examples/services/orders'),
+    stdio: 'inherit',
+  });
   const options = ['--backend', 'sim', '--seeds', '100', '--seed', '1', '--shrink', '5m'];
-  const { status, stdout, stderr } = run(['run', '--system', join(root, 'examples/orders.ts'), ...options]);
+  const { status, stdout, stderr } = run([
+    'run',
+    '--system',
+    join(root, 'examples/services/orders/system.ts'),
+    ...options,
+  ]);
   if (status !== 1) {
     throw new Error(`expected a failure in:\n${stdout}${stderr}`);
   }

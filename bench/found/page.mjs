@@ -56,7 +56,7 @@ ${sections.flatMap((section) => blocksOf(section, rows)).join('\n\n')}
 
 ## Commands
 
-In a clone, after \`npm run build && npm run redis\`. An example needs its packages: \`npm ci --prefix examples/notes\`, or \`bench/npm-bugs/services\`. Old versions need micromamba, NATS needs Go, pysyncobj pip, raft-lite Cargo, and Elasticsearch and Hazelcast need Maven.
+In a clone, after \`npm run build && npm run redis\`. An example needs its packages: \`npm ci --prefix examples/services/notes\`, or \`bench/npm-bugs/services\`. Old versions need micromamba, NATS needs Go, pysyncobj pip, raft-lite Cargo, and Elasticsearch and Hazelcast need Maven.
 
 | row | command | the control has |
 | --- | --- | --- |

@@ -23,8 +23,8 @@ const mongodb = { system: 'MongoDB 4.2.6', module: 'systems/mongodb.ts', options
 const postgres = { module: 'systems/postgres.ts', workload: 'append' };
 const etcd = { module: 'systems/etcd.ts', nodes: 3 };
 const notes = {
-  module: 'examples/notes.ts',
-  workload: 'examples/whole-notes.ts',
+  module: 'examples/services/notes/system.ts',
+  workload: 'examples/services/notes/workload.ts',
   kinds: ['node-crash', 'no-recovery'],
   correction: { writer: 'write-file-atomic' },
   // Random faults may keep the only node down for most of a run, which leaves too few operations to
@@ -38,8 +38,8 @@ const pysyncobj = {
   discovery:
     '**pysyncobj**, the Raft library of Patroni. We read its source before the first run. Five default runs of that time were valid, and found the lost writes ' +
     'only once the module took early, large snapshots. Default runs were then tuned on them. With that bug fixed, a default run did not recover, which led us to ' +
-    '[three more bugs](found/pysyncobj.md#three-more-bugs). The control has [our patches](../examples/pysyncobj) for all four.',
-  module: 'examples/pysyncobj.ts',
+    '[three more bugs](found/pysyncobj.md#three-more-bugs). The control has [our patches](../examples/rafts/pysyncobj) for all four.',
+  module: 'examples/rafts/pysyncobj/system.ts',
   workload: 'broadcast',
   correction: { version: 'patched' },
 };
@@ -49,9 +49,9 @@ const raftLite = {
   discovery:
     '**raft-lite.** We read its source before the first run. The default runs of that time found only the torn tail; the other two bugs took faults ' +
     'that we chose for them, and default runs were then tuned on all three. The release has all three, and two of them end in a crash at the same line. ' +
-    'So each row runs a copy in which [our patches](../examples/raft-lite/patches) fix the others, and its control has all patches. ' +
+    'So each row runs a copy in which [our patches](../examples/rafts/raft-lite/patches) fix the others, and its control has all patches. ' +
     'We added a fourth patch after 4 of the first 10 default runs of the control were invalid: our unoptimized build recovered too slowly on an overloaded machine. We do not count that as a bug.',
-  module: 'examples/raft-lite.ts',
+  module: 'examples/rafts/raft-lite/system.ts',
   workload: 'broadcast',
   correction: { version: 'patched' },
 };
@@ -406,7 +406,7 @@ export const rows = [
     kinds: ['duplicated'],
     report: 'https://github.com/taskforcesh/bullmq/issues/439',
     standing: 'by design',
-    module: 'examples/bullmq.ts',
+    module: 'examples/services/bullmq/system.ts',
     workload: 'requests',
     correction: { stalled: 'fail' },
     settings: shortLoad,
@@ -419,7 +419,7 @@ export const rows = [
     kinds: lost,
     report: 'https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html',
     standing: 'by design',
-    module: 'examples/locks.ts',
+    module: 'examples/services/locks/system.ts',
     workload: 'set',
     correction: { fence: 'yes' },
     settings: shortLoad,
@@ -430,8 +430,8 @@ export const rows = [
     system: 'safe-redis-leader 0.0.6',
     anomaly: 'A leader that is partitioned from Redis keeps leading alongside its successor.',
     kinds: ['two-leaders'],
-    module: 'examples/leaders.ts',
-    workload: 'examples/one-leader.ts',
+    module: 'examples/services/leaders/system.ts',
+    workload: 'examples/services/leaders/workload.ts',
     correction: { election: 'lease' },
     settings: shortLoad,
     simulations: 10,
@@ -441,7 +441,7 @@ export const rows = [
     system: '@markwylde/liferaft 1.4.0',
     anomaly: 'After a partition, a node commits its own entry in place of an acknowledged one.',
     kinds: lost,
-    module: 'examples/liferaft.ts',
+    module: 'examples/rafts/liferaft/system.ts',
     workload: 'set',
     correction: { log: 'raft-chaos' },
     settings: shortLoad,

@@ -187,7 +187,7 @@ function installPackages({ module }) {
   if (module.startsWith('bench/npm-bugs/')) {
     installServices();
   }
-  const cwd = join(root, module.replace(/\.ts$/, ''));
+  const cwd = join(root, dirname(module));
   if (!existsSync(join(cwd, 'package.json')) || existsSync(join(cwd, 'node_modules'))) {
     return;
   }

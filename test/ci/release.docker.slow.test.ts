@@ -2,7 +2,7 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { freeAddresses } from '../../examples/addresses.ts';
+import { freeAddresses } from '../../examples/library/addresses.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
 import { root } from '../support/pages.ts';

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { freeAddresses } from '../../examples/addresses.ts';
+import { freeAddresses } from '../../examples/library/addresses.ts';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';
 import { root } from '../support/pages.ts';
 import { type FinishedStep, readRepoFile, runScript, runStep } from './steps.ts';

@@ -94,7 +94,7 @@ describe('model check', () => {
   });
 
   it('searches a user-defined model exhaustively, including on worker threads', async () => {
-    const { status, stdout } = await check('--model', 'examples/two-phase-commit.ts');
+    const { status, stdout } = await check('--model', 'examples/models/two-phase-commit.ts');
     expect(status).toBe(0);
     expect(stdout).toMatch(/unique=288,/);
     expect(stdout).toContain('All states within the bounds were visited.\nConsistency: holds');
@@ -141,8 +141,11 @@ describe('model check', () => {
     [['--network', 'pigeons'], 'pigeons'],
     [['--model', 'nothing.ts'], 'there is no such file'],
     [['--model', 'systems/etcd.ts'], 'the default export is not a model'],
-    [['--model', 'examples/two-phase-commit.ts', '--crashes', '1'], '--crashes: cannot be combined with --model'],
-    [['--model', 'examples/two-phase-commit.ts', '--diagram', 'x.svg'], 'no actors to draw'],
+    [
+      ['--model', 'examples/models/two-phase-commit.ts', '--crashes', '1'],
+      '--crashes: cannot be combined with --model',
+    ],
+    [['--model', 'examples/models/two-phase-commit.ts', '--diagram', 'x.svg'], 'no actors to draw'],
     [['--memory', 'much'], '--memory "much"'],
     [['--compat', 'raft-lite', '--crashes', '9', '--reads', '5', '--lossy'], '--lossy, --reads, --crashes: --compat'],
     [['--compat', 'raft-lite', '--no-recovery'], '--no-recovery: --compat raft-lite supports only'],

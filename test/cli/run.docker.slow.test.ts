@@ -27,7 +27,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
 
   it('partitions and kills a user-defined system, and finds its keys linearizable', async () => {
     await withDirectory(async (runs) => {
-      const system = join(import.meta.dirname, '../../examples/redis-kv/system.ts');
+      const system = join(import.meta.dirname, '../../examples/library/redis-kv/system.ts');
       const args = ['run', '--system', system, '--nemesis', 'partition:every=5:for=2,kill:every=5:for=2'];
       const { status, stdout, stderr } = await run([
         ...[...args, '--time-limit', '10', '--seed', '1'],

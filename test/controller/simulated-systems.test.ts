@@ -9,7 +9,7 @@ import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 import { gossip, root, simulated } from './simulated-systems.fixtures.ts';
 
-const example = join(root, 'examples/register.ts');
+const example = join(root, 'examples/library/register/system.ts');
 
 it('a register on the Raft library is linearizable, but not without the read barrier', async () => {
   const correct = await simulated(await loadSystem(example), 1);

@@ -17,8 +17,8 @@ describe.runIf(await needsDocker()).concurrent('a reader can follow', () => {
       await followTutorial('your-own-raft', {
         environment: { RAFT_CHAOS_TIME_LIMIT: '4', RAFT_CHAOS_FINAL_RESTART: 'none', RAFT_CHAOS_SEED: '1' },
         substitutions: {
-          'hashicorp-raft.ts --seeds 5': `hashicorp-raft.ts ${partition}`,
-          'pysyncobj.ts --seeds 5': 'pysyncobj.ts --nemesis none',
+          'hashicorp-raft/system.ts --seeds 5': `hashicorp-raft/system.ts ${partition}`,
+          'pysyncobj/system.ts --seeds 5': 'pysyncobj/system.ts --nemesis none',
           './my-node': `'${root}/bench/accuracy/maelstrom/ok-proxy.mjs' --nemesis none`,
         },
       });

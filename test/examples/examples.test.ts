@@ -4,11 +4,11 @@ import { expect, it } from 'vitest';
 import { dist } from './redis-nodes.ts';
 
 function run(example: string) {
-  return spawnSync(process.execPath, [join(dist, 'examples', example)], { encoding: 'utf8', timeout: 60_000 });
+  return spawnSync(process.execPath, [join(dist, 'examples/library', example)], { encoding: 'utf8', timeout: 60_000 });
 }
 
 it('dinner: three guests agree', () => {
-  const { status, stdout, stderr } = run('dinner.js');
+  const { status, stdout, stderr } = run('dinner/main.js');
   const places = [...stdout.matchAll(/^Guest \d: we'll have dinner at (.+)!$/gm)].map(([, place]) => place);
   expect(places, stderr).toHaveLength(3);
   expect(new Set(places).size).toBe(1);

@@ -24,14 +24,14 @@ function runVitest(project: string): Promise<Finished> {
 
 it.runIf(await needsDocker())('a failing vitest test of Redis reports the lost writes', async () => {
   await withDirectory(async (folder) => {
-    const project = userProject(folder, ['examples/redis.test.ts', 'systems/redis.ts']);
+    const project = userProject(folder, ['examples/vitest/redis.test.ts', 'systems/redis.ts']);
     const { status, output } = await runVitest(project);
     const lines = [
       String.raw`ChaosError: [\d,]+ of [\d,]+ acknowledged writes (was|were) lost\. Key "k\d+": Element \d+ (was acknowledged|had been read) .*`,
       String.raw`Active faults: partition n1 \| n2 n3 n4 n5`,
       String.raw`Report: ${project}/runs/.*/report\.html`,
       'Reproduce: .*',
-      String.raw` . examples/redis\.test\.ts:\d+:\d+`,
+      String.raw` . examples/vitest/redis\.test\.ts:\d+:\d+`,
     ];
     expect(output).toMatch(new RegExp(lines.join('\n')));
     expect(output.match(/acknowledged writes (was|were) lost/g)).toHaveLength(1);

@@ -9,13 +9,13 @@ it.runIf(Number.parseInt(process.versions.node, 10) >= 22).each(['vendure', 'str
   { timeout: 1_200_000 },
   (name) =>
     withDirectory(async (runs) => {
-      const cwd = join(import.meta.dirname, '../../examples', name);
+      const cwd = join(import.meta.dirname, '../../examples/services', name, 'app');
       const install = ['install', '--ignore-scripts', '--no-package-lock', '--no-engine-strict'];
       if (!existsSync(join(cwd, 'node_modules'))) {
         execFileSync('npm', install, { cwd });
       }
       const flags = '--backend sim --seed 1 --rate 10 --time-limit 15'.split(' ');
-      const simulate = () => run(['run', '--system', `${cwd}.ts`, '--runs-dir', runs, ...flags]);
+      const simulate = () => run(['run', '--system', join(cwd, '../system.ts'), '--runs-dir', runs, ...flags]);
       const { status, stdout, stderr } = await simulate();
       expect(status, stdout + stderr).toBe(0);
       expect((await simulate()).stdout).toContain(/sha256 \w{64}/.exec(stdout)?.[0]);

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freeAddresses } from '../../examples/addresses.ts';
+import { freeAddresses } from '../../examples/library/addresses.ts';
 
 const root = join(import.meta.dirname, '../..');
 const programs = readFileSync(join(root, 'docs/guides/recipes.md'), 'utf8').matchAll(/^```js (\S+)\n(.*?)^```$/gms);

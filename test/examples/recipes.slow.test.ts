@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
-import { freeAddresses } from '../../examples/addresses.ts';
+import { freeAddresses } from '../../examples/library/addresses.ts';
 import { Recipes } from './recipes.fixtures.ts';
 
 let recipes: Recipes | null = null;

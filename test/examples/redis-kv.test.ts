@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { request } from '../../examples/redis-kv/resp.ts';
+import { request } from '../../examples/library/redis-kv/resp.ts';
 import { nodes, setUp } from './redis-kv.fixtures.ts';
 
 setUp();

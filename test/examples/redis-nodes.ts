@@ -4,13 +4,13 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freeAddresses } from '../../examples/addresses.ts';
+import { freeAddresses } from '../../examples/library/addresses.ts';
 
 export const dist = join(import.meta.dirname, '../../dist');
 const names = ['n1', 'n2', 'n3'] as const;
 export type Name = (typeof names)[number];
 
-/** Three nodes of examples/redis-kv, each with its own process and directory. */
+/** Three nodes of examples/library/redis-kv, each with its own process and directory. */
 export class RedisNodes {
   readonly names = names;
   readonly #directory = mkdtempSync(join(tmpdir(), 'redis-kv-test-'));
@@ -43,7 +43,7 @@ export class RedisNodes {
       // Longer than usual: a busy machine must not trigger spurious elections.
       ...['--election-timeout', '1000..2000', '--heartbeat', '200'],
     ];
-    const child = spawn(process.execPath, [join(dist, 'examples/redis-kv/server.js'), ...args], {
+    const child = spawn(process.execPath, [join(dist, 'examples/library/redis-kv/server.js'), ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     this.#processes.set(name, child);

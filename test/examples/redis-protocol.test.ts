@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { limits, type ParseResult, RequestParser, request } from '../../examples/redis-kv/resp.ts';
+import { limits, type ParseResult, RequestParser, request } from '../../examples/library/redis-kv/resp.ts';
 
 const byteString = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes).toString('latin1'));
 const command = fc.array(byteString, { minLength: 1, maxLength: 5 });

@@ -1,7 +1,7 @@
 import { type AppliedMessage, type Raft, RaftError } from 'raft-chaos/raft';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { StoreMachine } from '../../examples/redis-kv/machine.ts';
-import { Replica } from '../../examples/redis-kv/replica.ts';
+import { StoreMachine } from '../../examples/library/redis-kv/machine.ts';
+import { Replica } from '../../examples/library/redis-kv/replica.ts';
 
 /** A fake single node that applies messages immediately, or fails with a configured error. */
 class LoneRaft {

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseCommand } from '../../examples/redis-kv/commands.ts';
-import { StoreMachine } from '../../examples/redis-kv/machine.ts';
-import { encodeMessage } from '../../examples/redis-kv/message.ts';
-import { Store } from '../../examples/redis-kv/store.ts';
+import { parseCommand } from '../../examples/library/redis-kv/commands.ts';
+import { StoreMachine } from '../../examples/library/redis-kv/machine.ts';
+import { encodeMessage } from '../../examples/library/redis-kv/message.ts';
+import { Store } from '../../examples/library/redis-kv/store.ts';
 
 /** Advances the store's clock to `timeMs`, and returns its reply to a command line. */
 function execute(store: Store, line: string, timeMs = 0): string {

@@ -7,7 +7,7 @@ import { specOf } from '../support/spec.ts';
 
 /** Slow links widen the windows between the statements of a booking. */
 async function run(booking: string) {
-  const system = await loadSystem(join(import.meta.dirname, '../../examples/seats.ts'));
+  const system = await loadSystem(join(import.meta.dirname, '../../examples/services/seats/system.ts'));
   const load = { timeLimitMs: 4000, rate: 60, latencyUs: { link: [10_000, 20_000] } } as const;
   const input = { backend: 'sim', system, systemOptions: { booking }, nemeses: ['kill:target=all'], ...load } as const;
   return (await simulateRun(specOf(input, 1), { system: system.definition })).results;

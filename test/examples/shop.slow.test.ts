@@ -4,13 +4,20 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { run, withDirectory } from '../cli/command-line.ts';
 
-const shop = join(import.meta.dirname, '../../examples/shop');
+const shop = join(import.meta.dirname, '../../examples/services/shop/app');
 const timeoutMs = 1_200_000;
 
 function swarm(mistake: string, seeds: number) {
   return withDirectory(async (runs) => {
     const flags = `--backend sim --seed 1 --seeds ${seeds} --option mistake=${mistake} --json`.split(' ');
-    const { status, stdout, stderr } = await run(['run', '--system', `${shop}.ts`, '--runs-dir', runs, ...flags]);
+    const { status, stdout, stderr } = await run([
+      'run',
+      '--system',
+      join(shop, '../system.ts'),
+      '--runs-dir',
+      runs,
+      ...flags,
+    ]);
     return { status, stderr, shrunk: JSON.parse(stdout).shrunk };
   });
 }

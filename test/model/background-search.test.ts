@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { twoPhaseCommit } from '../../examples/two-phase-commit.ts';
+import { twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import { ChaosError } from '../../src/base/errors.ts';
 import type { Clock } from '../../src/base/ports/clock.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';

@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { twoPhaseCommit } from '../../examples/two-phase-commit.ts';
+import { twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import type { LoopbackServer } from '../../src/base/real/loopback-server.ts';
 import { serveExplorer } from '../../src/model/explorer/server.ts';
 import { raftModel } from '../../src/model/raft/raft-model.ts';

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { twoPhaseCommit } from '../../examples/two-phase-commit.ts';
+import { twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import { assert, present } from '../../src/base/assert.ts';
 import type { LoopbackServer } from '../../src/base/real/loopback-server.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';

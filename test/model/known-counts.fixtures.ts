@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { twoPhaseCommit } from '../../examples/two-phase-commit.ts';
+import { twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { searchDepthFirst } from '../../src/model/depth-first.ts';
 import type { Model } from '../../src/model/model.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { twoPhaseCommit } from '../../examples/two-phase-commit.ts';
+import { twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { bare, testCounts } from './known-counts.fixtures.ts';
 import { dieHard, hanoi, increment, lamps, permutations, slidingPuzzle } from './small-models.ts';

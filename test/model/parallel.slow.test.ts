@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { twoPhaseCommit } from '../../examples/two-phase-commit.ts';
+import { twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { searchDepthFirst } from '../../src/model/depth-first.ts';
 import { searchInParallel } from '../../src/model/parallel/search-in-parallel.ts';
@@ -26,7 +26,7 @@ describe('a search on several threads', () => {
   it('visits the same states depth-first', async () => {
     const parameters = { managers: 5, symmetry: false };
     const model = { ...twoPhaseCommit(parameters), properties: [] };
-    const module = new URL('../../dist/examples/two-phase-commit.js', import.meta.url).href;
+    const module = new URL('../../dist/examples/models/two-phase-commit.js', import.meta.url).href;
     const source = { module, factory: twoPhaseCommit.name, parameters };
     const parallel = await searchInParallel(model, source, { ...two, strategy: 'dfs' });
     const { states, unique } = searchDepthFirst(model);

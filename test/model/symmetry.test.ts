@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type TwoPhaseState, twoPhaseCommit } from '../../examples/two-phase-commit.ts';
+import { type TwoPhaseState, twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { raftModel } from '../../src/model/raft/raft-model.ts';
 import { defaultScope, type RaftScope } from '../../src/model/raft/scope.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { freeAddresses } from '../../examples/addresses.ts';
+import { freeAddresses } from '../../examples/library/addresses.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 

@@ -15,7 +15,7 @@ const overlaps = join(import.meta.dirname, 'programs/overlaps.mjs');
 
 const counts = (options: PostgresOptions): SystemDefinition => ({
   name: 'counts',
-  program: join(import.meta.dirname, '../../../examples/counts/server.js'),
+  program: join(import.meta.dirname, '../../../examples/services/counts/server.js'),
   port: 8080,
   nodes: 2,
   dependencies: { db: postgres({ sql: 'CREATE TABLE counts (name text PRIMARY KEY, value int)', ...options }) },

@@ -48,7 +48,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
   });
 
   it('finds the lost updates in the example, and none with FOR UPDATE', async () => {
-    const system = await loadSystem(join(import.meta.dirname, '../../../examples/counts.ts'));
+    const system = await loadSystem(join(import.meta.dirname, '../../../examples/services/counts/system.ts'));
     const run = (read: string) => {
       const load = { timeLimitMs: 3000, rate: 60, latencyUs: { link: [5000, 10_000] } } as const;
       const input = { backend: 'sim', system, systemOptions: { read }, nemeses: ['kill:nodes=db'], ...load } as const;

@@ -1,0 +1,47 @@
+import { execFileSync } from 'node:child_process';
+import { defineSystem, NotLeader, ResponseError, type TestedNode } from 'raft-chaos';
+
+async function post<Body>(node: TestedNode, path: string): Promise<Body> {
+  try {
+    return await node.post<Body>(path, {});
+  } catch (error) {
+    throw error instanceof ResponseError && error.status === 421 ? new NotLeader(String(error.body)) : error;
+  }
+}
+
+export default defineSystem({
+  name: 'hashicorp-raft',
+  image: () => {
+    const env = { ...process.env, GOOS: 'linux', CGO_ENABLED: '0' };
+    execFileSync('go', ['build', '-o', 'server'], { cwd: import.meta.dirname, env });
+    return { files: { '/usr/local/bin/server': './server' } };
+  },
+  command: ({ name }, { nodes }) => ['server', name, ...nodes.map((node) => node.name)],
+  port: 8000,
+  nodes: 3,
+  survives: ['partition', 'kill', 'pause', 'power', 'transfer', 'membership'],
+  status: (node) => node.get('/status'),
+  administration: {
+    transferLeadership: (leader, to) => post(leader, `/transfer/${to.name}`),
+    changeMembers: async (leader, { voters, learners }, { nodes }) => {
+      const kept = [...voters, ...learners].map(({ name }) => name);
+      for (const { name } of voters) {
+        await post(leader, `/members/${name}/voter`);
+      }
+      for (const { name } of learners) {
+        await post(leader, `/members/${name}/learner`);
+      }
+      for (const { name } of nodes) {
+        if (!kept.includes(name)) {
+          await post(leader, `/members/${name}/none`);
+        }
+      }
+    },
+  },
+  clients: {
+    broadcast: (node) => ({
+      broadcast: (message) => post(node, `/broadcast/${message}`),
+      deliveries: (from) => node.get(`/deliveries/${from}`),
+    }),
+  },
+});
