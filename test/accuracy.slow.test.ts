@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { accuracy, forgetful } from './accuracy.fixtures.ts';
 
-const memory = { system: 'bench/accuracy/systems/memory.mjs', workload: 'register' };
+const memory = { system: 'test/verdicts/accuracy/systems/memory.mjs', workload: 'register' };
 
 describe('npm run accuracy', () => {
   it.each([

@@ -8,7 +8,7 @@ interface Section {
   readonly problem?: string;
 }
 
-const { compareWithBaseline } = (await import(join(root, 'bench/all/regressions.mjs'))) as {
+const { compareWithBaseline } = (await import(join(root, 'bench/runner/regressions.mjs'))) as {
   compareWithBaseline(runs: {
     baseline: readonly Section[];
     baselineCommit: string;

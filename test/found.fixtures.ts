@@ -16,7 +16,7 @@ export function setUp(): void {
 
 export function runFound(args: readonly string[], env = process.env) {
   const paths = ['--results', folder, '--page', join(folder, 'found.md'), '--runs-dir', join(folder, 'runs')];
-  return spawnSync(process.execPath, ['bench/found/run.mjs', ...paths, ...args], {
+  return spawnSync(process.execPath, ['test/verdicts/found/run.mjs', ...paths, ...args], {
     cwd: root,
     env,
     encoding: 'utf8',

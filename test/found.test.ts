@@ -8,7 +8,7 @@ setUp();
 
 /** Changes the stored runs of one part of the row `lowdb`, and writes the page from them. */
 function runWithEdit(part: string, change: object) {
-  const stored = JSON.parse(readFileSync(join(root, 'bench/found/results/lowdb.json'), 'utf8'));
+  const stored = JSON.parse(readFileSync(join(root, 'test/verdicts/found/results/lowdb.json'), 'utf8'));
   stored[part] = stored[part].map((run: object) => ({ ...run, ...change }));
   writeFileSync(join(folder, 'lowdb.json'), JSON.stringify(stored));
   return runFound(['--page-only', 'lowdb']);
@@ -16,7 +16,7 @@ function runWithEdit(part: string, change: object) {
 
 describe('npm run found', () => {
   it('has written docs/found.md from the stored runs', () => {
-    cpSync(join(root, 'bench/found/results'), folder, { recursive: true });
+    cpSync(join(root, 'test/verdicts/found/results'), folder, { recursive: true });
     expect(runFound(['--page-only'])).toMatchObject({ status: 0, stderr: '' });
     expect(page()).toBe(readFileSync(join(root, 'docs/found.md'), 'utf8'));
   });
@@ -51,7 +51,7 @@ describe('npm run found', () => {
   });
 
   it('fails if default runs find too few rows', () => {
-    cpSync(join(root, 'bench/found/results/lowdb.json'), join(folder, 'lowdb.json'));
+    cpSync(join(root, 'test/verdicts/found/results/lowdb.json'), join(folder, 'lowdb.json'));
     expect(runFound(['--page-only'])).toMatchObject({
       status: 1,
       stderr: expect.stringContaining('find 1 of the rows'),

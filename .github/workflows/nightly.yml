@@ -123,7 +123,7 @@ jobs:
           name: found
           path: |
             docs/found*
-            bench/found/results
+            test/verdicts/found/results
             runs/found
 
   # Fails if a correct system is not valid, or a broken one is not invalid.
@@ -162,7 +162,7 @@ jobs:
       - name: Install the real databases, and the compiler for the simulated Redis
         run: sudo apt-get update && sudo apt-get install -y postgresql redis-server clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Compare programs with simulated ones
-        run: npm ci && npm run build && npm run redis && node bench/packages/run.mjs
+        run: npm ci && npm run build && npm run redis && node test/verdicts/packages/run.mjs
 
   # Jobs, and faults in pods, on a real cluster of two nodes.
   kubernetes:

@@ -9,7 +9,7 @@ import { runInProcess, withDirectory } from '../cli/command-line.ts';
 
 const runJournal = (style: string, more = '') =>
   withDirectory(async (directory) => {
-    const args = `run --system bench/accuracy/systems/journal.mjs --option style=${style} --backend sim --seed 1 --nemesis none --time-limit 2 --rate 30 ${more}`;
+    const args = `run --system test/verdicts/accuracy/systems/journal.mjs --option style=${style} --backend sim --seed 1 --nemesis none --time-limit 2 --rate 30 ${more}`;
     return runInProcess([...args.trim().split(' '), '--runs-dir', directory]);
   });
 

@@ -5,7 +5,7 @@ import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
 describe('a simulated Raft program', () => {
-  const module = join(import.meta.dirname, '../../bench/accuracy/systems/small-raft.mjs');
+  const module = join(import.meta.dirname, '../verdicts/accuracy/systems/small-raft.mjs');
 
   async function simulate(options: Record<string, string>, request: Partial<TestRequest> = {}) {
     const system = await loadSystem(module);

@@ -19,7 +19,7 @@ describe.runIf(await needsDocker()).concurrent('a reader can follow', () => {
         substitutions: {
           'hashicorp-raft/system.ts --seeds 5': `hashicorp-raft/system.ts ${partition}`,
           'pysyncobj/system.ts --seeds 5': 'pysyncobj/system.ts --nemesis none',
-          './my-node': `'${root}/bench/accuracy/maelstrom/ok-proxy.mjs' --nemesis none`,
+          './my-node': `'${root}/test/verdicts/accuracy/maelstrom/ok-proxy.mjs' --nemesis none`,
         },
       });
     },

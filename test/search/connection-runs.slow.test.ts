@@ -10,7 +10,7 @@ describe('after an outage', { timeout: 120_000 }, () => {
   const short = 6;
   const long = 54;
   async function anomaliesOf(style: string, seed: number, request: Partial<TestRequest> = {}) {
-    const system = await loadSystem(join(root, 'bench/accuracy/systems/worker.mjs'));
+    const system = await loadSystem(join(root, 'test/verdicts/accuracy/systems/worker.mjs'));
     const spec = drawnSpecOf({ backend: 'sim', system, systemOptions: { style }, ...request }, seed);
     const { valid, anomalies } = (await simulateRun(spec, { system: system.definition })).results;
     return valid === true ? [] : [valid, ...new Set(anomalies.map(({ kind }) => kind))];

@@ -65,7 +65,12 @@ describe('a swarm of a system with dependencies', () => {
 });
 
 it('resets and cuts the links between programs, but not those of the built-in node', () => {
-  const faults = faultsOf({ simulate: undefined, program: join(root, 'bench/accuracy/services/ids.js') }, {}, 0, 12);
+  const faults = faultsOf(
+    { simulate: undefined, program: join(root, 'test/verdicts/accuracy/services/ids.js') },
+    {},
+    0,
+    12,
+  );
   expect(faults).toContain('fault=cut-responses');
   expect(faults).toMatch(outages);
   const builtIn = Array.from({ length: 24 }, (_, seed) => nemesesIn(drawnSpecOf({ backend: 'sim' }, seed)));

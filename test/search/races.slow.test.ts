@@ -31,7 +31,7 @@ describe.runIf(needsPostgres())('a swarm', () => {
     [7, /`INSERT INTO used SELECT ('\d+').*` .*overlaps with .*`INSERT INTO used SELECT \1/],
   ])('finds the race of handler %i in two runs, and names its statements', (handler, cause) =>
     withDirectory(async (directory) => {
-      const systems = join(root, 'bench/accuracy/systems');
+      const systems = join(root, 'test/verdicts/accuracy/systems');
       const { stdout } = await run([
         ...[
           'run',

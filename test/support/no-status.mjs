@@ -1,6 +1,6 @@
 // A correct leader-only system without `status`, in which only n3 changes the membership.
 import { defineSystem } from 'raft-chaos';
-import leaderOnly from '../../bench/accuracy/systems/leader-only.mjs';
+import leaderOnly from '../verdicts/accuracy/systems/leader-only.mjs';
 
 async function changeMembers({ name }) {
   if (name !== 'n3') {

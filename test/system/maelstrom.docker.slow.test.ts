@@ -9,11 +9,11 @@ const canRun = await needsDocker();
 it.runIf(canRun)("runs a Maelstrom node from a user's folder, and its links come back after a partition", async () => {
   await withDirectory(async (folder) => {
     const project = userProject(folder, [
-      'bench/accuracy/maelstrom/ok-gossip.mjs',
-      'bench/accuracy/maelstrom/node.mjs',
+      'test/verdicts/accuracy/maelstrom/ok-gossip.mjs',
+      'test/verdicts/accuracy/maelstrom/node.mjs',
     ]);
     const command = `node_modules/raft-chaos/dist/cli/main.js run --system node_modules/raft-chaos/systems/maelstrom.ts
-      --option program=bench/accuracy/maelstrom/ok-gossip.mjs --workload broadcast
+      --option program=test/verdicts/accuracy/maelstrom/ok-gossip.mjs --workload broadcast
       --nodes 2 --rate 20 --nemesis partition:nodes=n1:at=1:for=3 --time-limit 6 --seed 1 --json`;
     const { stdout, stderr } = spawnSync(process.execPath, command.split(/\s+/), { cwd: project, encoding: 'utf8' });
     expect(JSON.parse(stdout).checkers?.['set-full'], stderr).toMatchObject({ valid: true });

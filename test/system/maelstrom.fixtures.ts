@@ -11,7 +11,7 @@ import { freePort } from '../cli/command-line.ts';
 import { root } from '../support/pages.ts';
 
 export const patience = { timeout: 20_000 };
-export const fixture = (name: string) => [process.execPath, join(root, 'bench/accuracy/maelstrom', name)];
+export const fixture = (name: string) => [process.execPath, join(root, 'test/verdicts/accuracy/maelstrom', name)];
 
 export function temporaryFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { run, withDirectory } from '../cli/command-line.ts';
 import { root } from '../support/pages.ts';
 
-const payments = join(root, 'bench/accuracy/systems/payments.mjs');
+const payments = join(root, 'test/verdicts/accuracy/systems/payments.mjs');
 
 /**
  * The bug shows at only one of the two moments, which proves when the stub has acted.

@@ -1,0 +1,103 @@
+// Runs the benchmarks of sections.mjs, and writes docs/benchmarks.md and bench/results.json. Exits
+// with 1 if one could not be measured. `--nightly` also compares with the committed results, and
+// exits with 1 on a regression. FILE is what one nightly run leaves for the next.
+//
+//   npm run bench -- [--against REF | --nightly FILE]
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { availableParallelism, cpus, loadavg } from 'node:os';
+import { dirname, join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { git, root } from './runner/commands.mjs';
+import { pageOf } from './runner/page.mjs';
+import { compareWithBaseline } from './runner/regressions.mjs';
+import { sections } from './runner/sections.mjs';
+
+const [pageFile, resultsFile] = ['docs/benchmarks.md', 'bench/results.json'];
+const { values } = parseArgs({ options: { against: { type: 'string' }, nightly: { type: 'string' } } });
+const isNightly = values.nightly !== undefined;
+if (isNightly && values.against !== undefined) {
+  throw new Error('--nightly chooses the commit itself: remove --against');
+}
+// Beside the previous commit, a slower simulator would be its own peer a day later.
+const against = isNightly ? git('log', '-1', '--format=%H', '--', resultsFile) : (values.against ?? 'HEAD~1');
+if (isNightly && (against === '' || git('rev-parse', '--is-shallow-repository') === 'true')) {
+  throw new Error(`--nightly needs the whole git history, and ${resultsFile} in it`);
+}
+
+const results = {
+  date: new Date().toISOString().slice(0, 10),
+  commit: git('rev-parse', '--short', 'HEAD'),
+  isModified: git('status', '--porcelain', '--', 'src', 'bench', `:!${resultsFile}`) !== '',
+  cores: availableParallelism(),
+  processor: cpus()[0].model,
+  node: process.versions.node,
+  load: Number(loadavg()[0].toFixed(1)),
+  sections: sections.map(measure),
+};
+writeFileSync(join(root, resultsFile), `${JSON.stringify(results, null, 2)}\n`);
+writeFileSync(join(root, pageFile), pageOf(results));
+print(`Wrote ${pageFile} and ${resultsFile}`);
+for (const { title, problem } of results.sections) {
+  if (problem !== undefined) {
+    fail(`${title}: ${problem}`);
+  }
+}
+if (isNightly) {
+  checkForRegressions(values.nightly);
+}
+
+function measure(section) {
+  const { title, tools } = section;
+  const missing = Object.keys(tools).find((tool) => spawnSync('sh', ['-c', `command -v ${tool}`]).status !== 0);
+  if (missing !== undefined) {
+    return { title, figures: [], problem: `${tools[missing]} is not installed` };
+  }
+  print(`${title} (after ${Math.round(process.uptime())} s)`);
+  try {
+    return { title, ...section.measure({ against }) };
+  } catch (error) {
+    process.stderr.write(`${error.stack}\n`);
+    return {
+      title,
+      figures: [],
+      problem: 'the benchmark or the build of its peer failed; the log of the run says why',
+    };
+  }
+}
+
+function checkForRegressions(stateFile) {
+  const baseline = JSON.parse(git('show', `${against}:${resultsFile}`));
+  const { worse, state } = compareWithBaseline({
+    baseline: baseline.sections,
+    baselineCommit: against,
+    tonight: results.sections,
+    lastNight: existsSync(stateFile) ? JSON.parse(readFileSync(stateFile, 'utf8')) : null,
+  });
+  mkdirSync(dirname(stateFile), { recursive: true });
+  writeFileSync(stateFile, JSON.stringify(state));
+  if (worse.length === 0) {
+    print('No ratio is worse by half than its baseline');
+  } else if (baseline.cores !== results.cores) {
+    print(
+      `warning: the baseline is from ${baseline.cores} cores and this run from ${results.cores}, which changes ratios. See "Regressions" in ${pageFile}`,
+    );
+  }
+  for (const { name, ratio, expected, isRepeated } of worse) {
+    const finding = `${name}: ${ratio === 0 ? 'no ratio' : `ratio ${ratio}`}, baseline ${expected}`;
+    if (isRepeated) {
+      fail(`${finding}; worse by half twice in a row`);
+    } else {
+      print(`warning: ${finding}; the next nightly run fails if this recurs`);
+    }
+  }
+}
+
+function fail(message) {
+  process.stderr.write(`error: ${message}\n`);
+  process.exitCode = 1;
+}
+
+function print(line) {
+  process.stdout.write(`${line}\n`);
+}

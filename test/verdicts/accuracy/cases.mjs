@@ -1,0 +1,152 @@
+import { moduleOf, cases as npmBugs } from '../npm-bugs/cases.mjs';
+import { handlers } from './systems/races-workload.mjs';
+
+/**
+ * The systems of the accuracy suite. To add one, add an entry. Decide whether it is correct or
+ * broken before its first run.
+ *
+ * - `is`: `correct` (must be valid) or `broken` (must be invalid).
+ * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. A case
+ *   cannot set others, so it cannot be tuned.
+ * - `seeds`: the size of its swarm, if not 10. Only the bugs of npm packages have one, the same as
+ *   in test/verdicts/npm-bugs.
+ * - `docker`: also run it in Docker, where it must get the same verdict. That is a single run, so a
+ *   bug must not depend on luck. `'only'` is for a system that cannot be simulated.
+ * - `kubernetes`: also run it on Kubernetes, if the suite is given a cluster. The value is its
+ *   `--nemesis`, because `delete-pod` is no default.
+ * - `mayBeUnknown`: the reason why no history can prove the verdict. Without it, unknown is a wrong
+ *   verdict.
+ * - `knownMiss`: the reason why a broken system is still valid. It counts as valid in the matrix,
+ *   and fails the suite once it is found.
+ */
+export const cases = [
+  { is: 'correct', system: 'raft', docker: true, kubernetes: 'partition,delete-pod' },
+  { is: 'broken', system: 'raft', bug: 'stale-read', docker: true, kubernetes: 'partition,delete-pod' },
+  { is: 'broken', system: 'raft', bug: 'lost-ack' },
+  { is: 'broken', system: 'raft', bug: 'early-ack' },
+  { is: 'broken', system: 'raft', bug: 'half-applied' },
+  { is: 'broken', system: 'raft', bug: 'blind-retry' },
+
+  { is: 'correct', system: 'examples/library/register/system.ts' },
+  { is: 'correct', system: 'examples/services/counts/system.ts', option: 'read=for-update' },
+  { is: 'broken', system: 'examples/services/counts/system.ts', option: 'read=plain' },
+  { is: 'correct', system: 'examples/services/seats/system.ts', option: 'booking=atomic', docker: true },
+  { is: 'broken', system: 'examples/services/seats/system.ts', option: 'booking=steps' },
+  { is: 'correct', system: 'examples/services/shop/system.ts', option: 'mistake=none' },
+  { is: 'broken', system: 'examples/services/shop/system.ts', option: 'mistake=charge' },
+  { is: 'broken', system: 'examples/services/shop/system.ts', option: 'mistake=outbox' },
+
+  styled('shop', 'ok-plain', 'requests'),
+  styled('shop', 'ok-202', 'requests', { docker: true }),
+  styled('shop', 'ok-409', 'requests'),
+  styled('shop', 'ok-429', 'requests'),
+  styled('shop', 'ok-cache', 'requests'),
+  styled('shop', 'ok-graceful', 'requests'),
+  styled('shop', 'ok-breaker', 'requests'),
+  styled('shop', 'ok-slow-start', 'requests'),
+  styled('supervised-shop', 'ok-crash-only', 'requests'),
+  styled('shop', 'bad-429', 'requests'),
+  styled('shop', 'bad-write-behind', 'requests', { docker: true }),
+  styled('shop', 'bad-resend', 'requests'),
+  styled('shop', 'bad-key-first', 'requests'),
+  styled('shop', 'bad-one-stale', 'requests'),
+  styled('shop', 'ok-double-submit', 'requests'),
+  styled('shop', 'bad-double-submit', 'requests'),
+
+  styled('payments', 'ok-plain', 'requests', { docker: true }),
+  styled('payments', 'bad-new-key', 'requests'),
+  styled('payments', 'bad-unchecked', 'requests'),
+
+  styled('shop', 'ok-202-bank', 'bank'),
+  styled('shop', 'bad-bank-swallow', 'bank'),
+  styled('shop', 'bad-bank-stale', 'bank'),
+  styled('shop', 'ok-overdraft', 'bank'),
+  styled('shop', 'bad-overdraft', 'bank'),
+
+  styled('shop', 'ok-delayed-queue', 'queue'),
+  styled('shop', 'ok-visibility', 'queue', {
+    mayBeUnknown: 'a dequeue whose ack timed out may have removed its element',
+  }),
+  styled('shop', 'bad-pop', 'queue', {
+    mayBeUnknown: 'a dequeue that timed out may have delivered the missing element',
+  }),
+
+  styled('shop', 'ok-plain', 'lock'),
+  styled('shop', 'ok-lua-lock', 'lock'),
+  styled('shop', 'bad-lock', 'lock'),
+
+  styled('counts', 'ok-function', 'counter', { docker: true }),
+  styled('counts', 'ok-savepoint', 'counter'),
+  styled('counts', 'ok-nested', 'counter'),
+  styled('counts', 'bad-plain', 'counter', { docker: true }),
+  styled('counts', 'bad-audit', 'counter'),
+  styled('counts', 'bad-tenant', 'counter'),
+
+  ...handlers.flatMap((handler, index) =>
+    ['ok', 'bad'].map((kind) =>
+      styled('races', `${kind}-${handler}`, `${pathOf('races-workload')}:handler=${index + 1}`),
+    ),
+  ),
+
+  styled('driver', 'ok-plain', 'unique-ids', { docker: true }),
+  styled('driver', 'bad-partial', 'unique-ids'),
+  styled('driver', 'bad-handshake', 'unique-ids'),
+  styled('driver', 'bad-idle', 'unique-ids'),
+  styled('dropped-commits', 'ok-savepoint', 'counter'),
+  styled('dropped-commits', 'bad-retry-transaction', 'counter'),
+
+  styled('small-raft', 'ok-plain', 'set'),
+  styled('small-raft', 'ok-stale-role', 'set'),
+  styled('small-raft', 'bad-two-leaders', 'set'),
+
+  styled('worker', 'ok-backoff', 'requests'),
+  styled('worker', 'bad-gives-up', 'requests'),
+
+  styled('ids', 'ok-plain', 'unique-ids'),
+  styled('ids', 'bad-second-start', 'unique-ids'),
+  styled('ids', 'bad-third-start', 'unique-ids'),
+  styled('ids', 'bad-log-line', 'unique-ids'),
+  styled('replicas', 'ok-plain', 'set'),
+  styled('replicas', 'bad-vote', 'set'),
+  styled('files', 'ok-plain', 'set'),
+  styled('files', 'bad-no-sync', 'set'),
+  styled('journal', 'ok-plain', 'set'),
+  styled('journal', 'bad-unreadable', 'set'),
+  styled('journal', 'bad-skipped', 'set'),
+  styled('leader-only', 'ok-hint', 'register'),
+  styled('leader-only', 'ok-no-hint', 'set'),
+  styled('leader-only', 'bad-deposed', 'register'),
+  styled('leader-only', 'bad-zombie', 'register'),
+  { is: 'correct', system: pathOf('import-method') },
+  { is: 'correct', system: pathOf('memory'), workload: 'bank' },
+  { is: 'broken', system: pathOf('forgetful'), workload: 'register' },
+
+  ...npmBugs.flatMap(({ name, workload, control, correct = control }) => {
+    const shared = { system: moduleOf(name), ...(workload && { workload }), seeds: 60 };
+    return [
+      { is: 'broken', option: 'lib=old', ...shared },
+      { is: 'correct', option: `lib=${correct}`, ...shared },
+    ];
+  }),
+
+  maelstrom('correct', 'ok-gossip'),
+  maelstrom('broken', 'bad-send-once'),
+];
+
+/**
+ * Returns the case for a style of a system in systems/. Styles whose name starts with `ok-` are
+ * correct.
+ */
+function styled(name, style, workload, more = {}) {
+  const is = style.startsWith('ok-') ? 'correct' : 'broken';
+  return { is, system: pathOf(name), option: `style=${style}`, workload, ...more };
+}
+
+function maelstrom(is, program) {
+  const option = `program=test/verdicts/accuracy/maelstrom/${program}.mjs`;
+  return { is, system: 'systems/maelstrom.ts', option, workload: 'broadcast', docker: 'only' };
+}
+
+function pathOf(name) {
+  return `test/verdicts/accuracy/systems/${name}.mjs`;
+}

@@ -1,0 +1,56 @@
+// Gets IDs from id-store.js through a handwritten driver and pool. Each `bad-` style mishandles one
+// kind of connection reset.
+import { connect } from 'node:net';
+import { serve } from './serve.js';
+
+const { STYLE } = process.env;
+const idle = new Set();
+/** Connections are opened one at a time. */
+let opening = Promise.resolve();
+
+/** Sends a line, and resolves to the line that responds to it. */
+function exchange(socket, line) {
+  return new Promise((resolve, reject) => {
+    let text = '';
+    const onData = (chunk) => {
+      text += chunk;
+      if (!text.endsWith('\n')) {
+        return;
+      }
+      socket.off('data', onData).off('error', onError);
+      resolve(text);
+    };
+    // `bad-partial` takes the part that has arrived for the whole response.
+    const onError = (error) => (STYLE === 'bad-partial' && text !== '' ? resolve(text) : reject(error));
+    socket.on('data', onData).on('error', onError).write(line);
+  });
+}
+
+async function open() {
+  const socket = connect(4000, 'store');
+  // Without a listener, the reset of an idle connection ends the process.
+  if (STYLE !== 'bad-idle') {
+    socket.on('error', () => idle.delete(socket));
+  }
+  await exchange(socket, 'HELLO\n');
+  return socket;
+}
+
+function openInTurn() {
+  // `bad-handshake` keeps the rejection of one failed handshake in the chain, so it never connects
+  // again.
+  opening = STYLE === 'bad-handshake' ? opening.then(open) : opening.then(open, open);
+  return opening;
+}
+
+serve({
+  async generate() {
+    const socket = [...idle].at(-1) ?? (await openInTurn());
+    idle.delete(socket);
+    const id = await exchange(socket, 'NEXT\n');
+    if (!socket.destroyed) {
+      idle.add(socket);
+    }
+    return id;
+  },
+});

@@ -1,0 +1,21 @@
+// Sets that one node serves from memory, and appends to a journal that only a start reads.
+// `bad-unreadable` writes a record that it cannot parse, and `bad-skipped` omits one.
+import { appendFileSync, readFileSync } from 'node:fs';
+import { serve } from './serve.js';
+
+const path = '/data/journal';
+appendFileSync(path, '');
+const records = readFileSync(path, 'utf8')
+  .split('\n')
+  .slice(0, -1)
+  .map((line) => JSON.parse(line));
+
+serve({
+  add(set, element) {
+    const line = `${JSON.stringify({ set, element })}\n`;
+    const wrong = { 'bad-unreadable': line.slice(1), 'bad-skipped': '' }[process.env.STYLE];
+    appendFileSync(path, records.length === 5 ? (wrong ?? line) : line);
+    records.push({ set, element });
+  },
+  read: (set) => records.filter((record) => record.set === set).map(({ element }) => element),
+});

@@ -1,0 +1,138 @@
+import { commandOf, defaultSeeds, findingDefault, isFind, optionWords } from './commands.mjs';
+
+/** The result of a search by hand for three open bugs. Its runs are not stored. */
+const hashicorpSearch = `**hashicorp/raft 1.7.3**, 11 minutes of targeted runs, no valid control:
+
+- [#696](https://github.com/hashicorp/raft/issues/696), a stuck leadership transfer: found by a user-defined nemesis that cuts off a follower, transfers to it three times, deposes the leader and re-elects it. Random transfers and partitions missed it.
+- [#697](https://github.com/hashicorp/raft/issues/697), endless snapshots: only its symptom. With \`TrailingLogs\` 0 and constant snapshots, \`partition:shape=diverge:log=longer\` livelocks, but because the follower's previous entry is compacted, not conflicting. #697 needs a snapshot that ends inside the stale entries.
+- [#695](https://github.com/hashicorp/raft/issues/695), a heartbeat's race with the leader's loop: not found in 127 pauses and partitions of leaders, with timeouts of 150 ms. It probably needs pauses of single threads.`;
+
+/**
+ * The tables of the page, each with the `standing` of its rows. A row that has no report has no
+ * standing.
+ */
+const sections = [
+  {
+    title: 'Bugs that were not known before',
+    text: 'We found no public report of these, which does not prove that there is none.',
+    standings: [undefined],
+  },
+  {
+    title: 'Known bugs',
+    text: 'Others found and reported these.',
+    standings: ['bug', 'reported'],
+    closing: [hashicorpSearch],
+  },
+  {
+    title: 'Documented behaviour',
+    text: 'These are not bugs, but surprise people all the same.',
+    standings: ['documented', 'by design', 'unsafe default'],
+  },
+];
+
+/**
+ * Returns the text of docs/found.md. Each row comes with its measured runs. Rows whose bug was
+ * never run are left out.
+ */
+export function pageOf(all) {
+  const rows = all.filter(({ bug }) => bug.length > 0);
+  const found = rows.filter((row) => row.bug.some((run) => isFind(row, run)));
+  const runs = rows.flatMap((row) => [...row.bug, ...row.control]);
+  const systems = new Set(found.map(({ system }) => system.split(' ')[0]));
+  const byDefault = rows.filter((row) => findingDefault(row, row) !== undefined);
+  const tried = rows.filter((row) => row.default.length > 0);
+  const simulated = byDefault.filter(({ simulations }) => simulations !== undefined);
+  const apart = tried.filter(({ isKeptApart }) => isKeptApart);
+  return `# Bugs of real systems
+
+${found.length} anomalies of ${systems.size} systems, each found by one command. The systems are unmodified, unless a row says otherwise. Default runs were tried on ${tried.length} and find ${byDefault.length}, of which ${simulated.length} are simulated.
+[The tutorial](tutorials/find-the-cause.md) shows how to follow an anomaly to its cause. \`npm run found\` writes this page from [its runs](../test/verdicts/found/results).
+
+- **found**: the runs that showed this anomaly, and their median time until the verdict, without the start of containers. Measured ${range(runs.map(({ day }) => day))}, at a load of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core.
+- **control**: the same command with a corrected version or a safe setting. A few valid runs do not prove it correct.
+- **default runs**: one of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control is valid. The profiles were tuned on most rows, but not on those marked "kept apart" (found: ${apart.filter((row) => byDefault.includes(row)).length} of ${apart.length}). Several modules shorten failure detection to seconds, so that short faults have an effect.
+
+${sections.flatMap((section) => blocksOf(section, rows)).join('\n\n')}
+
+## Commands
+
+In a clone, after \`npm run build && npm run redis\`. An example needs its packages: \`npm ci --prefix examples/services/notes\`, or \`test/verdicts/npm-bugs/services\`. Old versions need micromamba, NATS needs Go, pysyncobj pip, raft-lite Cargo, and Elasticsearch and Hazelcast need Maven.
+
+| row | command | the control has |
+| --- | --- | --- |
+${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${shownSeed(row)}\` | \`${optionWords(row.correction).join(' ')}\` |`).join('\n')}
+`;
+}
+
+/** Returns a section's heading, table and notes, or nothing if it has no rows. */
+function blocksOf({ title, text, standings, closing = [] }, all) {
+  const rows = all.filter(({ standing }) => standings.includes(standing));
+  if (rows.length === 0) {
+    return [];
+  }
+  const head = [
+    '| system | anomaly, with its picture | report | found | control | default runs |',
+    `|${' --- |'.repeat(6)}`,
+  ];
+  const notes = new Set(rows.flatMap(({ discovery }) => discovery ?? []));
+  return [`## ${title}`, text, [...head, ...rows.map(lineOf)].join('\n'), ...notes, ...closing];
+}
+
+/** The seed of the first run that showed the anomaly, or of the first run if none did. */
+function shownSeed(row) {
+  return (row.bug.find((run) => isFind(row, run)) ?? row.bug[0]).seed;
+}
+
+function lineOf(row) {
+  const finds = row.bug.filter((run) => isFind(row, run));
+  const cells = [
+    row.system,
+    finds.length === 0 ? row.anomaly : `[${row.anomaly}](found/${row.name}.webp)`,
+    reportCell(row),
+    `${finds.length} of ${row.bug.length}${finds.length === 0 ? '' : `, ${median(finds.map(({ seconds }) => seconds))} s`}`,
+    controlCell(row),
+    `${defaultCell(row)}${row.isKeptApart ? ' (kept apart)' : ''}`,
+  ];
+  return `| ${cells.join(' | ')} |`;
+}
+
+function reportCell({ report, standing, draft }) {
+  if (report !== undefined) {
+    return `[${standing}](${report})`;
+  }
+  return `not yet reported upstream${draft === undefined ? '' : ` ([draft](found/${draft}))`}`;
+}
+
+function controlCell({ control, simulations }) {
+  if (control.length === 0) {
+    return 'not run';
+  }
+  const count = (verdict) => control.filter(({ valid }) => valid === verdict).length;
+  return [
+    `${count(true)} of ${control.length} valid${simulations === undefined ? '' : ` (${simulations} simulations each)`}`,
+    ...(count(false) === 0 ? [] : [`**${count(false)} invalid**`]),
+    ...(count('unknown') === 0 ? [] : [`**${count('unknown')} unknown**`]),
+  ].join(', ');
+}
+
+function defaultCell(row) {
+  const run = findingDefault(row, row);
+  if (run !== undefined) {
+    return row.simulations === undefined ? `yes, run ${run.seed}` : 'yes';
+  }
+  if (row.default.length === 0) {
+    return 'not run';
+  }
+  const isComplete = row.default.length === defaultSeeds(row).length;
+  return isComplete ? 'no' : `not in ${row.default.length} of them`;
+}
+
+function median(numbers) {
+  const sorted = numbers.toSorted((one, other) => one - other);
+  return Math.round((sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2);
+}
+
+function range(values) {
+  const sorted = values.toSorted((one, other) => (one < other ? -1 : 1));
+  return [...new Set([sorted[0], sorted.at(-1)])].join(' to ');
+}
