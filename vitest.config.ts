@@ -56,7 +56,7 @@ const quickProjects = [
   built({
     name: 'local',
     include: ['test/**/*.test.ts'],
-    exclude: [docker, slow, kubernetes, ...pure, ...isolated],
+    exclude: [...configDefaults.exclude, docker, slow, kubernetes, ...pure, ...isolated],
     // Starting a process takes longer than most of these files do.
     isolate: false,
   }),

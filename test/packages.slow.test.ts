@@ -14,7 +14,7 @@ describe('the installed packages', () => {
   let tarballs: readonly string[];
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'raft-chaos-packages-'));
-    expect(runNode(root, 'packages/pack.mjs', folder).trim().split('\n')).toHaveLength(parts.length + 1);
+    expect(runNode(root, 'scripts/pack.mjs', folder).trim().split('\n')).toHaveLength(parts.length + 1);
     tarballs = readdirSync(folder).map((name) => join(folder, name));
   });
   afterAll(() => rmSync(folder, { recursive: true }));
@@ -33,7 +33,7 @@ describe('the installed packages', () => {
     expect(pages).toContain('package/README.md');
     for (const page of pages) {
       const text = readFileSync(join(unpacked, page), 'utf8');
-      const source = page.replace('package/', page === 'package/README.md' ? `packages/${part}/` : '');
+      const source = page.replace('package/', page === 'package/README.md' ? `scripts/packages/${part}/` : '');
       expect(codeIn(text), page).toEqual(codeIn(readFileSync(join(root, source), 'utf8')));
       const withoutLinks = text.replaceAll(/\[[^\]]*\]\([^)]*\)/g, 'a link');
       expect(

@@ -1,5 +1,5 @@
 name: Release
-# The logic is in packages/release.mjs, and CONTRIBUTING.md has the one-time setup.
+# The logic is in scripts/release.mjs, and CONTRIBUTING.md has the one-time setup.
 run-name: Release ${{ inputs.version }}
 on:
   workflow_dispatch:
@@ -22,11 +22,11 @@ jobs:
         with: { node-version: 24, package-manager-cache: false }
       - name: Set the version
         env: { VERSION: "${{ inputs.version }}" }
-        run: node packages/release.mjs prepare "$VERSION"
+        run: node scripts/release.mjs prepare "$VERSION"
       - name: Install what compiles Redis
         run: sudo apt-get update -qq && sudo apt-get install -y -qq clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Make the packages
-        run: node packages/release.mjs pack
+        run: node scripts/release.mjs pack
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with: { name: packages, path: packages/*.tgz, retention-days: 30 }
       - name: Build the site
@@ -54,7 +54,7 @@ jobs:
       - name: Push the release commit
         id: push
         env: { VERSION: "${{ inputs.version }}" }
-        run: node packages/release.mjs prepare "$VERSION" && node packages/release.mjs push
+        run: node scripts/release.mjs prepare "$VERSION" && node scripts/release.mjs push
 
   npm:
     needs: push
@@ -73,7 +73,7 @@ jobs:
       # Only the first release needs the token. After it, npm trusts this workflow.
       - name: Publish the packages
         env: { NPM_CONFIG_PROVENANCE: "true", NODE_AUTH_TOKEN: "${{ secrets.NPM_TOKEN }}" }
-        run: node packages/release.mjs npm
+        run: node scripts/release.mjs npm
 
   image:
     needs: push
@@ -92,12 +92,12 @@ jobs:
         run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
       - name: Publish the agent's image
         env: { REGISTRY: ghcr.io }
-        run: node packages/release.mjs image "$REGISTRY/$GITHUB_REPOSITORY/agent"
+        run: node scripts/release.mjs image "$REGISTRY/$GITHUB_REPOSITORY/agent"
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: packages, path: packages }
       - name: Publish the base of runner images
         env: { REGISTRY: ghcr.io }
-        run: node packages/release.mjs runner "$REGISTRY/$GITHUB_REPOSITORY/runner"
+        run: node scripts/release.mjs runner "$REGISTRY/$GITHUB_REPOSITORY/runner"
 
   site:
     needs: [npm, image]
@@ -121,4 +121,4 @@ jobs:
         with: { node-version: 24, package-manager-cache: false }
       - name: Create the tags and the release
         env: { GITHUB_TOKEN: "${{ github.token }}" }
-        run: node packages/release.mjs github
+        run: node scripts/release.mjs github

@@ -65,7 +65,7 @@ function showWrittenTypes(app) {
 const isOptionTable = (type) => /\bInputOf</.test(String(type));
 
 export default {
-  extends: [join(root, 'typedoc.json')],
+  extends: [join(root, 'docs/typedoc.json')],
   entryPoints: entries.map(({ source }) => join(root, source)),
   validation: { notExported: false, invalidLink: true },
   plugin: [markdown, nameModules, showWrittenTypes],

@@ -17,7 +17,7 @@ const smallProject = {
   'package.json': '{ "name": "raft-chaos", "version": "0.1.0" }\n',
   'CHANGELOG.md': changelog,
   'README.md': 'npm install raft-chaos-0.1.0.tgz raft-chaos-raft-0.1.0.tgz other-0.1.0.tgz\n',
-  'packages/release.mjs': readRepoFile('packages/release.mjs'),
+  'scripts/release.mjs': readRepoFile('scripts/release.mjs'),
 };
 
 describe('a release', () => {

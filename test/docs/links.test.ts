@@ -42,9 +42,9 @@ it.each([...pagePaths, 'CHANGELOG.md'])('%s links to files, headings and picture
 });
 
 it('finds dead links of every form, and none in code', () => {
-  const text = '[a](no.md) ![b](no.png "b") [c](#no) [d](#tests) `[e](code)` <img src="no.svg">\n[f]: LICENSE#no';
-  const dead = relativeLinksIn(text).filter((link) => !isAlive(link, 'CONTRIBUTING.md'));
-  expect(dead).toEqual(['no.md', 'no.png', '#no', 'LICENSE#no', 'no.svg']);
+  const text = '[a](no.md) ![b](no.png "b") [c](#no) [d](#tests) `[e](code)` <img src="no.svg">\n[f]: ../LICENSE#no';
+  const dead = relativeLinksIn(text).filter((link) => !isAlive(link, '.github/CONTRIBUTING.md'));
+  expect(dead).toEqual(['no.md', 'no.png', '#no', '../LICENSE#no', 'no.svg']);
 });
 
 it('takes no comment in a code block for a heading, and numbers repeated headings', () => {

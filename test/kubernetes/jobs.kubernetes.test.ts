@@ -68,7 +68,7 @@ beforeAll(async () => {
   image = execFileSync('node', [join(import.meta.dirname, 'runner-image.mjs'), project], { encoding: 'utf8' });
   await kubectl(`create namespace ${namespace}`);
   await kubectl(`label namespace ${namespace} pod-security.kubernetes.io/enforce=restricted`);
-  await admin.run(['apply', '--filename', join(root, 'kubernetes/role.yaml')]);
+  await admin.run(['apply', '--filename', join(root, 'examples/kubernetes/role.yaml')]);
   await kubectl('create serviceaccount ci');
   await kubectl(`create rolebinding ci --role raft-chaos-jobs --serviceaccount ${namespace}:ci`);
   const token = (await kubectl('create token ci --duration 2h')).trim();

@@ -26,7 +26,7 @@ export class TestNamespace {
   async create(...roles: RoleName[]): Promise<void> {
     const { admin, name } = this;
     await admin.run(['create', 'namespace', name]);
-    await admin.run(['create', '--filename=kubernetes/role.yaml']);
+    await admin.run(['create', '--filename=examples/kubernetes/role.yaml']);
     await admin.run(['create', 'serviceaccount', 'tester']);
     for (const role of roles) {
       await admin.run(['create', 'rolebinding', role, `--role=${role}`, `--serviceaccount=${name}:tester`]);

@@ -5,7 +5,7 @@ import { ChaosError } from '../../base/errors.ts';
 import { packageFolder } from '../../base/real/package-folder.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** The Roles in `kubernetes/role.yaml`. */
+/** The Roles in `examples/kubernetes/role.yaml`. */
 export type RoleName = `raft-chaos-${'faults' | 'delete-pod' | 'nodes' | 'jobs'}`;
 
 interface Role {
@@ -13,7 +13,7 @@ interface Role {
   readonly rules?: readonly Readonly<Record<'apiGroups' | 'resources' | 'verbs', readonly string[]>>[];
 }
 
-const roleFile = join(packageFolder, 'kubernetes', 'role.yaml');
+const roleFile = join(packageFolder, 'examples', 'kubernetes', 'role.yaml');
 
 /**
  * Rejects with `no-rights`, and lists all that are missing, unless the user has the rights of these

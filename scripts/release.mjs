@@ -196,7 +196,7 @@ async function publishRunner(name, tarball = `packages/raft-chaos-${currentVersi
   const context = mkdtempSync(join(tmpdir(), 'raft-chaos-runner-'));
   try {
     run('npm', 'install', '--prefix', context, '--ignore-scripts', '--no-audit', '--prefer-offline', resolve(tarball));
-    const options = ['--file=kubernetes/base.Dockerfile', `--build-arg=BASE_IMAGE=${base.reference}`];
+    const options = ['--file=scripts/runner-base.Dockerfile', `--build-arg=BASE_IMAGE=${base.reference}`];
     run('docker', 'build', ...options, '--tag', reference, context);
   } finally {
     rmSync(context, { recursive: true });

@@ -1,4 +1,4 @@
-// Makes the tarballs of all packages: `npm run packages`, or `node packages/pack.mjs FOLDER` for
+// Makes the tarballs of all packages: `npm run packages`, or `node scripts/pack.mjs FOLDER` for
 // another folder than this one. There is one tree of sources. The package of a part has the files
 // that its entry in the main package.json reaches.
 import { execFileSync } from 'node:child_process';
@@ -21,6 +21,7 @@ const parts = {
 };
 
 const target = resolve(process.argv[2] ?? join(root, 'packages'));
+mkdirSync(target, { recursive: true });
 pack(root);
 for (const part of Object.keys(parts)) {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-package-'));
@@ -37,7 +38,7 @@ function pack(folder) {
 }
 
 async function assemble(part, folder) {
-  const source = join(root, 'packages', part);
+  const source = join(root, 'scripts/packages', part);
   const entry = main.exports[`./${part}`];
   const code = await moduleGraph([entry.import.default, ...parts[part].workers]);
   const declarations = declarationFiles(entry.import.types);
@@ -71,7 +72,7 @@ async function assemble(part, folder) {
     license: main.license,
     // release.mjs writes it into the main package.json. npm derives the homepage and the page for
     // bugs from it.
-    repository: main.repository && { ...main.repository, directory: `packages/${part}` },
+    repository: main.repository && { ...main.repository, directory: `scripts/packages/${part}` },
     type: main.type,
     engines: main.engines,
     main: entry.require.default,
