@@ -7,7 +7,7 @@ export { ChaosError, UsageError } from '../base/errors.ts';
 export { EdnHistoryParser, JsonHistoryParser } from '../history/formats/edn-history.ts';
 export { JepsenLinesParser } from '../history/formats/jepsen-lines.ts';
 export { JsonlParser } from '../history/formats/jsonl.ts';
-export type { ParsedHistory } from '../history/history-builder.ts';
+export type { ParsedHistory, ReadOptions } from '../history/history-builder.ts';
 export type {
   BroadcastValue,
   DeliveriesValue,

@@ -1,5 +1,5 @@
+import { didYouMean } from '../base/errors.ts';
 import { clientPairs, type Operation, type Pair, RejectedOperationError } from '../history/operation.ts';
-import { suggestRenaming } from './synonyms.ts';
 
 /** The operations that a checker or model supports. */
 export interface Vocabulary {
@@ -13,6 +13,11 @@ export interface Vocabulary {
   readonly needsInvocations: boolean;
 }
 
+/** Tells how to translate the operation name `f` into one of the `known` names. */
+export function renamingHint(f: string, known: readonly string[]): string {
+  return `${didYouMean(f, known)}If it is one of these under another name, use --rename ${f}=NAME.`;
+}
+
 /** Thrown for an operation that a checker does not support. */
 export class UnknownOperationError extends RejectedOperationError {
   readonly f: string;
@@ -22,10 +27,10 @@ export class UnknownOperationError extends RejectedOperationError {
   /** `others` names the checkers that do support the operation. */
   constructor(operation: Operation, vocabulary: Vocabulary, others: readonly string[] = []) {
     const { name, functions } = vocabulary;
-    const alternatives =
-      others.length === 0 ? '' : ` ${others.join(', ')} can check ${operation.f}: select one with --model.`;
-    const renaming = others.length === 0 ? suggestRenaming([operation.f], functions) : '';
-    const remedy = `${renaming}${name} supports ${functions.join(', ')}.${alternatives}`;
+    const { f } = operation;
+    const advice =
+      others.length === 0 ? renamingHint(f, functions) : `To check ${f}, use one of: ${others.join(', ')}.`;
+    const remedy = `${name} supports ${functions.join(', ')}. ${advice}`;
     super(operation, `${name} does not support this operation`, remedy);
     this.f = operation.f;
     this.#operation = operation;

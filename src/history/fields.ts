@@ -5,7 +5,7 @@ import type { Operation, OperationType } from './operation.ts';
 import type { DraftOperation } from './pairing.ts';
 import { parseTimestamp } from './times.ts';
 
-export const operationTypes: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies OperationType[];
+const operationTypes: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies OperationType[];
 const completionTypes: readonly unknown[] = ['ok', 'fail', 'info'] satisfies OperationType[];
 
 /** Describes what is wrong with an operation's fields. Returns null if they are valid. */
@@ -13,7 +13,7 @@ export function validateFields(fields: Fields): string | null {
   const { type, process, f, value, time, start, end, node, version } = fields;
   if (isMissing(start)) {
     if (!operationTypes.includes(type)) {
-      return `${formatMismatch('type', 'invoke, ok, fail or info', type)}${isMissing(type) ? '; a call record needs start and end' : ''}`;
+      return `${formatMismatch('type', 'invoke, ok, fail or info', type)}${isMissing(type) ? '; a call record needs start and end' : '; --rename success=ok translates a word'}`;
     }
     if (!isMissing(time) && parseTimestamp(time) === null) {
       return formatMismatch('time', timeDescription, time);
@@ -110,6 +110,9 @@ const nativeFields: ReadonlySet<string> = new Set([
   'final',
 ]);
 
+/** The fields that a file may have. `final?` is Maelstrom's spelling of `final`. */
+export const knownFields: ReadonlySet<string> = new Set([...nativeFields, 'final?', 'result', 'start', 'end']);
+
 /** Whether the operation contains only native fields, each with the correct type. */
 export function isNativeOperation(fields: Fields): boolean {
   const { time, process, f, key, error, node, version, final } = fields;
@@ -154,4 +157,13 @@ export function isMissing(value: unknown): value is null | undefined {
 
 function formatMismatch(field: string, description: string, found: unknown): string {
   return `${field}: expected ${description}, found ${quoteValue(found)}`;
+}
+
+/** Whether a value is a transaction that contains reads, none of which has a result yet. */
+export function hasOnlyPendingReads(value: unknown): boolean {
+  if (!Array.isArray(value)) {
+    return false;
+  }
+  const reads = value.filter((microOp) => Array.isArray(microOp) && (microOp[0] === 'r' || microOp[0] === 'read'));
+  return reads.length > 0 && reads.every((read: readonly unknown[]) => isMissing(read[2]));
 }

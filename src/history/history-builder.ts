@@ -1,22 +1,24 @@
 import { UsageError } from '../base/errors.ts';
 import { type Fields, isRecord } from '../base/value-checks.ts';
 import {
+  hasOnlyPendingReads,
   isMissing,
   isNativeOperation,
+  knownFields,
   missingNameMessage,
-  operationTypes,
   toOperation,
   validateFields,
 } from './fields.ts';
-import { AliasDetector, hasOnlyPendingReads } from './formats/aliases.ts';
 import { LineMap } from './formats/lines.ts';
 import { quoteValue } from './formats/values.ts';
 import { OrderCheck } from './in-order.ts';
 import { mayHaveKeys, splitIndependentKeys } from './independent.ts';
 import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
+import { Renamer, type Renaming } from './renaming.ts';
 import { type HistoryEntry, OrderError, sortByTime } from './time-order.ts';
 import { parseTimestamp, Timescale, type Timestamp } from './times.ts';
+import { findUnknownFields, isAnnotation } from './unknown-fields.ts';
 
 /** A location in a file. Lines and columns are one-based. */
 export interface FileLocation {
@@ -41,12 +43,22 @@ export class OutOfOrderError extends Error {
   override readonly name = 'OutOfOrderError';
 }
 
-interface DetectedAliases {
-  readonly aliases: ReadonlyMap<string, string>;
-  readonly location: FileLocation;
+/** Facts about a history file that the file itself does not state. */
+export interface ReadOptions {
+  /** New names for fields, and for values of `f` and `type`. An empty name drops a field. */
+  readonly renaming?: Renaming;
+  /** Whether the file may start mid-history, with completions whose invocations are missing. */
+  readonly isPartial?: boolean;
+  /** The maximum clock skew between the machines that wrote the file. */
+  readonly clockErrorNs?: number;
 }
 
-const maxAliasScanLines = 1000;
+interface BuilderOptions extends ReadOptions {
+  /** Explains, in error messages, how to write an operation in the file's format. */
+  readonly remedy: string;
+  /** Whether harmless unknown fields are ignored with a warning; see `isAnnotation`. */
+  readonly allowsAnnotations?: boolean;
+}
 
 /**
  * Builds a history from a file's operations, regardless of the file's format. Operations are
@@ -59,17 +71,11 @@ const maxAliasScanLines = 1000;
 export class HistoryBuilder {
   /** Maps each operation's index to its line in the file. */
   lines = new LineMap();
-  readonly aliasDetector = new AliasDetector();
-  /**
-   * The fields that appear to be standard fields under other names, such as `client` for `process`,
-   * and where the first was seen. If this is set, the file is rejected with a suggested `--rename`
-   * option.
-   */
-  #detected: DetectedAliases | null = null;
-  /** Whether the file may start mid-history, with completions whose invocations are missing. */
-  isPartial = false;
-  /** The maximum clock skew between the machines that wrote the file. */
-  clockErrorNs = 0;
+  readonly #renamer: Renamer;
+  readonly #isPartial: boolean;
+  readonly #clockErrorNs: number;
+  readonly #allowsAnnotations: boolean;
+  readonly #ignoredFields = new Set<string>();
   /**
    * The original types of completions whose invocations precede the start of the file. Such
    * completions are changed to `info`. If the file turns out to have no invocations at all, the
@@ -101,13 +107,13 @@ export class HistoryBuilder {
   #hasProcessField = false;
   #hasInvocations = false;
 
-  /**
-   * `remedy` is included in error messages. It explains how to write an operation in the file's
-   * format.
-   */
-  constructor(file: string, remedy: string) {
+  constructor(file: string, options: BuilderOptions) {
     this.#file = file;
-    this.#remedy = remedy;
+    this.#remedy = options.remedy;
+    this.#renamer = new Renamer(options.renaming);
+    this.#isPartial = options.isPartial ?? false;
+    this.#clockErrorNs = options.clockErrorNs ?? 0;
+    this.#allowsAnnotations = options.allowsAnnotations ?? false;
   }
 
   /** Adds the next operation from the file. */
@@ -115,10 +121,12 @@ export class HistoryBuilder {
     if (!isRecord(fields)) {
       throw this.parseError(`expected an operation, found ${quoteValue(fields)}`, location);
     }
-    const isNative = this.#isNative(fields);
-    const normalized = isNative ? fields : this.#resolveAliases(fields, location);
-    if (normalized === null) {
-      return;
+    const normalized = this.#renamer.apply(fields);
+    // Most lines of this package's own files need neither a search for unknown fields nor a copy.
+    const isNative =
+      normalized['index'] === this.#count && !isRecord(normalized['value']) && isNativeOperation(normalized);
+    if (!isNative) {
+      this.#rejectUnknownFields(normalized, location);
     }
     const problem = validateFields(normalized);
     if (problem !== null) {
@@ -151,13 +159,6 @@ export class HistoryBuilder {
    * of the file, or null if there is none.
    */
   end(truncatedAt: FileLocation | null): ParsedHistory {
-    const aliases = this.aliasDetector.guessResultAlias();
-    if (aliases.size > 0) {
-      this.#addAliases(aliases, { line: this.lines.get(0) });
-    }
-    if (this.#detected !== null) {
-      throw this.#aliasError(this.#detected);
-    }
     const warnings: string[] = [];
     if (truncatedAt !== null) {
       const where = `the file ends inside the value that starts at line ${truncatedAt.line}, column ${truncatedAt.column}`;
@@ -172,7 +173,7 @@ export class HistoryBuilder {
       }
       this.#isInOrder = false;
     }
-    warnings.push(...this.aliasDetector.notes().map((note) => `${this.#file}: ${note}`));
+    warnings.push(...this.#fieldWarnings());
     warnings.push(...(this.#isInOrder ? this.#collectWarnings() : this.#sortOperations()));
     return {
       operations: this.#mayHaveKeys
@@ -188,63 +189,37 @@ export class HistoryBuilder {
     return new UsageError('bad-history', `${this.#file}, ${where}: ${found}`, { remedy });
   }
 
-  /**
-   * Whether the operation is already in the native format, in which case its field names need no
-   * analysis.
-   */
-  #isNative(fields: Fields): boolean {
-    const { index, type, value } = fields;
-    if (index !== this.#count || this.#detected !== null || this.aliasDetector.renaming.size > 0) {
-      return false;
-    }
-    return operationTypes.includes(type) && !isRecord(value) && isNativeOperation(fields);
-  }
-
-  /**
-   * Applies the user's `--rename` option to an operation's fields. Returns null once any operation
-   * appears to use an unknown name for a field that it lacks. The file is then rejected, but only
-   * after up to 1,000 more lines, so that one error can list all such names.
-   */
-  #resolveAliases(fields: Fields, location: FileLocation): Fields | null {
-    let normalized = this.aliasDetector.applyRenaming(fields);
-    // Repeat until no new alias is found, because one alias can reveal another. For example, once
-    // `op` is recognized as `f`, its value shows which other fields the operation needs.
-    for (;;) {
-      const aliases = this.aliasDetector.detectAliases(normalized);
-      if (aliases.size === 0) {
-        break;
+  #rejectUnknownFields(fields: Fields, location: FileLocation): void {
+    const refused: string[] = [];
+    for (const name of findUnknownFields(fields)) {
+      if (this.#allowsAnnotations && isAnnotation(name, fields, { hasInvocations: this.#hasInvocations })) {
+        this.#ignoredFields.add(name);
+      } else {
+        refused.push(name);
       }
-      this.#addAliases(aliases, location);
-      const previousSize = this.aliasDetector.renaming.size;
-      this.aliasDetector.renaming = new Map([...this.aliasDetector.renaming, ...aliases]);
-      if (this.aliasDetector.renaming.size === previousSize) {
-        break;
-      }
-      normalized = this.aliasDetector.applyRenaming(fields);
     }
-    if (this.#detected === null) {
-      return normalized;
-    }
-    if (location.line > this.#detected.location.line + maxAliasScanLines) {
-      throw this.#aliasError(this.#detected);
-    }
-    return null;
-  }
 
-  #addAliases(aliases: ReadonlyMap<string, string>, location: FileLocation): void {
-    this.#detected = {
+    const [first] = refused;
+    if (first === undefined) {
+      return;
+    }
+    throw this.parseError(
+      `unknown ${refused.length === 1 ? 'field' : 'fields'} ${refused.map(quoteValue).join(', ')}`,
       location,
-      ...this.#detected,
-      aliases: new Map([...(this.#detected?.aliases ?? []), ...aliases]),
-    };
+      `The known fields are ${[...knownFields].join(', ')}. Map a field to one of them with \`--rename ${first}=FIELD\`, or drop it with \`--rename ${first}=\`.`,
+    );
   }
 
-  #aliasError({ aliases, location }: DetectedAliases): UsageError {
-    const found = [...aliases].map(([alias, native]) => `"${alias}" for "${native}"`).join(', ');
-    const renaming = [...aliases].map(([alias, native]) => `${alias}=${native}`).join(',');
-    const [first] = aliases.keys();
-    const remedy = `Read it with --rename ${renaming} or use the standard names. If ${first} means something else, ignore it with --rename ${first}=`;
-    return this.parseError(`unknown names look like aliases for missing fields: ${found}`, location, remedy);
+  #fieldWarnings(): string[] {
+    const warnings: string[] = [];
+    if (this.#ignoredFields.size > 0) {
+      warnings.push(`${this.#file}: ignored unknown fields: ${[...this.#ignoredFields].join(', ')}`);
+    }
+    const unmatched = this.#renamer.unmatchedNames();
+    if (unmatched.length > 0) {
+      warnings.push(`${this.#file}: --rename matched nothing for ${unmatched.join(', ')}`);
+    }
+    return warnings;
   }
 
   /** Warnings about irregularities that did not prevent the file from being read. */
@@ -274,9 +249,9 @@ export class HistoryBuilder {
       this.#hasProcessField = true;
     }
     const operation = isNative ? (fields as unknown as DraftOperation) : toOperation(fields, this.#count);
-    if (this.isPartial && operation.type === 'invoke') {
+    if (this.#isPartial && operation.type === 'invoke') {
       this.#invokedProcesses.add(operation.process);
-    } else if (this.isPartial && !this.#invokedProcesses.has(operation.process)) {
+    } else if (this.#isPartial && !this.#invokedProcesses.has(operation.process)) {
       this.#orphanTypes.set(operation, operation.type);
       operation.type = 'info';
     }
@@ -354,7 +329,7 @@ export class HistoryBuilder {
     }
     this.lines.add(index, line);
     this.#operations.push(operation);
-    if (this.#isInOrder && (this.clockErrorNs > 0 || !this.#orderCheck.accept(operation))) {
+    if (this.#isInOrder && (this.#clockErrorNs > 0 || !this.#orderCheck.accept(operation))) {
       this.#markUnordered();
     }
   }
@@ -427,7 +402,7 @@ export class HistoryBuilder {
 
   #sortByTime(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
     try {
-      return sortByTime(entries, this.clockErrorNs);
+      return sortByTime(entries, this.#clockErrorNs);
     } catch (thrown) {
       if (thrown instanceof OrderError) {
         throw this.parseError(thrown.message, thrown, thrown.remedy);

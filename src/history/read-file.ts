@@ -1,12 +1,11 @@
 import { UsageError } from '../base/errors.ts';
-import type { Renaming } from './formats/aliases.ts';
 import { CsvParser } from './formats/csv.ts';
 import { decodeChunks, decodeLines } from './formats/decoding.ts';
 import { EdnHistoryParser, JsonHistoryParser } from './formats/edn-history.ts';
 import { detectFormat, type HistoryFormat, isEdn } from './formats/format.ts';
 import { JepsenLinesParser } from './formats/jepsen-lines.ts';
 import { JsonlParser } from './formats/jsonl.ts';
-import { OutOfOrderError, type ParsedHistory } from './history-builder.ts';
+import { OutOfOrderError, type ParsedHistory, type ReadOptions } from './history-builder.ts';
 import { type Operation, RejectedOperationError } from './operation.ts';
 import { FileSource } from './source.ts';
 
@@ -16,18 +15,6 @@ export interface HistoryStream {
   readonly operations: Iterable<Operation>;
   /** Returns the one-based line number of an already consumed operation, given its index. */
   readonly lineOf: (index: number) => number;
-}
-
-/**
- * Options that tell the reader how to interpret a history file, covering what the file itself does
- * not say.
- */
-export interface ReadOptions {
-  readonly renaming?: Renaming;
-  /** Whether the beginning of the history may be missing. */
-  readonly isPartial?: boolean;
-  /** The maximum clock skew between the machines that wrote the file. */
-  readonly clockErrorNs?: number;
 }
 
 /** A complete history and its file format. */
@@ -110,20 +97,14 @@ class FilePass {
   readonly #parseSteps: Iterable<void>;
 
   constructor(source: FileSource, format: HistoryFormat | 'auto', options: ReadOptions = {}) {
-    const { renaming, isPartial = false, clockErrorNs = 0 } = options;
     const { path } = source;
     const chunks = source.chunks();
     const first = chunks.next().value ?? new Uint8Array();
     const head = new TextDecoder().decode(first.subarray(0, sniffBytes));
     this.#path = path;
     this.format = format === 'auto' ? detectFormat(head, path) : format;
-    this.#parser = createParser(this.format, path, head);
+    this.#parser = createParser(this.format, path, head, options);
     this.#parseSteps = feed(this.#parser, path, prepend(first, chunks));
-    if (renaming !== undefined) {
-      this.#parser.history.aliasDetector.renaming = renaming;
-    }
-    this.#parser.history.isPartial = isPartial;
-    this.#parser.history.clockErrorNs = clockErrorNs;
   }
 
   readonly lineOf = (index: number): number => this.#parser.history.lines.get(index);
@@ -171,17 +152,17 @@ function* prepend(first: Uint8Array, rest: Iterable<Uint8Array>): Generator<Uint
   yield* rest;
 }
 
-function createParser(format: HistoryFormat, path: string, head: string): Parser {
+function createParser(format: HistoryFormat, path: string, head: string, options: ReadOptions): Parser {
   if (format === 'jsonl') {
-    return new JsonlParser(path);
+    return new JsonlParser(path, options);
   }
   if (format === 'json') {
-    return new JsonHistoryParser(path);
+    return new JsonHistoryParser(path, options);
   }
   if (format === 'csv') {
-    return new CsvParser(path);
+    return new CsvParser(path, options);
   }
-  return format === 'edn' || isEdn(head) ? new EdnHistoryParser(path) : new JepsenLinesParser(path);
+  return format === 'edn' || isEdn(head) ? new EdnHistoryParser(path, options) : new JepsenLinesParser(path, options);
 }
 
 function* feed(parser: Parser, path: string, bytes: Iterable<Uint8Array>): Generator<void> {

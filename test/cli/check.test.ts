@@ -323,24 +323,17 @@ describe('bad usage', () => {
     expect(mixed.stderr).toContain('generate: unique-ids; acquire: mutex');
   });
 
-  it.each([
-    [['lock', 'unlock'], 'Did you mean acquire by lock, release by unlock?'],
-    [['incr', 'read'], 'Did you mean increment by incr?'],
-    [['inc'], 'Did you mean increment?'],
-    [['insert', 'read'], 'Did you mean add by insert?'],
-    [['push', 'shift'], 'Did you mean enqueue by push, dequeue by shift?'],
-  ])('suggests the standard names for %j', async (functions, suggestion) => {
-    const { stderr } = await check(
-      functions.map((f, index) => `{:type :invoke :process ${index} :f :${f}}`).join('\n'),
-    );
-    expect(stderr).toContain(suggestion);
+  it('points to --rename for an operation under another name', async () => {
+    const locked = '{"process":0,"f":"lock","start":1,"end":2}';
+    expect((await check(locked)).stderr).toMatch(/acquire.*--rename lock=/);
+    expect((await check(locked, '--rename', 'lock=acquire')).status).toBe(0);
   });
 
-  it('recognizes Python reprs, and common alternative field names', async () => {
+  it('refuses Python reprs and unknown fields', async () => {
     const printed = await check("{'process': 1, 'type': 'invoke', 'f': 'read', 'value': None}\n");
     expect(printed.stderr).toContain('json.dumps');
     const renamed = await check('{"client":"a","op":"write","value":1,"status":"ok"}');
-    expect(renamed.stderr).toContain('--rename client=process,op=f,status=type');
+    expect(renamed.stderr).toContain('"client", "op", "status"');
     expect([printed.status, renamed.status]).toEqual([254, 254]);
   });
 

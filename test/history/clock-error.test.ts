@@ -17,8 +17,7 @@ interface Call {
 }
 
 function read(calls: readonly Call[], errorMs: number, asJson: (call: Call) => unknown = ({ value }) => value) {
-  const parser = new JsonlParser('log');
-  parser.history.clockErrorNs = 1e6 * errorMs;
+  const parser = new JsonlParser('log', { clockErrorNs: 1e6 * errorMs });
   for (const call of calls) {
     const { start, end } = call;
     parser.line(JSON.stringify({ ...call, value: asJson(call), start: 1e6 * start, end: 1e6 * end }));
@@ -48,8 +47,7 @@ describe('clock skew', () => {
   });
 
   it('requires timestamps', () => {
-    const parser = new JsonlParser('log');
-    parser.history.clockErrorNs = 1e6;
+    const parser = new JsonlParser('log', { clockErrorNs: 1e6 });
     parser.line('{"process":0,"type":"invoke","f":"read"}');
     expect(() => parser.end()).toThrow(/log, line 1: this operation has no time/);
   });

@@ -46,7 +46,7 @@ it('parses JSON cells, and numbers only in canonical form', () => {
 it.each([
   ['process,f,start,end\na,read,1\n', 'line 2: expected 4 cells, found 3'],
   ['process,f,start,end\na,"read,1,2\n', 'unterminated quoted cell'],
-  ['client,f,key,value,result,start,end\na,put,x,1,,1,2', '"client" for "process"'],
+  ['client,f,key,value,result,start,end\na,put,x,1,,1,2', 'line 2: unknown field "client"'],
 ])('rejects %j', (text, problem) => expect(() => read(text)).toThrow(problem));
 
 it('reads a current jepsen.log like history.txt', () => {

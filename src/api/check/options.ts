@@ -22,7 +22,7 @@ import type { CheckerOptions } from '../../controller/check/named-checkers.ts';
 import { parseEdn } from '../../history/formats/edn.ts';
 import { EdnError } from '../../history/formats/edn-values.ts';
 import { historyFormats } from '../../history/formats/format.ts';
-import type { ReadOptions } from '../../history/read-file.ts';
+import type { ReadOptions } from '../../history/history-builder.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { readLogPatterns } from './log-pattern-file.ts';
 
@@ -126,7 +126,8 @@ export const fileOptions = {
   rename: {
     name: 'rename',
     type: listType,
-    description: 'renames fields, functions and types of the file: output=result,client=process,debit=transfer',
+    description:
+      'renames fields, functions and types of the file: output=result,client=process,debit=transfer; latency= drops a field',
   },
   clockErrorMs: {
     name: 'clockError',

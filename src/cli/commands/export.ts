@@ -1,21 +1,23 @@
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
-import { isFolder } from '../../api/check/options.ts';
+import { fileOptions, isFolder, readOptionsOf, rejectOptions } from '../../api/check/options.ts';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { escapeControlLines } from '../../base/escape.ts';
+import { parseOptions } from '../../base/options.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
 import { readRunHistory } from '../../controller/store/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
 import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
 import type { Operation } from '../../history/operation.ts';
-import { readHistory } from '../../history/read-file.ts';
+import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { Terminal } from '../terminal.ts';
 
 interface ExportArguments {
   readonly format: 'edn' | 'jsonl';
   readonly from: HistoryFormat | 'auto';
+  readonly rename?: string;
   readonly output?: string;
 }
 
@@ -24,18 +26,29 @@ export function configure(command: Command): void {
     .argument('<path>', 'a run folder or a history file')
     .addOption(new Option('--format <format>', 'output format').choices(['edn', 'jsonl']).makeOptionMandatory())
     .addOption(new Option('--from <format>', 'input format').choices(['auto', ...historyFormats]).default('auto'))
+    .option('--rename <list>', fileOptions.rename.description)
     .option('--output <file>', 'output file (default: standard output)')
     .action(exportHistory);
 }
 
-async function exportHistory(path: string, { format, from, output }: ExportArguments): Promise<void> {
+async function exportHistory(path: string, args: ExportArguments): Promise<void> {
+  const { format, output } = args;
   const terminal = new Terminal();
-  const { operations, warnings } = isFolder(path) ? readRunHistory(path) : readHistory(path, from);
+  const { operations, warnings } = readInput(path, args);
   for (const warning of warnings) {
     terminal.log(`warning: ${warning}`);
   }
   const lines = format === 'edn' ? ednLines(operations, isIndependent(operations)) : jsonLines(operations);
   await write(lines, output);
+}
+
+function readInput(path: string, { from, rename }: ExportArguments): HistoryFile {
+  const values = parseOptions(fileOptions, { rename });
+  if (!isFolder(path)) {
+    return readHistory(path, from, readOptionsOf(values));
+  }
+  rejectOptions(fileOptions, values, 'a history file');
+  return readRunHistory(path);
 }
 
 function* jsonLines(operations: readonly Operation[]): Generator<string> {

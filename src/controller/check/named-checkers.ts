@@ -7,10 +7,10 @@ import { checkLogs, type LogPattern, type NodeLog } from '../../checker/health/l
 import { type InvariantOptions, invariants } from '../../checker/invariants/registry.ts';
 import { acceptsHistory, checkLinearizability, models } from '../../checker/linearizability/check.ts';
 import { defaultSemantics, type Semantics, type SequentialModel } from '../../checker/linearizability/model.ts';
-import { suggestRenaming } from '../../checker/synonyms.ts';
 import { totalOrderVocabulary } from '../../checker/total-order/observations.ts';
 import { checkTotalOrder } from '../../checker/total-order.ts';
 import { formatList } from '../../checker/verdict.ts';
+import { renamingHint } from '../../checker/vocabulary.ts';
 import type { HistoryFormat } from '../../history/formats/format.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';
 import type { CheckerContext, Workload } from '../../workload/workload.ts';
@@ -402,23 +402,16 @@ function unsupportedHistoryError(history: readonly Operation[]): UsageError {
   const functions = [...functionsOf(history)];
   const checkers = [totalOrder, ...invariants, ...models];
   const known = checkers.flatMap((checker) => checker.functions ?? []);
-  // Suggest how to rename the history's operations so that some checker would support them. If the
-  // history has keys, it probably comes from a key-value store, so try the register and key-value
-  // models first.
-  const byLikelihood = history.some(({ key }) => key !== undefined) ? checkers : checkers.toReversed();
-  const renaming = byLikelihood
-    .map((checker) => suggestRenaming(functions, checker.functions ?? []))
-    .find((hint) => hint !== '');
   const unsupported = history.find(({ process, f }) => process !== 'nemesis' && !known.includes(f) && f !== 'txn');
   if (unsupported !== undefined) {
-    const remedy = `${renaming || suggestRenaming([unsupported.f], known)}docs/reference/history-format.md lists the supported operations.`;
+    const remedy = `The known operations are ${[...new Set(known)].join(', ')}. ${renamingHint(unsupported.f, known)}`;
     return new RejectedOperationError(unsupported, 'no checker supports this operation', remedy);
   }
   const checkersByFunction = functions.map((f) => `${f}: ${checkersSupporting(f).join(', ')}`).join('; ');
   const isSupportedTogether = checkers.some((checker) => functions.every((f) => checker.functions?.includes(f)));
   const message = `no checker supports ${formatList(functions)} ${isSupportedTogether ? 'with these values' : 'together'}`;
   return new UsageError('unknown-history', message, {
-    remedy: `${renaming ?? ''}Select one with --model, or use one file per data type. Checkers by operation: ${checkersByFunction}.`,
+    remedy: `Select one with --model, or use one file per data type. Checkers by operation: ${checkersByFunction}.`,
   });
 }
 

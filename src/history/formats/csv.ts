@@ -1,4 +1,4 @@
-import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
+import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
 import { parseJson } from './json.ts';
 
 /**
@@ -13,8 +13,8 @@ export class CsvParser {
   /** The current row. A quoted cell may contain line breaks. */
   #row = '';
 
-  constructor(file: string) {
-    this.history = new HistoryBuilder(file, remedy);
+  constructor(file: string, options: ReadOptions = {}) {
+    this.history = new HistoryBuilder(file, { ...options, remedy });
   }
 
   /** Parses the next line, which must not include its line break. */

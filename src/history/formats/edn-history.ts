@@ -1,4 +1,4 @@
-import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
+import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
 import { EdnReader } from './edn.ts';
 import { EdnError } from './edn-values.ts';
 
@@ -12,11 +12,9 @@ export class EdnHistoryParser {
   readonly history: HistoryBuilder;
   readonly #reader: EdnReader;
 
-  constructor(file: string, language: 'edn' | 'json' = 'edn') {
-    this.history = new HistoryBuilder(
-      file,
-      `Each operation must be ${examples[language]}; fix it, or select another format with --format.`,
-    );
+  constructor(file: string, options: ReadOptions = {}, language: 'edn' | 'json' = 'edn') {
+    const remedy = `Each operation must be ${examples[language]}; fix it, or select another format with --format.`;
+    this.history = new HistoryBuilder(file, { ...options, remedy, allowsAnnotations: language === 'edn' });
     this.#reader = new EdnReader((form, location) => this.history.add(form, location), 'elements', language);
   }
 
@@ -47,8 +45,8 @@ export class EdnHistoryParser {
  * sequence of top-level operations.
  */
 export class JsonHistoryParser extends EdnHistoryParser {
-  constructor(file: string) {
-    super(file, 'json');
+  constructor(file: string, options: ReadOptions = {}) {
+    super(file, options, 'json');
   }
 }
 

@@ -1,4 +1,4 @@
-import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
+import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
 import { parseEdn } from './edn.ts';
 import { EdnError, type EdnValue } from './edn-values.ts';
 
@@ -15,9 +15,9 @@ export class JepsenLinesParser {
   #line = 0;
   #skippedLines = 0;
 
-  constructor(file: string) {
+  constructor(file: string, options: ReadOptions = {}) {
     this.#file = file;
-    this.history = new HistoryBuilder(file, remedy);
+    this.history = new HistoryBuilder(file, { ...options, remedy });
   }
 
   /** Parses the next line, which must not include its line break. */

@@ -1,5 +1,5 @@
 import type { UsageError } from '../../base/errors.ts';
-import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
+import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
 import { NestingDepthError, parseJson } from './json.ts';
 
 /**
@@ -16,9 +16,9 @@ export class JsonlParser {
    */
   #truncationError: UsageError | null = null;
 
-  constructor(file: string) {
+  constructor(file: string, options: ReadOptions = {}) {
     this.#file = file;
-    this.history = new HistoryBuilder(file, remedy);
+    this.history = new HistoryBuilder(file, { ...options, remedy });
   }
 
   /** Parses the next line, which must not include its line break. */

@@ -1,32 +1,32 @@
 import { describe, expect, it } from 'vitest';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
+import { EdnHistoryParser, JsonHistoryParser } from '../../src/history/formats/edn-history.ts';
+import { formatEdn } from '../../src/history/formats/edn-writer.ts';
 import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 
 type Line = Readonly<Record<string, unknown>>;
 
 function parserOf(lines: readonly Line[], renaming: Readonly<Record<string, string>> = {}) {
-  const parser = new JsonlParser('history.jsonl');
-  parser.history.aliasDetector.renaming = new Map(Object.entries(renaming));
+  const parser = new JsonlParser('history.jsonl', { renaming: new Map(Object.entries(renaming)) });
   for (const line of lines) {
     parser.line(JSON.stringify(line));
   }
   return parser;
 }
 
-/** The aliases that the error suggests, in `--rename` format. Null if the file is accepted. */
-function suggestedRenaming(...lines: readonly Line[]): string | null {
-  try {
-    parserOf(lines).end();
-    return null;
-  } catch (thrown) {
-    return / --rename (\S+) /.exec((thrown as { remedy: string }).remedy)?.[1] ?? `${thrown}`;
-  }
+/** Reads the same operations from EDN. */
+function readEdn(...lines: readonly Line[]) {
+  const parser = new EdnHistoryParser('history.edn');
+  parser.push(lines.map(formatEdn).join('\n'));
+  return parser.end();
 }
+
+const refusal = expect.objectContaining({ code: 'bad-history' });
 
 const put = { process: 'a', f: 'put', key: 'x', value: 'v1', start: 1, end: 2 };
 const get = { process: 'b', f: 'get', key: 'x', start: 3, end: 4 };
 
-describe('field aliases', () => {
+describe('unknown fields', () => {
   it.each<[string, Line]>([
     ['output=result', { ...get, output: 'v1' }],
     ['response=result', { ...get, response: 'v1' }],
@@ -51,41 +51,45 @@ describe('field aliases', () => {
       'value.input=key,value.output=result',
       { process: 'b', f: 'get', value: { input: 'x', output: 1 }, start: 3, end: 4 },
     ],
-  ])('are rejected with a suggested renaming: %s', (renaming, line) => {
-    expect(suggestedRenaming(line)).toBe(renaming);
+  ])('are refused in JSON and EDN until they are renamed: %s', (renaming, line) => {
+    expect(() => parserOf([line])).toThrow(refusal);
+    expect(() => new JsonHistoryParser('history.json').push(JSON.stringify([line]))).toThrow(refusal);
+    expect(() => readEdn(line)).toThrow(refusal);
     const words = Object.fromEntries(renaming.split(',').map((pair) => pair.split('=')));
     expect(() => parserOf([line], words).end()).not.toThrow();
   });
 
-  it.each<[string, readonly Line[]]>([
-    ['an answer that is there', [{ ...get, result: 'v1', output: 'HTTP 200', latency: 5 }]],
-    [
-      'no answer where others have one',
-      [
-        { ...get, result: 'v1' },
-        { ...get, start: 5, end: 6, latency: 3 },
-      ],
-    ],
-    ['an acknowledgement', [{ ...put, response: 'OK' }]],
-    [
-      'notes of Jepsen',
-      [{ type: 'invoke', process: 0, f: 'read', value: null, 'final?': true, debug: { a: 1 }, position: 3 }],
-    ],
-    ['reads that found nothing', [{ type: 'ok', process: 0, f: 'read', value: null, debug: { node: 'n1' } }]],
-    ['the nemesis', [{ type: 'info', process: 'nemesis', f: 'kill', value: null, output: 'killed' }]],
-    ['documents as values', [{ ...put, value: { key: 'x', value: 1 } }]],
-    [
-      'a completion that repeats nothing',
-      [
-        { type: 'invoke', process: 0, f: 'write', key: 'x', value: 1 },
-        { type: 'ok', process: 0, path: '/x', value: 1 },
-      ],
-    ],
-  ])('are not detected in %s', (_, lines) => expect(suggestedRenaming(...lines)).toBeNull());
+  it('are named with their line, the known fields and --rename', () => {
+    expect(() => parserOf([put, { ...get, result: 'v1', latency: 5, region: null }])).toThrow(
+      expect.objectContaining({
+        message: expect.stringMatching(/line 2: .* "latency", "region"$/),
+        remedy: expect.stringMatching(/process, f, key, .*result.*`--rename latency=`/),
+      }),
+    );
+  });
 
-  it('are listed once if they are ignored', () => {
-    const lines = [1, 2, 3].map((at) => ({ ...put, start: 2 * at, end: 2 * at + 1, latency: 5, region: 'eu' }));
-    expect(parserOf(lines).end().warnings).toEqual(['history.jsonl: ignored unknown fields: latency, region']);
+  it.each<[string, Line]>([
+    ['the nemesis', { type: 'info', process: 'nemesis', f: 'kill', value: null, output: 'killed' }],
+    ['a document under a key', { ...put, value: { key: 'x', value: 1 } }],
+    ['a document without a key', { ...put, key: null, value: { key: 'x', title: 'a' } }],
+  ])('are allowed in %s', (_, line) => expect(parserOf([line]).end().warnings).toEqual([]));
+
+  const read = { type: 'invoke', process: 0, f: 'read', value: null };
+  const cas = { ...read, f: 'cas', value: [1, 2] };
+
+  it('are ignored in EDN if they only annotate an operation', () => {
+    const { warnings } = readEdn({ ...read, 'op-index': 0 }, { ...read, type: 'ok', value: 1, ts: 7 }, cas, {
+      ...cas,
+      type: 'info',
+      tries: 2,
+    });
+    expect(warnings).toEqual([expect.stringMatching(/: op-index, ts, tries$/)]);
+  });
+
+  it('are refused in EDN if they may hold a key or a result', () => {
+    expect(() => readEdn({ ...read, register: 'x' })).toThrow(refusal);
+    expect(() => readEdn(read, { ...read, type: 'ok', output: 1 })).toThrow(refusal);
+    expect(() => readEdn(cas, { ...cas, type: 'ok', output: false })).toThrow(refusal);
   });
 });
 

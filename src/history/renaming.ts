@@ -1,0 +1,103 @@
+import { type Fields, recordOf } from '../base/value-checks.ts';
+import { isMissing, knownFields } from './fields.ts';
+
+/**
+ * Translates a file's vocabulary into this package's. An entry renames either a field (`client` to
+ * `process`) or a value of `f` or `type` (`success` to `ok`). Mapping a field to the empty string
+ * drops it. `args.0` denotes the first element of the `args` field.
+ */
+export type Renaming = ReadonlyMap<string, string>;
+
+/** Applies the user's `--rename` to the operations of a file. */
+export class Renamer {
+  readonly #renaming: Renaming;
+  readonly #matchedNames = new Set<string>();
+
+  constructor(renaming: Renaming = new Map()) {
+    this.#renaming = renaming;
+  }
+
+  apply(fields: Fields): Fields {
+    if (this.#renaming.size === 0) {
+      return fields;
+    }
+    const renamed = this.#renameFields(fields);
+    return { ...renamed, f: this.#renameValue(renamed['f']), type: this.#renameValue(renamed['type']) };
+  }
+
+  /** The names that have matched nothing so far, and so may be misspelled. */
+  unmatchedNames(): string[] {
+    return [...this.#renaming.keys()].filter((name) => !this.#matchedNames.has(name));
+  }
+
+  /** All entries read the original fields, so two of them can swap names. */
+  #renameFields(fields: Fields): Fields {
+    let remaining = fields;
+    const renamed: Record<string, unknown> = {};
+    for (const [name, newName] of this.#renaming) {
+      const value = valueAt(fields, name);
+      if (value === undefined || !appliesToField(newName)) {
+        continue;
+      }
+      this.#matchedNames.add(name);
+      remaining = omitField(remaining, name);
+      if (newName !== '') {
+        renamed[newName] = value;
+      }
+    }
+    return { ...remaining, ...renamed };
+  }
+
+  #renameValue(value: unknown): unknown {
+    const newName = this.#renaming.get(`${value}`);
+    if (newName === undefined || appliesToField(newName)) {
+      return value;
+    }
+    this.#matchedNames.add(`${value}`);
+    return newName;
+  }
+}
+
+/** The new name tells whether an entry is for a field, or for a value of `f` or `type`. */
+function appliesToField(newName: string): boolean {
+  return newName === '' || knownFields.has(newName);
+}
+
+/** Looks up a field or a nested element, such as `args.0`. */
+function valueAt(fields: Fields, name: string): unknown {
+  if (Object.hasOwn(fields, name)) {
+    return fields[name];
+  }
+  for (let dotIndex = name.indexOf('.'); dotIndex >= 0; dotIndex = name.indexOf('.', dotIndex + 1)) {
+    const part = valueAt(recordOf(fields[name.slice(0, dotIndex)]), name.slice(dotIndex + 1));
+    if (part !== undefined) {
+      return part;
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Removes a field or a nested element, such as `args.0`. If this leaves the containing field empty,
+ * that field is removed too.
+ */
+function omitField(fields: Fields, name: string): Fields {
+  if (Object.hasOwn(fields, name)) {
+    // Replace a list element with null so that the other elements keep their positions.
+    if (Array.isArray(fields)) {
+      return fields.with(Number(name), null) as unknown as Fields;
+    }
+    return Object.fromEntries(Object.entries(fields).filter(([candidate]) => candidate !== name));
+  }
+  for (let dotIndex = name.indexOf('.'); dotIndex >= 0; dotIndex = name.indexOf('.', dotIndex + 1)) {
+    const parentName = name.slice(0, dotIndex);
+    const part = name.slice(dotIndex + 1);
+    const parent = recordOf(fields[parentName]);
+    if (valueAt(parent, part) === undefined) {
+      continue;
+    }
+    const rest = omitField(parent, part);
+    return Object.values(rest).every(isMissing) ? omitField(fields, parentName) : { ...fields, [parentName]: rest };
+  }
+  return fields;
+}

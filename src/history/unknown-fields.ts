@@ -1,0 +1,56 @@
+// An unknown field may be a known one under another name, and ignoring it would give a wrong
+// verdict: with its result in `output`, a read seems to have found nothing, and with their keys in
+// `register`, all calls seem to use one key. So a file with unknown fields is refused until the
+// user renames or drops them. Only Jepsen's EDN may have annotations, where they can hide nothing.
+
+import { type Fields, isRecord } from '../base/value-checks.ts';
+import { hasOnlyPendingReads, isMissing, knownFields } from './fields.ts';
+
+/**
+ * Returns the names of an operation's unknown fields. Those of the nemesis are left out, because
+ * no verdict depends on them.
+ */
+export function findUnknownFields(fields: Fields): string[] {
+  if (fields['process'] === 'nemesis') {
+    return [];
+  }
+  const unknown = Object.keys(fields).filter((name) => !knownFields.has(name));
+  return unknown.length > 0 ? unknown : fieldsInsideValue(fields);
+}
+
+/** Finds fields that are one level too deep, as in `{"f":"put","value":{"key":"x","value":1}}`. */
+function fieldsInsideValue({ key, value }: Fields): string[] {
+  if (!isMissing(key) || !isRecord(value)) {
+    return [];
+  }
+  const names = Object.keys(value);
+  // An object with any other field is a document that a client wrote.
+  const hasOnlyCallFields = names.every((name) => knownFields.has(name) || name === 'input' || name === 'output');
+  const hasArgument = 'value' in value || 'input' in value;
+  const hasResult = 'result' in value || 'output' in value;
+  const isWrapper = hasOnlyCallFields && ('key' in value || (hasArgument && hasResult));
+  return isWrapper ? names.map((name) => `value.${name}`) : [];
+}
+
+/** Fields that Jepsen and its tests add for their own use. */
+const jepsenAnnotations: readonly string[] = ['op-index', 'debug', 'exception', 'position', 'link', 'txn-info'];
+
+/** Operations whose `value` may only repeat the argument, although they have a result. */
+const functionsWithResult: readonly unknown[] = ['cas', 'contains', 'remove', 'increment', 'decrement'];
+
+/**
+ * Whether an unknown field of an operation in EDN can be ignored. Jepsen's clients add any fields
+ * they like to a completion. That is harmless if the invocation has given the key and the argument,
+ * and the completion states its outcome without them.
+ */
+export function isAnnotation(name: string, fields: Fields, history: { readonly hasInvocations: boolean }): boolean {
+  if (jepsenAnnotations.includes(name) || fields[name] === null) {
+    return true;
+  }
+
+  const { type, f, value, start } = fields;
+  const completesInvocation = history.hasInvocations && isMissing(start) && type !== 'invoke';
+  const hasResult = !isMissing(value) && !functionsWithResult.includes(f) && !hasOnlyPendingReads(value);
+  const isTopLevel = Object.hasOwn(fields, name);
+  return isTopLevel && completesInvocation && (type !== 'ok' || hasResult);
+}
