@@ -24,7 +24,7 @@ export class UnknownOperationError extends RejectedOperationError {
   readonly #operation: Operation;
   readonly #vocabulary: Vocabulary;
 
-  /** `others` names the checkers that do support the operation. */
+  /** `others` are the flags that select checkers that do support the operation. */
   constructor(operation: Operation, vocabulary: Vocabulary, others: readonly string[] = []) {
     const { name, functions } = vocabulary;
     const { f } = operation;

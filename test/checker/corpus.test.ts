@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Validity } from '../../src/checker/verdict.ts';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
-import { checkerNames, modelNames } from '../../src/controller/check/named-checkers.ts';
 import type { HistoryFormat } from '../../src/history/formats/format.ts';
 import { readHistory } from '../../src/history/read-file.ts';
 import { needsCorpus } from '../support/needs.ts';
+import { selectionOf } from './selection.ts';
 
 interface Entry {
   readonly file: string;
@@ -48,7 +48,7 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
         ...(groupSize === undefined ? {} : { groupSize }),
       };
       const start = performance.now();
-      const results = checkHistory(operations, { model, format, ...request });
+      const results = checkHistory(operations, { ...selectionOf(model), format, ...request });
       checkMs += performance.now() - start;
       const expected = verdictOverrides[file] ?? valid;
       expect([file, results.valid]).toEqual([file, expected]);
@@ -66,13 +66,6 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
   it('detects the format of each', () => {
     for (const { file, format } of entries) {
       expect([file, readHistory(`${corpus}/${file}`).format]).toEqual([file, format]);
-    }
-  });
-
-  it('knows every name of a checker in the corpus', () => {
-    const names = [...modelNames, ...checkerNames].map(({ name }) => name);
-    for (const { model } of entries) {
-      expect(names).toContain(model);
     }
   });
 });

@@ -52,8 +52,8 @@ describe('operations that only some checkers support', () => {
 
   it.each([
     ['a removed element', removed, [], 0],
-    ['also with a model that shares its name with a weaker checker', removed, ['--model', 'set'], 0],
-    ['also with that name as --checker', removed, ['--checker', 'set'], 0],
+    ['also with an explicit model', removed, ['--model', 'set'], 0],
+    ['but not with a checker that knows no removals', removed, ['--checker', 'set'], 254],
     ['a set that misses an added element', denied, ['--model', 'set'], 1],
     ['a counter that is incremented', counted, [], 0],
     ['with an explicit model', counted, ['--model', 'counter'], 0],
@@ -116,10 +116,24 @@ describe('operations that only some checkers support', () => {
     ['a key-value store after a delete', thenGet(null), [], 0],
     ['in which an empty string also means absent', thenGet(''), ['--model', 'key-value'], 0],
     ['that resurrects a deleted value', thenGet(1), [], 1],
-    ['string appends', calls(['put', 'a'], ['append', 'b'], ['get', 'ab']), ['--model', 'key-value'], 0],
-    ['a queue that is drained', calls(['enqueue', 1], ['drain', [1]]), ['--model', 'queue'], 0],
+    ['string appends', calls(['put', 'a'], ['append', 'b'], ['get', 'ab']), ['--model', 'kv-append'], 0],
+    ['a queue that is drained', calls(['enqueue', 1], ['drain', [1]]), ['--checker', 'unordered-queue'], 0],
   ])('%s', async (_, text, args, status) => {
     expect((await check(text, ...args)).status).toBe(status);
+  });
+
+  it.each([
+    ['--model queue', { status: 1 }],
+    ['--checker linearizability', { status: 1 }],
+    ['--checker unordered-queue', { status: 0 }],
+    ['--checker queue', { status: 254, error: { code: 'unknown-checker' } }],
+    ['--checker availability', { status: 254, error: { code: 'unknown-checker' } }],
+    ['--model total-queue', { status: 254, error: { code: 'unknown-model' } }],
+    ['--checker total-queue --model queue', { status: 254, error: { code: 'bad-option' } }],
+  ])('one name means one checker: a FIFO violation with %s', async (flags, expected) => {
+    const reordered = calls(['enqueue', 1], ['enqueue', 2], ['dequeue', 2], ['dequeue', 1]);
+    const { stdout } = await check(reordered, ...flags.split(' '), '--json');
+    expect(JSON.parse(stdout)).toMatchObject(expected);
   });
 
   it('are rejected by other checkers, with the line and a checker that supports them', async () => {
@@ -181,15 +195,15 @@ describe('checker inference', () => {
     expect(checked.status).toBe(status);
   });
 
-  it('detects independent keys with an explicit model too', async () => {
+  it('detects independent keys with an explicit checker too', async () => {
     const keyed = txns('[3 [[:append 0 1]]]', '[4 [[:append 0 1]]]', '[3 [[:r 0 [1]]]]', '[4 [[:r 0 [1]]]]');
-    expect((await check(keyed, '--model', 'list-append')).stdout).toContain('2 of 2 keys are valid');
+    expect((await check(keyed, '--checker', 'list-append')).stdout).toContain('2 of 2 keys are valid');
   });
 
   it('a history of adds alone is ambiguous between a set and a counter', async () => {
     const added = '{:type :invoke :process 0 :f :add :value 1} {:type :ok :process 0 :f :add :value 1}';
     expect((await check(added)).status).toBe(2);
-    expect((await check(added, '--model', 'counter')).status).toBe(0);
+    expect((await check(added, '--checker', 'counter')).status).toBe(0);
   });
 });
 
@@ -201,16 +215,16 @@ describe('invariant checkers', () => {
 
   it.each([
     ['a bank is inferred from transfers', `${reads('{0 5, 1 5}')} {:type :invoke :process 0 :f :transfer}`, [], 0],
-    ['a bank may be named', reads('{0 5}', '{0 6}'), ['--model', 'bank'], 1],
+    ['a bank may be named', reads('{0 5}', '{0 6}'), ['--checker', 'bank'], 1],
     ['its total may be given', reads('{0 5, 1 5}'), ['--checker', 'bank', '--total-amount', '11'], 1],
-    ['no balance is below zero', reads('{0 11, 1 -1}'), ['--model', 'bank'], 1],
-    ['unless that is allowed', reads('{0 11, 1 -1}'), ['--model', 'bank', '--negative-balances'], 0],
-    ['a group has a size', reads('[[:r 0 1] [:r 1 nil]]'), ['--model', 'long-fork', '--group-size', '2'], 0],
+    ['no balance is below zero', reads('{0 11, 1 -1}'), ['--checker', 'bank'], 1],
+    ['unless that is allowed', reads('{0 11, 1 -1}'), ['--checker', 'bank', '--negative-balances'], 0],
+    ['a group has a size', reads('[[:r 0 1] [:r 1 nil]]'), ['--checker', 'long-fork', '--group-size', '2'], 0],
     ['long-fork is inferred from its reads', reads('[[:r 0 1] [:r 1 nil]]', '[[:r 1 1] [:r 0 nil]]'), [], 1],
     [
       'reads must match the group size',
       reads('[[:r 0 1] [:r 1 nil]]'),
-      ['--model', 'long-fork', '--group-size', '3'],
+      ['--checker', 'long-fork', '--group-size', '3'],
       2,
     ],
   ])('%s', async (_, text, args, status) => {
@@ -244,13 +258,13 @@ describe('transactions', () => {
       0,
     ],
     ['and for the requested anomalies', writeSkew, ['--anomalies', 'G2-item'], 1],
-    ['an explicit model', writeSkew, ['--model', 'list-append', '--consistency-models', 'PL-3'], 1],
+    ['an explicit consistency model', writeSkew, ['--checker', 'list-append', '--consistency-models', 'PL-3'], 1],
     ['an explicit checker', writeSkew, ['--checker', 'list-append', '--anomalies', 'G0,G1'], 0],
     ['on registers reveal little about version order', overwritten, ['--consistency-models', 'serializable'], 0],
     [
       'may read the initial value',
       readOf('[[:r :x 5]]').replaceAll(':f :read', ''),
-      ['--model', 'rw-register', '--initial', '5'],
+      ['--checker', 'rw-register', '--initial', '5'],
       2,
     ],
   ])('%s: %s %j', async (_, text, args, status) => {
@@ -279,27 +293,27 @@ describe('bad usage', () => {
     [['--model', 'juggling'], 'there is no model "juggling"', 'cas-register'],
     [['--model', 'cas-regsiter'], 'there is no model "cas-regsiter"', 'Did you mean cas-register?'],
     [['--checker', 'juggling'], 'there is no checker "juggling"', 'linearizability'],
-    [['--model', 'long-fork', '--group-size', '1'], '--group-size "1"', 'an integer'],
+    [['--checker', 'long-fork', '--group-size', '1'], '--group-size "1"', 'an integer'],
     [
-      ['--model', 'bank'],
+      ['--checker', 'bank'],
       'line 1: operation 0 (write): bank does not support this operation',
-      'register, cas-register',
+      '--model cas-register',
     ],
     [
-      ['--consistency-models', 'perfect', '--model', 'list-append'],
+      ['--consistency-models', 'perfect', '--checker', 'list-append'],
       'no consistency model "perfect"',
       'snapshot-isolation',
     ],
-    [['--anomalies', 'G7', '--model', 'list-append'], 'no anomaly "G7"', 'G-single'],
+    [['--anomalies', 'G7', '--checker', 'list-append'], 'no anomaly "G7"', 'G-single'],
     [['--anomalies', 'G0'], 'register does not support --anomalies', 'list-append'],
-    [['--model', 'list-append'], 'expected an array of micro-operations', 'another model'],
-    [['--checker', 'total-order', '--model', 'register'], 'does not use a model', 'Remove'],
+    [['--checker', 'list-append'], 'expected an array of micro-operations', 'another checker'],
+    [['--checker', 'total-order', '--model', 'register'], 'does not support --model', 'Remove'],
     [
       ['--model', 'mutex'],
       'line 1: operation 0 (write): mutex does not support this operation',
       'mutex supports acquire, release',
     ],
-    [['--model', 'sessions', '--nil-read', 'absent'], 'sessions does not support --nil-read', 'linearizability'],
+    [['--checker', 'sessions', '--nil-read', 'absent'], 'sessions does not support --nil-read', 'linearizability'],
     [['--memory', 'lots'], '--memory "lots"', '512M'],
     [['--time', 'soon'], '"soon" is not a duration', '500ms'],
     [['--format', 'xml'], '--format "xml"', 'porcupine'],
@@ -320,7 +334,7 @@ describe('bad usage', () => {
     expect(misspelled.stderr).toContain('line 1: operation 0 (incremnt): no checker supports this operation');
     expect(misspelled.stderr).toContain('Did you mean increment?');
     const mixed = await check('{:type :invoke :process 0 :f :generate} {:type :invoke :process 1 :f :acquire}');
-    expect(mixed.stderr).toContain('generate: unique-ids; acquire: mutex');
+    expect(mixed.stderr).toContain('--checker unique-ids; acquire: --model mutex');
   });
 
   it('points to --rename for an operation under another name', async () => {
@@ -344,10 +358,10 @@ describe('bad usage', () => {
   });
 });
 
-it('lists the models and the checkers, with the invariant checkers in both lists', async () => {
+it('lists the models and the checkers apart', async () => {
   const { stdout } = await run(['list', 'models']);
   expect(stdout).toMatch(/^ {2}cas-register +a value/m);
-  expect(stdout).toMatch(/^ {2}bank +transfers between accounts/m);
+  expect(stdout).not.toContain('bank');
   const checkers = await run(['list', 'checkers', '--json']);
   const { checkers: names } = JSON.parse(checkers.stdout) as { checkers: { name: string }[] };
   expect(names.map(({ name }) => name)).toEqual(

@@ -1,13 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
-import {
-  type CheckerOptions,
-  checkerNames,
-  modelNames,
-  supportedOptions,
-} from '../../src/controller/check/named-checkers.ts';
+import type { CheckerOptions } from '../../src/controller/check/checker-options.ts';
+import { getChecker, namedCheckers } from '../../src/controller/check/named-checkers.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { selectionOf } from '../checker/selection.ts';
 
 type Call = readonly [f: string, value: unknown, answer?: unknown, more?: Partial<Operation>];
 
@@ -19,15 +16,15 @@ function historyOf(...calls: readonly Call[]): Operation[] {
   ]);
 }
 
-type Options = Partial<Omit<CheckerOptions, 'format' | 'checker' | 'model'>>;
+type Options = Partial<Omit<CheckerOptions, 'format' | 'checker'>>;
 
 function verdict(name: string | undefined, history: readonly Operation[], options: Options) {
-  const model = name === undefined ? {} : { model: name };
-  return checkHistory(history, { ...model, format: 'jsonl', ...options }).valid;
+  return checkHistory(history, { ...selectionOf(name), format: 'jsonl', ...options }).valid;
 }
 
 /** Each option in the form of a request. */
 const options: Readonly<Record<string, Options>> = {
+  model: { model: 'register' },
   initial: { initial: null },
   nilRead: { nilRead: 'absent' },
   failedCas: { failedCas: 'value-differed' },
@@ -58,7 +55,7 @@ const histories: Readonly<Record<string, readonly Operation[]>> = {
   ]),
   'monotonic-reads': historyOf(['read', null, 1], ['read', null, 2]),
   sessions: historyOf(['write', 1], ['read', null, 1]),
-  queue: historyOf(['enqueue', 1], ['dequeue', null, 1]),
+  'unordered-queue': historyOf(['enqueue', 1], ['dequeue', null, 1]),
   'total-queue': historyOf(['enqueue', 1], ['dequeue', null, 1]),
   logs: [],
   'list-append': historyOf(['txn', [['append', 'x', 1]]], ['txn', [['r', 'x', [1]]]]),
@@ -79,26 +76,26 @@ const violations: Readonly<Record<string, readonly Operation[]>> = {
   'long-fork': historyOf(['write', [['w', 'x', 1]]], ['read', [['r', 'x', 2]]]),
   'monotonic-reads': historyOf(['read', null, 2], ['read', null, 1]),
   sessions: historyOf(['write', 1], ['read', null, null]),
-  queue: historyOf(['enqueue', 1], ['dequeue', null, 2]),
+  'unordered-queue': historyOf(['enqueue', 1], ['dequeue', null, 2]),
   'total-queue': historyOf(['enqueue', 1], ['drain', null, []]),
   logs: [],
   'list-append': historyOf(['txn', [['append', 'x', 1]]], ['txn', [['r', 'x', [2]]]]),
   'rw-register': historyOf(['txn', [['w', 'x', 1]]], ['txn', [['r', 'x', 2]]]),
 };
 
-it.each(checkerNames.map(({ name }) => name))('the checker %s can fail without any option', (checker) => {
+it.each(namedCheckers.map(({ name }) => name))('the checker %s can fail without any option', (checker) => {
   const logs = [{ node: 'n1', source: 'stderr', lines: ['panic: no leader'] }];
   expect(violations).toHaveProperty(checker);
   expect(checkHistory(violations[checker]!, { checker, format: 'jsonl', logs }).checkers[checker]?.valid).toBe(false);
 });
 
 describe('an unsupported option is rejected, and the error lists checkers that support it', () => {
-  it.each(checkerNames.map(({ name }) => name))('%s', (name) => {
+  it.each(namedCheckers.map(({ name }) => name))('%s', (name) => {
     const history = histories[name]!;
     const request = { checker: name, format: 'jsonl', logs: [] } as const;
     for (const [option, given] of Object.entries(options)) {
       const check = () => checkHistory(history, { ...request, ...given });
-      if (supportedOptions[name]?.includes(option as never)) {
+      if (getChecker(name).options.includes(option as never)) {
         expect(check).not.toThrow();
       } else {
         expect(check, option).toThrow(/ does not support --/);
@@ -109,7 +106,6 @@ describe('an unsupported option is rejected, and the error lists checkers that s
   it('an option that a model does not support is rejected too', () => {
     const lock = historyOf(['acquire', null], ['release', null]);
     expect(() => verdict('mutex', lock, options['initial']!)).toThrow(UsageError);
-    expect(modelNames.map(({ name }) => name)).toContain('mutex');
   });
 });
 
@@ -379,7 +375,7 @@ describe('a partial history', () => {
     const history = historyOf(...calls);
     expect(verdict(name, history, {})).toBe(false);
     const results = checkHistory(history, {
-      ...(name && { model: name }),
+      ...selectionOf(name),
       format: 'jsonl',
       partial: true,
     });
@@ -445,7 +441,7 @@ describe('a value that was never written gets a hint about its origin', () => {
       'pass --partial',
     ],
   ])('%s: %j', (model, calls, hint) => {
-    const { anomalies } = checkHistory(historyOf(...calls), { model, format: 'jsonl' });
+    const { anomalies } = checkHistory(historyOf(...calls), { ...selectionOf(model), format: 'jsonl' });
     expect(anomalies.map(({ sentence }) => sentence).join(' ')).toContain(hint);
   });
 });

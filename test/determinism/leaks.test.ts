@@ -12,7 +12,7 @@ const simulated = reachableFrom(
   ['controller/run.ts', 'cluster/sim/sim-cluster.ts', 'node/raft.ts', 'history/writer.ts'],
   // The checkers that decide whether final reads have converged are pure. That module only adds
   // time and memory limits for the others.
-  [...withoutPorts, 'controller/check/named-checkers.ts'],
+  [...withoutPorts, 'controller/check/workload-checkers.ts'],
 );
 
 /** The files that use real time, randomness or I/O on purpose, with the reason. */

@@ -2,7 +2,7 @@ import { sleep } from '../../src/base/ports/clock.ts';
 import { type Random, seekableRandom } from '../../src/base/random.ts';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import type { Results } from '../../src/checker/verdict.ts';
-import { workloadCheckers } from '../../src/controller/check/named-checkers.ts';
+import { workloadCheckers } from '../../src/controller/check/workload-checkers.ts';
 import { Bursts } from '../../src/controller/clients/bursts.ts';
 import { Clients } from '../../src/controller/clients/clients.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';

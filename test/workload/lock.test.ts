@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
-import { workloadCheckers } from '../../src/controller/check/named-checkers.ts';
+import { workloadCheckers } from '../../src/controller/check/workload-checkers.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';

@@ -18,7 +18,7 @@ import {
   type ValuesOf,
   withDefaults,
 } from '../../base/options.ts';
-import type { CheckerOptions } from '../../controller/check/named-checkers.ts';
+import type { CheckerOptions } from '../../controller/check/checker-options.ts';
 import { parseEdn } from '../../history/formats/edn.ts';
 import { EdnError } from '../../history/formats/edn-values.ts';
 import { historyFormats } from '../../history/formats/format.ts';
@@ -56,7 +56,7 @@ export const checkerOptions = {
   model: {
     name: 'model',
     type: stringType('name'),
-    description: 'the model to check against; see `raft-chaos list models`',
+    description: 'check linearizability against this model; see `raft-chaos list models`',
   },
   partial: { name: 'partial', type: booleanType, description: 'the file is an excerpt, so earlier writes are unknown' },
   initial: {
@@ -82,7 +82,11 @@ export const checkerOptions = {
     defaultDescription: 'the total in the first read',
   },
   negativeBalances: { name: 'negativeBalances', type: booleanType, description: 'bank: balances may be negative' },
-  atLeastOnce: { name: 'atLeastOnce', type: booleanType, description: 'queue, total-queue: duplicates are allowed' },
+  atLeastOnce: {
+    name: 'atLeastOnce',
+    type: booleanType,
+    description: 'unordered-queue, total-queue: duplicates are allowed',
+  },
   logPatterns: {
     name: 'logPatterns',
     type: stringType('file'),

@@ -6,7 +6,7 @@ import { parseOptions, type WithDefaults, withDefaults } from '../../base/option
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
-import { formatSemantics, semanticsOf } from '../../controller/check/named-checkers.ts';
+import { formatSemantics, semanticsOf } from '../../controller/check/checker-options.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { workloadOf } from '../../controller/spec/definitions.ts';
 import { definitionsOf, loadWorkload } from '../../controller/spec/user-module.ts';

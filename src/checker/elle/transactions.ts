@@ -293,7 +293,7 @@ class TransactionReader {
 
   #invalid(operation: Operation, problem: string): RejectedOperationError {
     const { write } = this.#parser;
-    const remedy = `Each operation must be a transaction such as [["${write}","x",1],["r","y",null]]. Fix it, or use another model.`;
+    const remedy = `Each operation must be a transaction such as [["${write}","x",1],["r","y",null]]. Fix it, or use another checker.`;
     return new RejectedOperationError(operation, problem, remedy);
   }
 }

@@ -239,7 +239,7 @@ function returnedSumError(completion: Operation): RejectedOperationError {
   return new RejectedOperationError(
     completion,
     'this checker only checks reads, but the addition returned the new value',
-    'Use --checker linearizability --model counter, which checks both.',
+    'Use --model counter, which checks both.',
   );
 }
 

@@ -37,6 +37,11 @@ export interface Invariant {
   readonly summary: string;
   /** The names of the operations that the checker supports. */
   readonly functions: readonly string[];
+  /**
+   * The options that apply; `check` refuses the others. `partial` means that an excerpt can be
+   * checked.
+   */
+  readonly options: readonly (keyof InvariantOptions | 'partial')[];
   checker(options: InvariantOptions): Checker;
   /**
    * Whether this checker applies to a history's operations. Used to select a checker when the user
@@ -45,12 +50,17 @@ export interface Invariant {
   recognizes?(history: readonly Operation[], functions: ReadonlySet<string>): boolean;
 }
 
+/**
+ * The invariant checkers. An entry here is all that `--checker` and `list checkers` need. If
+ * several recognize a history, the first is chosen.
+ */
 export const invariants: readonly Invariant[] = [
   {
     name: 'set-full',
     aliases: ['set'],
     summary: 'every element of a set eventually becomes and stays visible; measures visibility latency',
     functions: setVocabulary.functions,
+    options: ['initial', 'partial'],
     checker: (options) => perKeyChecker(options, checkSetFull),
     recognizes: (history, functions) =>
       isSubset(functions, setVocabulary.functions) &&
@@ -65,6 +75,7 @@ export const invariants: readonly Invariant[] = [
     name: 'bank',
     summary: 'transfers between accounts keep the total that every read shows',
     functions: bankVocabulary.functions,
+    options: ['total', 'negativeBalances'],
     checker: (options) => (history) => checkBank(history, options),
     recognizes: (_, functions) => isSubset(functions, ['transfer', 'read']) && functions.has('transfer'),
   },
@@ -72,6 +83,7 @@ export const invariants: readonly Invariant[] = [
     name: 'counter',
     summary: 'every read of a counter lies between the acknowledged and the attempted additions',
     functions: counterVocabulary.functions,
+    options: ['initial'],
     checker: (options) => perKeyChecker(options, checkCounter),
     recognizes: (history, functions) =>
       isSubset(functions, ['add', 'read']) &&
@@ -85,6 +97,7 @@ export const invariants: readonly Invariant[] = [
     name: 'unique-ids',
     summary: 'no id is generated twice',
     functions: idsVocabulary.functions,
+    options: [],
     checker: () => independently(checkUniqueIds),
     recognizes: (_, functions) => isSubset(functions, ['generate']),
   },
@@ -92,6 +105,7 @@ export const invariants: readonly Invariant[] = [
     name: 'long-fork',
     summary: 'no two reads see two writes in different orders',
     functions: longForkVocabulary.functions,
+    options: ['groupSize'],
     checker: (options) => (history) => checkLongFork(history, options),
     recognizes: (history, functions) =>
       isSubset(functions, ['read', 'write']) &&
@@ -102,24 +116,28 @@ export const invariants: readonly Invariant[] = [
     name: 'monotonic-reads',
     summary: 'a process never reads a lower value of a monotonic counter',
     functions: monotonicVocabulary.functions,
+    options: [],
     checker: () => independently(checkMonotonicReads),
   },
   {
     name: 'sessions',
     summary: 'read your writes, monotonic reads, monotonic writes and writes follow reads, over registers',
     functions: sessionsVocabulary.functions,
+    options: ['initial', 'partial'],
     checker: (options) => (history) => checkSessions(history, options),
   },
   {
-    name: 'queue',
-    summary: 'no element is dequeued more often than it was enqueued',
+    name: 'unordered-queue',
+    summary: 'no element is dequeued more often than it was enqueued; the order is not checked',
     functions: queueVocabulary.functions,
+    options: ['initial', 'partial', 'atLeastOnce'],
     checker: (options) => perKeyChecker(options, checkQueue),
   },
   {
     name: 'total-queue',
     summary: 'every enqueued element is dequeued exactly once',
     functions: queueVocabulary.functions,
+    options: ['initial', 'partial', 'atLeastOnce'],
     checker: (options) => perKeyChecker(options, checkTotalQueue),
     recognizes: (_, functions) => isSubset(functions, ['enqueue', 'dequeue', 'drain']) && functions.has('drain'),
   },

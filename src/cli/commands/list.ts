@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import { Argument, type Command } from 'commander';
 import { unknownNameError } from '../../base/errors.ts';
+import { models } from '../../checker/linearizability/check.ts';
 import type { Validity } from '../../checker/verdict.ts';
-import { checkerNames, modelNames } from '../../controller/check/named-checkers.ts';
+import { type NamedChecker, namedCheckers } from '../../controller/check/named-checkers.ts';
 import { builtInSystems } from '../../controller/spec/definitions.ts';
 import { findRuns, readVerdict, runsDepth } from '../../controller/store/run-list.ts';
 import { scheduleOptions } from '../../nemesis/schedule.ts';
@@ -38,13 +39,17 @@ const lists: Readonly<Record<string, (runsDirectory: string) => readonly ListIte
       summary,
       options: Object.fromEntries(Object.entries(options).map(([option, value]) => [option, `default: ${value}`])),
     })),
-  checkers: () => checkerNames,
-  models: () => modelNames,
+  checkers: () => namedCheckers.map(withAliases),
+  models: () => models.map(withAliases),
   bugs: () =>
     builtInSystems.flatMap(({ tuning }) => tuning?.bugs ?? []).map(({ name, summary }) => ({ name, summary })),
   systems: () => systems,
   runs: listRuns,
 };
+
+function withAliases({ name, aliases = [], summary }: Pick<NamedChecker, 'name' | 'aliases' | 'summary'>): ListItem {
+  return { name, summary: [summary, ...aliases].join('; or ') };
+}
 
 /** The number of runs that fit a screen. */
 const maxRuns = 36;

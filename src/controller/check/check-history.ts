@@ -5,13 +5,14 @@ import { describeValueOrigin, dropPreexistingValues } from '../../checker/partia
 import { type Results } from '../../checker/verdict.ts';
 import { UnknownOperationError } from '../../checker/vocabulary.ts';
 import type { Operation } from '../../history/operation.ts';
+import type { CheckerOptions } from './checker-options.ts';
+import { inferChecker, inferFromWrites, inferModel } from './infer-checker.ts';
 import {
-  type CheckerOptions,
-  checkersSupporting,
-  inferFromWrites,
-  requestedCheckerName,
-  selectCheckers,
-  transactionChecker,
+  flagsSupporting,
+  getChecker,
+  linearizability,
+  rejectUnsupportedOptions,
+  requestedChecker,
 } from './named-checkers.ts';
 
 /**
@@ -31,23 +32,33 @@ export function checkHistory(history: Iterable<Operation>, request: CheckerOptio
     const note = `${plural(preexistingCount, 'operation')} returned values that were not written in this file; these values were not checked.`;
     return { ...results, summary: `${results.summary} ${note}`, stats: { ...results.stats, older: preexistingCount } };
   } catch (thrown) {
-    throw thrown instanceof UnknownOperationError ? thrown.with(checkersSupporting(thrown.f)) : thrown;
+    throw thrown instanceof UnknownOperationError ? thrown.with(flagsSupporting(thrown.f)) : thrown;
   }
 }
 
 function runChecker(history: Iterable<Operation>, request: CheckerOptions): Results {
-  const requestedName = requestedCheckerName(request);
+  let checker = requestedChecker(request);
+
+  // Read only up to the first write, to see whether these are transactions that can be streamed.
   const source = history[Symbol.iterator]();
   const consumed: Operation[] = [];
-  const inferredName = inferFromWrites(leadingTransactions(source, consumed));
-  const name = requestedName ?? inferredName;
+  const transactionCheckerName = inferFromWrites(leadingTransactions(source, consumed));
   const fullHistory = concat(consumed, source);
-  const checker = inferredName === undefined || name === undefined ? undefined : transactionChecker(name, request);
-  if (name !== undefined && checker !== undefined) {
-    return analyzeStream(rejectKeys(fullHistory), name, checker);
+  if (transactionCheckerName !== undefined) {
+    checker ??= getChecker(transactionCheckerName);
+    if (checker.streamChecker !== undefined) {
+      rejectUnsupportedOptions(checker, request);
+      return analyzeStream(rejectKeys(fullHistory), checker.name, checker.streamChecker(request));
+    }
   }
+
   const operations = [...fullHistory];
-  return withOriginHint(analyzeHistory(operations, selectCheckers(operations, request)), request, operations);
+  checker ??= getChecker(inferChecker(operations));
+  const needsModel = checker === linearizability && request.model === undefined;
+  const options = needsModel ? { ...request, model: inferModel(operations).name } : request;
+  rejectUnsupportedOptions(checker, options);
+  const results = analyzeHistory(operations, { [checker.name]: checker.checker(options) });
+  return withOriginHint(results, request, operations);
 }
 
 /**

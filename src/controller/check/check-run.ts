@@ -27,8 +27,8 @@ import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
-import { workloadCheckers } from './named-checkers.ts';
 import type { ResourceLimits } from './search-limits.ts';
+import { workloadCheckers } from './workload-checkers.ts';
 
 /**
  * Checks a run: whether the workload's history is correct, whether the cluster made progress and

@@ -8,7 +8,7 @@ import type { ConvergenceOutcome } from '../../history/event-values.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readAll } from '../../workload/final-reads.ts';
 import type { Perform, WorkloadRun } from '../../workload/workload.ts';
-import { workloadCheckers } from '../check/named-checkers.ts';
+import { workloadCheckers } from '../check/workload-checkers.ts';
 import type { Run } from '../run-state.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 

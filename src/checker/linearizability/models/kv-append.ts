@@ -19,7 +19,6 @@ type KeyValueState = `=${string}` | `~${string}`;
  */
 export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
   name: 'kv-append',
-  aliases: ['key-value'],
   summary: 'a string per key: get, put, append, cas [from, to]; initially empty',
   functions: ['get', 'put', 'append', 'cas'],
   initial: ({ initial = '' }: Semantics) => `=${requireString(initial ?? '', 'the initial value')}`,

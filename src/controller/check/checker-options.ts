@@ -1,0 +1,65 @@
+import type { RegisterOptions } from '../../checker/elle/check.ts';
+import { type LogPattern, type NodeLog } from '../../checker/health/log-patterns.ts';
+import { type InvariantOptions } from '../../checker/invariants/registry.ts';
+import { defaultSemantics, type Semantics } from '../../checker/linearizability/model.ts';
+import type { HistoryFormat } from '../../history/formats/format.ts';
+import { type ResourceLimits } from './search-limits.ts';
+
+/** Options for checking a history. Missing ones are inferred from the history or its format. */
+export interface CheckerOptions
+  extends ResourceLimits,
+    Partial<Semantics>,
+    InvariantOptions,
+    Omit<RegisterOptions, 'budget'> {
+  readonly checker?: string;
+  /** The model of the linearizability checker, which it also selects. */
+  readonly model?: string;
+  readonly format: HistoryFormat;
+  /** The nodes' output, if the history belongs to a run, and the patterns to search for. */
+  readonly logs?: readonly NodeLog[];
+  readonly logPatterns?: readonly LogPattern[];
+  /** Whether the history may be missing its beginning. */
+  readonly partial?: boolean;
+}
+
+/** Options that only some checkers support, mapped to their command-line flags. */
+export const optionFlags = {
+  model: '--model',
+  initial: '--initial',
+  nilRead: '--nil-read',
+  failedCas: '--failed-cas',
+  partial: '--partial',
+  groupSize: '--group-size',
+  total: '--total-amount',
+  negativeBalances: '--negative-balances',
+  atLeastOnce: '--at-least-once',
+  logPatterns: '--log-patterns',
+  consistencyModels: '--consistency-models',
+  anomalies: '--anomalies',
+} as const;
+
+export type OptionName = keyof typeof optionFlags;
+
+/**
+ * How each history format interprets ambiguous results, such as a read that returns nil. The user's
+ * options take precedence.
+ */
+export const formatSemantics: Readonly<Record<HistoryFormat, Semantics>> = {
+  jsonl: defaultSemantics,
+  edn: { nilRead: 'unknown', failedCas: 'never-happened' },
+  json: defaultSemantics,
+  txt: { nilRead: 'unknown', failedCas: 'never-happened' },
+  porcupine: { nilRead: 'absent', failedCas: 'value-differed' },
+  csv: defaultSemantics,
+};
+
+/**
+ * Determines how to interpret ambiguous results in a history, such as a read that returns nil. The
+ * user's options take precedence over the model's conventions, which take precedence over the
+ * format's.
+ */
+export function semanticsOf(request: CheckerOptions, modelDefaults: Partial<Semantics> = {}): Semantics {
+  const defaults: Semantics = { ...formatSemantics[request.format], ...modelDefaults };
+  const { initial = defaults.initial, nilRead = defaults.nilRead, failedCas = defaults.failedCas } = request;
+  return { initial, nilRead, failedCas };
+}
