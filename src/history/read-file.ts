@@ -166,7 +166,7 @@ function createParser(format: HistoryFormat, path: string, head: string, options
 }
 
 function* feed(parser: Parser, path: string, bytes: Iterable<Uint8Array>): Generator<void> {
-  if (parser instanceof EdnHistoryParser) {
+  if ('push' in parser) {
     for (const text of decodeChunks(path, bytes)) {
       yield parser.push(text);
     }

@@ -38,14 +38,19 @@ it.each([
   ]);
 });
 
+it('renames and drops columns, after a byte order mark', () => {
+  const text = '\ufeffclient\tf\tvalue\tstart\tend\tlatency\n\na\twrite\t["x"]\t1\t2\t1\n';
+  expect(read(text, { client: 'process', latency: '' }).operations[0]).toMatchObject({ process: 'a', value: ['x'] });
+});
+
 it('parses JSON cells, and numbers only in canonical form', () => {
   const text = 'process,f,value,start,end\n007,txn,"[[""w"",""x"",12345678901234567890]]",1.5,2.5\n';
   expect(read(text).operations[0]).toMatchObject({ process: '007', value: [['w', 'x', 12345678901234567890n]] });
 });
 
 it.each([
-  ['process,f,start,end\na,read,1\n', 'line 2: expected 4 cells, found 3'],
-  ['process,f,start,end\na,"read,1,2\n', 'unterminated quoted cell'],
+  ['process,f,start,end\na,read,1\n', /line 2: .* 4, .* 3/],
+  ['process,f,start,end\na,"read,1,2\n', /line 2: Quote/],
   ['client,f,key,value,result,start,end\na,put,x,1,,1,2', 'line 2: unknown field "client"'],
 ])('rejects %j', (text, problem) => expect(() => read(text)).toThrow(problem));
 

@@ -1,3 +1,4 @@
+import { CsvError, parse } from 'csv-parse/sync';
 import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
 import { parseJson } from './json.ts';
 
@@ -7,64 +8,41 @@ import { parseJson } from './json.ts';
  */
 export class CsvParser {
   readonly history: HistoryBuilder;
-  #header: readonly string[] | null = null;
-  #separator = ',';
-  #line = 0;
-  /** The current row. A quoted cell may contain line breaks. */
-  #row = '';
+  readonly #chunks: Buffer[] = [];
 
   constructor(file: string, options: ReadOptions = {}) {
     this.history = new HistoryBuilder(file, { ...options, remedy });
   }
 
-  /** Parses the next line, which must not include its line break. */
-  line(text: string): void {
-    this.#line++;
-    this.#row += text.replace(/\r$/, '');
-    if (this.#row.trim() === '') {
-      return;
-    }
-    if ((this.#row.match(/"/g)?.length ?? 0) % 2 === 1) {
-      this.#row += '\n';
-      return;
-    }
-    const location = { line: this.#line };
-    if (this.#header === null) {
-      this.#separator = /^[^,;\t]*([,;\t])/.exec(this.#row)?.[1] ?? ',';
-    }
-    const cells = splitRow(this.#row, this.#separator);
-    this.#row = '';
-    if (this.#header === null) {
-      this.#header = cells.map((name) => name.replace(/^\ufeff/, '').trim());
-      return;
-    }
-    if (cells.length !== this.#header.length) {
-      throw this.history.parseError(`expected ${this.#header.length} cells, found ${cells.length}`, location);
-    }
-    this.history.add(
-      Object.fromEntries(this.#header.map((name, index) => [name, parseCell(cells[index] ?? '')])),
-      location,
-    );
+  /** Only collects the text: reading is synchronous, and csv-parse then needs the whole input. */
+  push(text: string): void {
+    this.#chunks.push(Buffer.from(text));
   }
 
-  /**
-   * Finishes parsing and returns any operations not yet drained from `history`. Call this after the
-   * last line.
-   */
+  /** Parses the table and returns its operations. Call this after the last chunk. */
   end(): ParsedHistory {
-    if (this.#row !== '') {
-      throw this.history.parseError('unterminated quoted cell at end of file', { line: this.#line });
+    try {
+      parse<Record<string, string>>(Buffer.concat(this.#chunks), {
+        delimiter: /[,;\t]/.exec(String(this.#chunks[0]))?.[0] ?? ',',
+        record_delimiter: ['\r\n', '\n'],
+        columns: (header: string[]) => header.map((name) => name.trim()),
+        skip_empty_lines: true,
+        // Tables with tabs often have JSON in cells that are not quoted.
+        relax_quotes: true,
+        on_record: (row, { lines }) => {
+          const fields = Object.entries(row).map(([name, cell]) => [name, parseCell(cell)]);
+          this.history.add(Object.fromEntries(fields), { line: lines });
+          return null;
+        },
+      });
+    } catch (thrown) {
+      if (thrown instanceof CsvError) {
+        throw this.history.parseError(thrown.message, { line: Number(thrown['lines']) });
+      }
+      throw thrown;
     }
     return this.history.end(null);
   }
-}
-
-function splitRow(row: string, separator: string): string[] {
-  const cells = row.matchAll(new RegExp(`(?:"((?:[^"]|"")*)"|([^${separator}]*))(?:${separator}|$)`, 'gy'));
-  const texts = Array.from(cells, ([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain);
-  // The pattern also matches an empty string after the last cell. That match is a cell only if the
-  // row ends with a separator.
-  return row.endsWith(separator) ? texts : texts.slice(0, -1);
 }
 
 /**
