@@ -1,66 +1,48 @@
-import {
-  foundText,
-  isListOf,
-  isNumber,
-  isOptional,
-  isRecord,
-  isRecordOf,
-  isText,
-  isTexts,
-  type ValueCheck,
-} from '../base/value-checks.ts';
+// The shape of a `CheckerResult`, for results that the compiler cannot vouch for: those of a user's
+// checker, and those in a stored run.
 
-type Shape = Readonly<Record<string, readonly [expected: string, is: ValueCheck]>>;
+import * as v from 'valibot';
+import { foundText, isRecord } from '../base/value-checks.ts';
 
-const resultShape: Shape = {
-  valid: ["true, false or 'unknown'", (value) => [true, false, 'unknown'].includes(value as boolean)],
-  reason: ['a string', isText],
-  anomalies: ['a list', Array.isArray],
-  unlisted: ['counts by kind, or undefined', isOptional(isRecordOf(isNumber))],
-  marks: ['lists of operation indices by kind, or undefined', isOptional(isRecordOf(isListOf(isNumber)))],
-  stats: ['an object, or undefined', isOptional(isRecord)],
-};
+/** Unlike valibot's objects and records, this refuses an array and a promise. */
+const plainObject = v.custom<Record<string, unknown>>(
+  (value) => isRecord(value) && typeof value['then'] !== 'function',
+);
+const indices = v.array(v.number());
 
-const anomalyShape: Shape = {
-  kind: ['a string', isText],
-  sentence: ['a string', isText],
-  operations: ['a list of operation indices', isListOf(isNumber)],
-  nodes: ['a list of strings, or undefined', (value) => value === undefined || isTexts(value)],
-  details: ['an object, or undefined', (value) => value === undefined || isRecord(value)],
-};
+export const anomalySchema = v.looseObject({
+  kind: v.string(),
+  sentence: v.string(),
+  operations: indices,
+  nodes: v.optional(v.array(v.string())),
+  details: v.optional(plainObject),
+});
+
+export const checkerResultSchema = v.pipe(
+  plainObject,
+  v.looseObject({
+    valid: v.union([v.boolean(), v.literal('unknown')]),
+    reason: v.string(),
+    anomalies: v.array(anomalySchema),
+    unlisted: v.optional(v.pipe(plainObject, v.record(v.string(), v.number()))),
+    marks: v.optional(v.pipe(plainObject, v.record(v.string(), indices))),
+    stats: v.optional(plainObject),
+  }),
+);
 
 /** Describes the first structural error in a checker's result, or returns null if there is none. */
 export function validateResult(result: unknown): string | null {
-  const problem = validateShape(result, resultShape, 'the result');
-  if (problem !== null) {
-    return problem;
-  }
-  const { anomalies } = result as { readonly anomalies: readonly unknown[] };
-  for (const [index, anomaly] of anomalies.entries()) {
-    const anomalyProblem = validateAnomaly(anomaly, `anomalies[${index}]`);
-    if (anomalyProblem !== null) {
-      return anomalyProblem;
-    }
-  }
-  return null;
-}
-
-/**
- * Describes the first structural error in an anomaly, or returns null if there is none. `path`
- * identifies the anomaly's location in the result.
- */
-export function validateAnomaly(anomaly: unknown, path = 'the anomaly'): string | null {
-  return validateShape(anomaly, anomalyShape, path);
-}
-
-function validateShape(value: unknown, shape: Shape, path: string): string | null {
-  if (!isRecord(value) || 'then' in value) {
-    return `${path}: expected { ${Object.keys(shape).slice(0, 3).join(', ')} }, found ${foundText(value)}`;
-  }
-  const problem = Object.entries(shape).find(([name, [, isValid]]) => !isValid(value[name]));
-  if (problem === undefined) {
+  const issue = v.safeParse(checkerResultSchema, result, { abortEarly: true }).issues?.[0];
+  if (issue === undefined) {
     return null;
   }
-  const [name, [expected]] = problem;
-  return `${path}.${name}: expected ${expected}, found ${foundText(value[name])}`;
+  const path = v.getDotPath(issue);
+  if (path === null) {
+    return `expected { valid, reason, anomalies }, found ${foundText(result)}`;
+  }
+  if (issue.input === undefined) {
+    return `${path} is missing`;
+  }
+  const expected = issue.type === 'custom' ? 'Object' : issue.expected;
+  return `${path}: expected ${expected}, found ${foundText(issue.input)}`;
 }

@@ -52,11 +52,15 @@ test('a checker that throws counts as unknown with a reason, and hides no anomal
 });
 
 test.each([
-  ['nothing', undefined, 'the result: expected { valid, reason, anomalies }, found undefined'],
-  ['a promise', Promise.resolve(good), 'the result: expected { valid, reason, anomalies }, found a promise'],
-  ['another word', { ...good, valid: 'yes' }, `the result.valid: expected true, false or 'unknown', found "yes"`],
-  ['a text for an anomaly', { ...bad, anomalies: ['lost'] }, 'anomalies[0]: expected { kind, sentence, operations }'],
-  ['no operations', { ...bad, anomalies: [lost, { ...lost, operations: undefined }] }, 'anomalies[1].operations: exp'],
+  ['nothing', undefined, 'found undefined'],
+  ['a promise', Promise.resolve(good), 'found a promise'],
+  ['another word', { ...good, valid: 'yes' }, 'valid: expected (boolean | "unknown")'],
+  ['a text for an anomaly', { ...bad, anomalies: ['lost'] }, 'anomalies.0: expected Object'],
+  [
+    'no operations',
+    { ...bad, anomalies: [lost, { ...lost, operations: undefined }] },
+    'anomalies.1.operations is missing',
+  ],
 ])('a checker that returns %s gives unknown and names the invalid field', (_, returned, place) => {
   const { valid, checkers, summary } = analyzeHistory(succeeding().history, { a: () => returned as never });
   expect([valid, checkers['a']?.stats]).toEqual(['unknown', { error: 'no-verdict' }]);

@@ -6,5 +6,7 @@ it.each([
   ['unlisted', { a: 'many' }],
   ['stats', null],
 ])('rejects a result with malformed %s', (name, value) => {
-  expect(validateResult({ valid: false, reason: '', anomalies: [], [name]: value })).toContain(`.${name}: expected`);
+  expect(validateResult({ valid: false, reason: '', anomalies: [], [name]: value })).toMatch(
+    new RegExp(`^${name}(\\.a)?: expected`),
+  );
 });

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { isRecord } from '../../base/value-checks.ts';
-import { validateAnomaly, validateResult } from '../../checker/result-shape.ts';
+import { anomalySchema, checkerResultSchema } from '../../checker/result-shape.ts';
 import { faultPlanSchema } from '../script.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
 
@@ -20,7 +20,7 @@ export function invalidFields(schema: v.GenericSchema, document: unknown): reado
 const number = v.pipe(v.number(), v.finite());
 const strings = v.array(v.string());
 const validity = v.union([v.boolean(), v.literal('unknown')]);
-const anomalies = v.array(v.custom((anomaly) => validateAnomaly(anomaly) === null));
+const anomalies = v.array(anomalySchema);
 const continuations = v.object({ fromMs: number, count: number, failed: number });
 
 export const testRecordSchema = v.object({
@@ -50,18 +50,13 @@ export const embeddedRunSchema = v.object({
   cause: v.nullable(v.string()),
 });
 
-const checkerResult = v.pipe(
-  v.looseObject({ unlisted: v.optional(v.record(v.string(), number)) }),
-  v.check((result) => validateResult(result) === null),
-);
-
 const outcomeCounts = v.object({ ok: number, fail: number, info: number });
 
 export const resultsSchema = v.object({
   valid: validity,
   summary: v.string(),
   // `v.record` alone accepts an array.
-  checkers: v.pipe(v.custom(isRecord), v.record(v.string(), checkerResult)),
+  checkers: v.pipe(v.custom(isRecord), v.record(v.string(), checkerResultSchema)),
   anomalies,
   faults: v.array(
     v.object({
