@@ -2,10 +2,11 @@ import { terminalWidth, wrap } from './terminal.ts';
 
 export const helpWidth = (): number => Math.min(terminalWidth(), 100);
 
-/** The paragraphs that follow a command's options, wrapped like them. */
-export function helpText(text: string): string {
+/** The paragraphs that follow a command's options. They are wrapped only if the help is shown. */
+export function helpText(text: string): () => string {
   const paragraphs = text.trim().split('\n\n');
-  return paragraphs.map((paragraph) => `\n${wrap(paragraph.replaceAll('\n', ' '), helpWidth()).join('\n')}`).join('\n');
+  const wrapParagraph = (paragraph: string) => wrap(paragraph.replaceAll('\n', ' '), helpWidth()).join('\n');
+  return () => `\n${paragraphs.map(wrapParagraph).join('\n\n')}`;
 }
 
 /** For each command, what its examples do, by their arguments. */

@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module';
 import { stripVTControlCharacters, styleText } from 'node:util';
 import { escapeControl, escapeControlLines } from '../base/escape.ts';
 import { Interrupt, terminationSignals } from '../base/interrupt.ts';
@@ -153,18 +154,18 @@ const minTextWidth = 20;
  * if they are too long.
  */
 export function wrap(text: string, width: number): string[] {
-  return text.split('\n').flatMap((paragraph) => {
-    const lines: string[] = [];
-    let line = '';
-    for (const [word] of paragraph.trimEnd().matchAll(/\s*(?:`[^`]*`|\d (?:m?s|%)(?!\w)|\S)+/g)) {
-      const isFull = line !== '' && line.length + word.length > Math.max(width, minTextWidth);
-      if (isFull) {
-        lines.push(line);
-      }
-      line = isFull ? word.trimStart() : line + word;
-    }
-    return [...lines, line];
-  });
+  const columns = Math.max(width, minTextWidth);
+  return text.split('\n').flatMap((line) => (line.length <= columns ? line.trimEnd() : breakLine(line, columns)));
+}
+
+/** Stands in for a space at which no line may break. It is a private-use character. */
+const glue = '\ue000';
+
+function breakLine(line: string, columns: number): string[] {
+  // Loading wrap-ansi takes about 0.1 s, so only output with a long line pays for it.
+  const { default: wrapAnsi }: typeof import('wrap-ansi') = createRequire(import.meta.url)('wrap-ansi');
+  const glued = line.replace(/^ +|`[^`]*`|\d (?:m?s|%)(?!\w)/g, (phrase) => phrase.replaceAll(' ', glue));
+  return wrapAnsi(glued, columns).replaceAll(glue, ' ').split('\n');
 }
 
 /** Cuts text to one line. */
