@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, resolve, sep } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { importedFiles, sentencesOf, sourceOf } from './support/modules.ts';
-import { pageAt } from './support/pages.ts';
+import { countBranches } from './support/branches.ts';
+import { importedFiles, sourceOf } from './support/modules.ts';
+import { captured, pageAt } from './support/pages.ts';
 
 const source = resolve(import.meta.dirname, '../src');
 
@@ -36,6 +37,10 @@ const files = readdirSync(source, { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.ts'))
   .map((name) => name.split(sep).join('/'));
 
+const testFiles = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' }).filter((name) =>
+  name.endsWith('.test.ts'),
+);
+
 function isPure(file: string): boolean {
   if (impure.some((name) => file === name || (name.endsWith('/') && file.startsWith(name)))) {
     return false;
@@ -55,6 +60,23 @@ it('test helpers register no hooks', () => {
   );
   const hook = /^(before|after)(Each|All)\(/m;
   expect(helpers.filter((name) => hook.test(readFileSync(resolve(import.meta.dirname, name), 'utf8')))).toEqual([]);
+});
+
+it('exactly the test files that need Docker say so in their names', () => {
+  const needingDocker = testFiles.filter((name) => /needsDocker\(\)/.test(pageAt(`test/${name}`)));
+  expect(testFiles.filter((name) => name.includes('.docker.'))).toEqual(needingDocker);
+});
+
+it('no test is retried, because a retry would hide a race condition', () => {
+  expect(pageAt('vitest.config.ts')).not.toMatch(/\bretry\b/);
+  expect(testFiles.filter((name) => /[{,]\s+retry: (\d|\{)/.test(pageAt(`test/${name}`)))).toEqual([]);
+});
+
+// Vitest would silently ignore a name that matches no file.
+it('the slow tests that CI names exist', () => {
+  const named = captured(pageAt('.ci/run'), /^ +test\/(\S+)$/gm);
+  expect(named).not.toHaveLength(0);
+  expect(named.filter((name) => !existsSync(resolve(import.meta.dirname, name)))).toEqual([]);
 });
 
 describe('layers', () => {
@@ -130,28 +152,6 @@ describe('layers', () => {
   });
 });
 
-describe('names', () => {
-  /** Every command module exports `configure`. */
-  const allowedDuplicates = ['configure'];
-
-  it('exported type and function names are unique', () => {
-    const filesByName = new Map<string, string[]>();
-    for (const file of files) {
-      for (const [, name = ''] of sourceOf(file).matchAll(
-        /^export (?:abstract |async )?(?:type|interface|class|function\*?) (\w+)/gm,
-      )) {
-        const known = filesByName.get(name) ?? [];
-        if (!known.includes(file)) {
-          filesByName.set(name, [...known, file]);
-        }
-      }
-    }
-    expect(filesByName.size).toBeGreaterThan(1000);
-    const ambiguous = [...filesByName].filter(([name, paths]) => paths.length > 1 && !allowedDuplicates.includes(name));
-    expect(ambiguous.map(([name, paths]) => `${name}: ${paths.join(', ')}`)).toEqual([]);
-  });
-});
-
 describe('language', () => {
   it('uses `#` for private members, except constructors', () => {
     const isPrivate = /^\s+private (?!constructor)/m;
@@ -163,27 +163,29 @@ describe('language', () => {
     expect(files.filter((file) => upperCase.test(sourceOf(file)))).toEqual([]);
   });
 
-  /**
-   * `Who asks for others has them`, `What is dropped stays`, `Where none is left`: a sentence
-   * begins with its subject, or with `If`.
-   */
-  const withoutSubject = /^(?:Who|Whom|Whose|Whoever|What|Whatever|Where|Those who|That which)\b.*[^?]$/;
-
-  it('has no comment that begins with a clause in place of its subject', () => {
-    const found = files.flatMap((file) =>
-      sentencesOf(file).flatMap((text) => (withoutSubject.test(text) ? [`${file}: ${text}`] : [])),
+  it('wraps comments at 100 columns', () => {
+    // A directive for the linter must stay on one line.
+    const isTooLong = (line: string) => line.length > 100 && /^\s*(\/[/*]|\* )(?! biome-ignore)/.test(line);
+    const places = files.flatMap((file) =>
+      pageAt(`src/${file}`)
+        .split('\n')
+        .flatMap((line, index) => (isTooLong(line) ? [`${file}:${index + 1}`] : [])),
     );
-    expect(found).toEqual([]);
+    expect(places).toEqual([]);
   });
 
-  it('detects such a clause, and allows questions', () => {
-    const sentences = [
-      'What is dropped stays.',
-      'What is dropped?',
-      'If none is left, it ends.',
-      'Whoever asks gets it.',
-    ];
-    expect(sentences.filter((text) => withoutSubject.test(text))).toEqual([sentences[0], sentences[3]]);
+  it('has at most 20 branches in a function', () => {
+    const places = files.flatMap((file) =>
+      countBranches(pageAt(`src/${file}`))
+        .filter(({ branches }) => branches > 20)
+        .map(({ line, branches }) => `${file}:${line} has ${branches}`),
+    );
+    expect(places).toEqual([]);
+  });
+
+  it('counts the branches of closures, but not the cases of a switch', () => {
+    const sample = 'function f(a) { switch (a) { case 1: if (a && a.b) { return () => a ?? 1; } } }';
+    expect(countBranches(sample).map(({ branches }) => branches)).toEqual([1, 3]);
   });
 });
 

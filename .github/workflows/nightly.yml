@@ -13,8 +13,8 @@ on:
 permissions: {}
 
 jobs:
-  long-tests:
-    uses: ./.github/workflows/long-tests.yml
+  slow-tests:
+    uses: ./.github/workflows/slow-tests.yml
     permissions: { contents: read }
 
   runs:

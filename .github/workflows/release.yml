@@ -10,7 +10,7 @@ permissions: {}
 concurrency: release
 
 jobs:
-  # Nothing is pushed or published until this job and the long tests have passed.
+  # Nothing is pushed or published until this job and the slow tests have passed.
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 20
@@ -34,14 +34,14 @@ jobs:
       - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
         with: { path: docs/.vitepress/dist, retention-days: 30 }
 
-  long-tests:
+  slow-tests:
     needs: build
-    uses: ./.github/workflows/long-tests.yml
+    uses: ./.github/workflows/slow-tests.yml
     permissions: { contents: read }
 
   # This job makes the commit itself, so that no dependency ever runs with write access to the repository.
   push:
-    needs: long-tests
+    needs: slow-tests
     runs-on: ubuntu-latest
     timeout-minutes: 5
     permissions: { contents: write }

@@ -8,7 +8,7 @@ import { bruteForce } from './brute-force.ts';
 import { Choices, CorrectSystem, mutate } from './histories.ts';
 
 // A failing run prints its seed and the shrunk choices. Set `RAFT_CHAOS_TEST_SEED` to reproduce it,
-// and `RAFT_CHAOS_HISTORIES` for the number of runs.
+// and `RAFT_CHAOS_TEST_SCALE` for more runs.
 const seed = testSeed();
 const runs = scaled(150);
 const decisions = fc.array(fc.nat(119), { minLength: 60, maxLength: 400, size: 'max' });

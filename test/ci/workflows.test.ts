@@ -14,7 +14,7 @@ const skippedSteps = {
   'Build the site, which fails on a dead link': 'it takes minutes, and test/ci/release.test.ts builds the site',
   'Build the agent': '`.ci/run` has built it',
   'Run all checks': 'these tests are among them',
-  'Run a shard of the long tests': 'these tests are among them',
+  'Run a shard of the slow tests': 'these tests are among them',
   'Log in to the container registry': 'it needs GitHub',
   'Compare programs with simulated ones': 'it installs some hundred packages',
   'Install the compiler for the simulated Redis, and micromamba for old versions of databases':
@@ -73,13 +73,13 @@ describe('workflows', () => {
   });
 });
 
-it('the nightly and release workflows run the long tests, and publishing waits for them', () => {
+it('the nightly and release workflows run the slow tests, and publishing waits for them', () => {
   const jobsOf = (name: string) => (parse(readRepoFile(`.github/workflows/${name}.yml`)) as Workflow).jobs;
-  const longTests = { uses: './.github/workflows/long-tests.yml' };
-  expect(jobsOf('nightly')).toMatchObject({ 'long-tests': longTests });
+  const slowTests = { uses: './.github/workflows/slow-tests.yml' };
+  expect(jobsOf('nightly')).toMatchObject({ 'slow-tests': slowTests });
   expect(jobsOf('release')).toMatchObject({
-    'long-tests': longTests,
-    push: { needs: 'long-tests' },
+    'slow-tests': slowTests,
+    push: { needs: 'slow-tests' },
     npm: { needs: 'push' },
     image: { needs: 'push' },
     site: { needs: ['npm', 'image'] },

@@ -16,7 +16,6 @@ import { needsDocker } from '../support/needs.ts';
 import { leftovers, log, newRunId, processesOf, until } from './docker-support.ts';
 
 const program = join(import.meta.dirname, '../support/docker-controller.mjs');
-/** The short form leaves out cases that only differ from others in the signal or the time. */
 /** It takes a few seconds on an idle machine. Each test reports how long it took. */
 const cleanupTimeoutMs = 30_000;
 

@@ -1,5 +1,4 @@
 import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';
 import { root } from '../support/pages.ts';
@@ -14,16 +13,14 @@ describe('the commands of the README', () => {
     expect(stderr).toContain('this leaves out containers');
   });
 
-  it('end the tests with a line on what was skipped', async () => {
-    await withDirectory(async (directory) => {
-      const parallel = join(root, 'test/support/run-parallel.mjs');
-      const skip = (need: string): string => `echo ${need} >> "$RAFT_CHAOS_SKIPPED"`;
-      const scripts = { nested: `node '${parallel}' go docker`, go: skip('go'), docker: skip('Docker') };
-      writeFiles(directory, { 'package.json': JSON.stringify({ scripts }) });
-      const env = { ...process.env, RAFT_CHAOS_SKIPPED: undefined };
-      const { stdout } = spawnSync('node', [parallel, 'nested', 'docker'], { cwd: directory, env, encoding: 'utf8' });
-      expect(stdout.match(/Passed.*/gs)).toEqual([expect.stringMatching(/here: Docker, go\.\n$/)]);
+  it('end the tests with a line on what was skipped', () => {
+    const env = { ...process.env, CI: undefined, RAFT_CHAOS_SKIPPED: undefined, DOCKER_HOST: 'unix:///nowhere' };
+    const { status, stdout } = spawnSync('npm', ['test', 'test/cli/run.docker.test.ts'], {
+      cwd: root,
+      env,
+      encoding: 'utf8',
     });
+    expect([status, stdout]).toEqual([0, expect.stringMatching(/here: Docker\.\n$/)]);
   });
 
   it('find the planted bug', async () => {

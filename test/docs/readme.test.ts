@@ -2,14 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { pageAt, rowsOf } from '../support/pages.ts';
 import { preparation, readme } from './readme-commands.ts';
 
-const [main, tests, , , , ...untested] = readme;
+const [main, tests] = readme;
 
 describe('the README', () => {
   it('has only commands that are tested', () => {
-    expect(untested).toEqual([]);
+    expect(readme).toHaveLength(5);
     expect(pageAt('.ci/run').split('\n')).toContain(tests.script);
     expect(main.script.startsWith(preparation)).toBe(true);
-    expect(JSON.parse(pageAt('package.json')).scripts.check).toMatch(/^npm run build && /);
   });
 
   it('names the systems with new bugs', () => {

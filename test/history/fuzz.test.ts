@@ -9,7 +9,7 @@ import { type HistoryFile, readHistory } from '../../src/history/read-file.ts';
 import { scaled, testSeed } from '../support/scale.ts';
 
 // A failing run prints its seed and the shrunk corruption. Set `RAFT_CHAOS_TEST_SEED` to reproduce
-// it, and `RAFT_CHAOS_FUZZ_RUNS` for more runs.
+// it, and `RAFT_CHAOS_TEST_SCALE` for more runs.
 const seed = testSeed();
 const numRuns = scaled(8);
 

@@ -6,7 +6,6 @@ import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.t
 import { chunks, flipped, fuzzCount, joined, mutated, randomBytes, validFrames } from './fuzz.ts';
 import { addressOf, forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 
-/** A hundred, unless RAFT_CHAOS_FUZZ asks for more. */
 const rounds = Math.ceil(fuzzCount / 500);
 const noise = validFrames(1000, 7);
 

@@ -8,15 +8,6 @@ export function sourceOf(file: string): string {
   return readFileSync(join(source, file), 'utf8').replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*$/gm, '');
 }
 
-/** The sentences in the comments of a source file. */
-export function sentencesOf(file: string): string[] {
-  const comments = readFileSync(join(source, file), 'utf8').match(/\/\*\*[\s\S]*?\*\/|(?:^\s*\/\/.*\n)+/gm) ?? [];
-  return comments.flatMap((comment) => {
-    const text = comment.replaceAll(/^\s*(?:\/\*\*|\*\/|\*|\/\/)|\*\/$/gm, ' ').replaceAll(/\s+/g, ' ');
-    return text.trim().split(/(?<=[.!?]) (?=[A-Z`])/);
-  });
-}
-
 /** The modules that a source file imports, as written in the file, including type imports. */
 export function importsOf(file: string): string[] {
   const text = readFileSync(join(source, file), 'utf8');

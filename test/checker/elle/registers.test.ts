@@ -11,7 +11,7 @@ import { atOnce, inSequence } from './scripts.ts';
 import { SimulatedStore } from './stores.ts';
 
 // A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and
-// `RAFT_CHAOS_HISTORIES` sets the number of histories.
+// `RAFT_CHAOS_TEST_SCALE` multiplies the number of histories.
 const seed = testSeed();
 const runs = scaled(40);
 const decisions = fc.array(fc.nat(119), { minLength: 120, maxLength: 400, size: 'max' });

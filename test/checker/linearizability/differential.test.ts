@@ -5,7 +5,7 @@ import { linearizableByBruteForce, linearizableByPlainSearch } from './brute-for
 import { compareWithOracle, initials, sizeFor, type Tally } from './differential.ts';
 
 /**
- * A long run: `RAFT_CHAOS_HISTORIES=200000 npx vitest run
+ * A long run: `RAFT_CHAOS_TEST_SCALE=2000 npx vitest run
  * test/checker/linearizability/differential.test.ts`.
  */
 const first = testSeed(1);

@@ -1,5 +1,6 @@
-name: Long tests
-# All tests in their long form, on one commit. The nightly and release workflows call this one.
+name: Slow tests
+# All slow tests, and the quick ones with many more random cases.
+# The nightly and release workflows call this one.
 on:
   workflow_call:
   workflow_dispatch:
@@ -9,23 +10,22 @@ permissions: { contents: read }
 jobs:
   tests:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     strategy:
       fail-fast: false
-      matrix: { shard: [1/4, 2/4, 3/4, 4/4] }
+      matrix: { script: [test, "test:slow"], shard: [1/4, 2/4, 3/4, 4/4] }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 24, package-manager-cache: false }
       # As root, because the setup installs packages and some tests mount file systems.
-      - name: Run a shard of the long tests
-        env: { SHARD: "${{ matrix.shard }}" }
+      - name: Run a shard of the slow tests
+        env: { SCRIPT: "${{ matrix.script }}", SHARD: "${{ matrix.shard }}" }
         run: |
           sudo env "PATH=$PATH" .ci/setup
           sudo env "PATH=$PATH" npm ci
-          sudo env "PATH=$PATH" npm run build
-          sudo env "PATH=$PATH" CI=true RAFT_CHAOS_LONG=true npm test -- --shard="$SHARD"
+          sudo env "PATH=$PATH" CI=true RAFT_CHAOS_TEST_SCALE=20 npm run "$SCRIPT" -- --shard="$SHARD"
 
   site:
     runs-on: ubuntu-latest
