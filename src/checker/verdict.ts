@@ -73,9 +73,9 @@ export interface FaultRecord {
    * the start of the run. The last two are absent if the fault was never healed.
    */
   readonly startTime: number;
-  readonly injectedTime?: number;
-  readonly stopTime?: number;
-  readonly endTime?: number;
+  readonly injectedTime?: number | undefined;
+  readonly stopTime?: number | undefined;
+  readonly endTime?: number | undefined;
   readonly effective: boolean;
   /**
    * Whether a majority of nodes remained functional throughout the fault. If so, the system is
@@ -83,16 +83,16 @@ export interface FaultRecord {
    */
   readonly leavesQuorum: boolean;
   /** The nodes that the fault stopped or cut off from the largest group; absent if unknown. */
-  readonly hit?: readonly string[];
+  readonly hit?: readonly string[] | undefined;
   /**
    * The node that acted as the only bridge between the other nodes during the fault. Absent if
    * there was no such node.
    */
-  readonly hub?: string;
+  readonly hub?: string | undefined;
   /** The leader when the fault began. Null if there was no leader, and absent if unknown. */
-  readonly leader?: string | null;
+  readonly leader?: string | null | undefined;
   /** Number of nodes that served clients. */
-  readonly nodeCount?: number;
+  readonly nodeCount?: number | undefined;
   /**
    * The longest time between two results for clients that overlaps the fault. Absent if the history
    * does not show one.

@@ -1,3 +1,6 @@
+// Chooses and creates the cluster that a run uses. Each backend is imported only when it is needed,
+// so that a simulation does not pay for loading Docker's libraries.
+
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from '../nemesis/faults/clock.ts';
@@ -31,6 +34,7 @@ export async function createCluster(
     const { createSimulation } = await import('./simulation.ts');
     return createSimulation(spec, { system: definitions.system, traced: true });
   }
+
   const { nodes, seed, kubernetes } = spec;
   const kinds = spec.nemeses.map(({ name }) => getNemesisKind(name, definitions.userNemeses));
   const common = { log, system: systemOf(spec, definitions), systemOptions: spec.system.options };
@@ -39,6 +43,7 @@ export async function createCluster(
     const options = { ...common, target: kubernetes, podFaultsEnabled: kinds.includes(deletePod) };
     return new KubernetesCluster({ runId, nodes, seed }, options);
   }
+
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');
   return new DockerCluster(
     { runId, nodes, seed },

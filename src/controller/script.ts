@@ -27,7 +27,7 @@ export interface ScriptedOperation {
   readonly isReadOnly: boolean;
   readonly random: RandomState;
   /** Absent unless the operation belongs to a burst. */
-  readonly shared?: SharedChoice;
+  readonly shared?: SharedChoice | undefined;
 }
 
 /**
@@ -61,7 +61,7 @@ export const scriptSchema: v.GenericSchema<unknown, Script> = v.object({
       node: v.string(),
       isReadOnly: v.boolean(),
       random: v.strictTuple([integer, integer, integer, integer]),
-      shared: v.exactOptional(v.object({ position: count, seed: v.pipe(count, v.maxValue(0xffffffff)) })),
+      shared: v.optional(v.object({ position: count, seed: v.pipe(count, v.maxValue(0xffffffff)) })),
     }),
   ),
   ending: v.variant('kind', [

@@ -1,3 +1,6 @@
+// Simulated runs that write no files. Swarms and shrinking make thousands of them, and store only
+// those that turn out to matter, by running the same seed again.
+
 import { createHash } from 'node:crypto';
 import { present } from '../base/assert.ts';
 import type { Range } from '../base/duration.ts';
@@ -14,6 +17,7 @@ import type { OperationListener } from './clients/clients.ts';
 import { driveRun } from './drive.ts';
 import { convergenceTimeoutMsOf, maxConvergenceTimeouts } from './phases/convergence.ts';
 import { executeRun } from './run.ts';
+import type { RunContext, RunStart } from './run-context.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -24,8 +28,11 @@ export function createSimulation(
 ): SimCluster {
   const { nodes, seed, timeLimitMs, recoveryTimeoutMs, watched } = options;
   const { link, sync, read } = present(options.latencyUs, 'the simulated latencies are not set');
+
+  // A generous limit on virtual time, which only ends a run that would never finish.
   const convergenceMs = maxConvergenceTimeouts * convergenceTimeoutMsOf(options);
   const timeoutMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + convergenceMs + 600_000;
+
   return new SimCluster({
     runId: 'simulation',
     system: systemOf(options, { system }),
@@ -106,32 +113,35 @@ export async function simulateUnchecked(
   const cluster = createSimulation(options, { system: definitions.system, traced: false, random });
   const { clock } = cluster;
   prepare?.(cluster);
+
   const hash = createHash('sha256');
   const sink = { append: (line: string) => void hash.update(line), close: () => {} };
   let writer: HistoryWriter | null = null;
+  const onStart = ({ originNs }: RunStart): void => {
+    writer = new HistoryWriter(sink, clock, originNs);
+    if (reseed !== undefined) {
+      clock.setTimer(reseed.atMs, () => random.reseed(`future ${reseed.branch}`));
+    }
+  };
+
+  const context: RunContext = {
+    options,
+    definitions,
+    scriptedFaults,
+    onNextOperation,
+    cluster,
+    random,
+    interrupt: new Interrupt(),
+    record: (operation) => writer?.append(operation),
+    onPhase: () => {},
+    onStart,
+  };
+
   try {
-    await driveRun(
-      cluster,
-      clock.promise<void>((resolve, reject) => {
-        executeRun({
-          options,
-          definitions,
-          scriptedFaults,
-          onNextOperation,
-          cluster,
-          random,
-          interrupt: new Interrupt(),
-          record: (operation) => writer?.append(operation),
-          onPhase: () => {},
-          onStart: ({ originNs }) => {
-            writer = new HistoryWriter(sink, clock, originNs);
-            if (reseed !== undefined) {
-              clock.setTimer(reseed.atMs, () => random.reseed(`future ${reseed.branch}`));
-            }
-          },
-        }).then(resolve, reject);
-      }),
-    );
+    const run = clock.promise<void>((resolve, reject) => {
+      executeRun(context).then(resolve, reject);
+    });
+    await driveRun(cluster, run);
     return {
       operations: (writer as HistoryWriter | null)?.operations ?? [],
       historySha256: hash.digest('hex'),

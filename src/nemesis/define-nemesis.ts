@@ -1,3 +1,6 @@
+// User-defined nemeses: the public `defineNemesis`, and the adapter that lets the harness schedule,
+// record and replay one like a built-in nemesis.
+
 import * as v from 'valibot';
 import { UsageError } from '../base/errors.ts';
 import { aFunction, anyObject, aString, findProblems, objectOf, stringMatching } from '../base/schemas.ts';
@@ -91,10 +94,12 @@ export function toNemesisKind<Observation>(definition: NemesisDefinition<Observa
     const remedy = 'Rename your option.';
     throw new UsageError('bad-nemesis', `nemesis ${name}: the option name ${reserved} is reserved`, { remedy });
   }
+
   const summaries = Object.entries(userOptions).map(([option, declared]) => [
     option,
     `${declared.summary} (${declared.default})`,
   ]);
+
   return {
     name,
     summary,
@@ -151,6 +156,7 @@ function createFault<Observation>(
       cut: (links) => cluster.partitions.cut(fault, links),
     },
   });
+
   const before = new Map<string, Observation>();
   const collectEvidence = async (phase: string): Promise<Evidence> => {
     const observation = await Promise.all(names.map((node) => observeNode(definition, cluster, node)));
@@ -161,6 +167,7 @@ function createFault<Observation>(
     const evidence = names.map((node, index) => `${node}: ${phase}, ${formatObservation(observation[index])}`);
     return { evidence, effective, observed: { [phase]: observation } };
   };
+
   return {
     description: names.join(' '),
     leavesQuorum: leavesQuorum(cluster, names),
@@ -172,6 +179,7 @@ function createFault<Observation>(
           before.set(node, observation);
         }
       }
+
       const error = await captureError(cluster, () => definition.inject(createContext(fault)));
       const during = await collectEvidence('during the fault');
       const baselines = names.map((node) => `${node}: before the fault, ${formatObservation(before.get(node))}`);
@@ -182,6 +190,7 @@ function createFault<Observation>(
         effective: during.effective && error === null,
       };
     },
+
     heal: async (fault) => {
       const during = await collectEvidence('before healing');
       const error = await captureError(cluster, async () => definition.heal?.(createContext(fault)));

@@ -1,3 +1,14 @@
+// The vocabulary of fault injection, from the general to the concrete:
+//
+// - A `NemesisKind`, such as `partition`, is a file in `faults/`, listed in `spec.ts`.
+// - A `Nemesis` is a kind with options and a `Schedule`. `rounds.ts` runs it.
+// - A `FaultTarget` is one choice that it made, as JSON: `{"shape":"halves","groups":[...]}`.
+// - A `Fault` is made from a target. It is injected and healed, and returns `Evidence` of its
+//   effect.
+//
+// All random choices go into the target, which the history keeps. So a fault can be replayed
+// without the nemesis that chose it.
+
 import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Administration } from '../system/definition.ts';
@@ -86,13 +97,13 @@ export interface RecurringSchedule {
    * The number of faults after which the nemesis is finished. Absent if it runs until the time
    * limit.
    */
-  readonly times?: number;
+  readonly times?: number | undefined;
   /**
    * The part of the run in which faults occur, in milliseconds since its start. By default, all of
    * it.
    */
-  readonly fromMs?: number;
-  readonly untilMs?: number;
+  readonly fromMs?: number | undefined;
+  readonly untilMs?: number | undefined;
 }
 
 /**
@@ -123,7 +134,7 @@ export interface Fault {
    * partition. It reaches every node outside `hit`, but some of those cannot reach each other.
    * Absent if they all can.
    */
-  readonly hub?: string;
+  readonly hub?: string | undefined;
   /** Starts the fault. `fault` is the name that the cluster uses to identify it. */
   inject(fault: string): Promise<Evidence>;
   heal(fault: string): Promise<Evidence>;
@@ -134,7 +145,7 @@ export interface Evidence {
   readonly evidence: readonly string[];
   readonly effective: boolean;
   /** True if `heal` failed and the fault is still active. Absent otherwise. */
-  readonly stillActive?: true;
+  readonly stillActive?: true | undefined;
   /** The observations as JSON, for programs that read the run's history. */
   readonly observed: Readonly<Record<string, unknown>>;
 }

@@ -37,6 +37,17 @@ export function parseNumberOption(nemesis: string, option: string, text: string,
   });
 }
 
+/**
+ * For swarms: fixes an option to one of its choices in half of the runs, and omits it otherwise.
+ */
+export function randomChoiceOption(
+  random: Random,
+  option: string,
+  choices: readonly string[],
+): Readonly<Record<string, string>> {
+  return random.integer(1, 2) === 1 ? {} : { [option]: random.pick(choices) };
+}
+
 /** Cycles through the given choices in random order, reshuffling after each pass. */
 export class ShuffledCycle<T> {
   readonly #choices: readonly T[];
@@ -66,6 +77,6 @@ export class ShuffledCycle<T> {
     if (this.#upcoming.length === 0) {
       this.#upcoming = this.#random.shuffle(this.#choices);
     }
-    return this.#upcoming.shift() as T;
+    return this.#upcoming.shift()!;
   }
 }

@@ -1,14 +1,12 @@
+// A fault plan is the faults of a run with their times and targets. Replay and shrinking read it
+// from a history, and inject it in place of the nemeses.
+
 import { UsageError } from '../base/errors.ts';
 import { cancellableSleep, toDelayMs } from '../base/ports/clock.ts';
+import { recordOf } from '../base/value-checks.ts';
 import type { Operation } from '../history/operation.ts';
-import {
-  type FaultDeps,
-  injectAndHeal,
-  leaderTimeoutMs,
-  type NamedFault,
-  queryLeader,
-  type RunningNemesis,
-} from './rounds.ts';
+import { injectAndHeal, leaderTimeoutMs, type NamedFault, queryLeader } from './inject.ts';
+import type { FaultDeps, RunningNemesis } from './ports.ts';
 import { getNemesisKind } from './spec.ts';
 
 /** A fault from an earlier run, to be replayed at the same point in a new run. */
@@ -29,6 +27,7 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
   const { clock } = ports.cluster;
   const sleeper = cancellableSleep(clock);
   const sleepUntil = (timeNs: number): Promise<void> => sleeper.sleep(toDelayMs(originNs + timeNs - clock.nowNs()));
+
   const runFault = async (planned: PlannedFault): Promise<void> => {
     // If finding the leader requires querying the nodes, start the query early enough for it to
     // finish before the fault is due.
@@ -42,9 +41,11 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
     if (sleeper.isCancelled) {
       return;
     }
+
     const fault = getNemesisKind(planned.nemesis, ports.userNemeses).createFault(planned.target, ports.cluster);
     await injectAndHeal(ports, { ...planned, fault, ...leaderInfo }, () => sleepUntil(planned.stopNs));
   };
+
   return { run: async () => void (await Promise.all(plan.map(runFault))), stop: () => sleeper.cancel() };
 }
 
@@ -58,19 +59,18 @@ export function extractFaultPlan(history: readonly Operation[]): readonly Planne
   return nemesisOps
     .filter(({ f }) => f.startsWith('start-'))
     .map((start): PlannedFault => {
-      const { fault, target } = (start.value ?? {}) as { fault?: unknown; target?: unknown };
+      const { fault, target } = recordOf(start.value);
       if (typeof fault !== 'string' || typeof target !== 'object' || target === null || start.time === undefined) {
         throw new UsageError('bad-plan', `operation ${start.index} is missing the fault name, target or time`, {
           remedy: 'Replay a run that was recorded by this version of raft-chaos.',
         });
       }
-      const stop = nemesisOps.find(
-        ({ f, value }) => f.startsWith('stop-') && (value as { fault?: unknown })?.fault === fault,
-      );
+
+      const stop = nemesisOps.find(({ f, value }) => f.startsWith('stop-') && recordOf(value)['fault'] === fault);
       return {
         name: fault,
         nemesis: start.f.slice('start-'.length),
-        target: target as NamedFault['target'],
+        target: recordOf(target),
         startNs: start.time,
         stopNs: stop?.time ?? endNs,
       };

@@ -40,6 +40,7 @@ export function parseFault(fault: unknown, label: string, required: readonly str
     new UsageError('bad-schedule', `${label} ${problem}`, {
       remedy: 'Write each fault as { "nemesis": "kill", "target": "leader", "at": 5, "for": 2 } (in seconds).',
     });
+
   if (!isRecord(fault)) {
     throw usageError('is not an object');
   }
@@ -51,12 +52,14 @@ export function parseFault(fault: unknown, label: string, required: readonly str
   if (missing !== undefined) {
     throw usageError(`has no "${missing}"`);
   }
+
   const entries = Object.entries(options).flatMap(([option, value]) => {
     if (value === undefined) {
       return [];
     }
     const text = Array.isArray(value) ? value.join('+') : String(value);
-    if (/[:,=]/.test(text) || (typeof value === 'object') !== Array.isArray(value)) {
+    // The value must also be expressible in `--nemesis`, where these characters are separators.
+    if (/[:,=]/.test(text) || value === null || isRecord(value)) {
       throw usageError(`has an invalid "${option}": ${JSON.stringify(value)}`);
     }
     return [[option, text]];

@@ -14,6 +14,9 @@ export const scheduleOptions: Readonly<Record<string, string>> = {
   at: 'start time of a single fault; use instead of every=',
 };
 
+/** The values of `every` that name an event instead of an interval. */
+const triggers = ['election', 'write', ...stepKinds] as const;
+
 const defaultEveryMs = 10_000;
 
 /**
@@ -37,6 +40,7 @@ export function checkFitsTimeLimit(spec: string, schedule: Schedule, timeLimitMs
   const usageError = (problem: string, remedy: string) =>
     new UsageError('bad-nemesis', `nemesis ${spec}: ${problem}`, { remedy });
   const end = `the run ends after ${timeLimitMs / 1000} s`;
+
   if ('atMs' in schedule && schedule.atMs + forMs > timeLimitMs) {
     throw usageError(`the fault ends after ${(schedule.atMs + forMs) / 1000} s, but ${end}`, 'Increase --time-limit.');
   }
@@ -46,6 +50,7 @@ export function checkFitsTimeLimit(spec: string, schedule: Schedule, timeLimitMs
       'Increase --time-limit, or use shorter faults, for example for=5.',
     );
   }
+
   if ('atMs' in schedule) {
     return;
   }
@@ -60,48 +65,59 @@ export function checkFitsTimeLimit(spec: string, schedule: Schedule, timeLimitMs
  * between faults.
  */
 export function parseSchedule(options: NemesisOptions): Schedule {
-  const durationMs = (option: string, defaultMs: number): number =>
-    parseDurationMs(options.get(option) ?? String(defaultMs / 1000), `nemesis option ${option}`);
   if (options.has('at')) {
-    const once = { atMs: durationMs('at', 0), forMs: durationMs('for', defaultForMs) };
-    if (['every', 'times', 'from', 'until'].some((name) => options.has(name)) || once.atMs < 0 || once.forMs <= 0) {
-      throw new UsageError(
-        'bad-nemesis',
-        'a single fault needs at >= 0 and for > 0, without every=, times=, from= or until=',
-        {
-          remedy: 'For example at=5:for=4. Omit at= for repeated faults.',
-        },
-      );
-    }
-    return once;
-  }
-  const timesOption = options.get('times');
-  if (timesOption !== undefined && !/^[1-9]\d*$/.test(timesOption)) {
-    throw new UsageError('bad-nemesis', `times=${timesOption} is not a positive integer`, {
-      remedy: 'For example times=3.',
-    });
+    return parseSingleFault(options);
   }
   const limits = {
-    ...(timesOption !== undefined && { times: Number(timesOption) }),
-    ...(options.has('from') && { fromMs: durationMs('from', 0) }),
-    ...(options.has('until') && { untilMs: durationMs('until', 0) }),
+    times: parseTimes(options),
+    fromMs: durationMs(options, 'from'),
+    untilMs: durationMs(options, 'until'),
   };
-  const trigger = (['election', 'write', ...stepKinds] as const).find((step) => step === options.get('every'));
+
+  const trigger = triggers.find((name) => name === options.get('every'));
   if (trigger !== undefined) {
-    const forMs = durationMs('for', defaultTriggeredForMs);
-    if (forMs > 0) {
-      return { everyMs: forMs, forMs, trigger, ...limits };
+    const forMs = durationMs(options, 'for') ?? defaultTriggeredForMs;
+    if (forMs <= 0) {
+      throw new UsageError('bad-nemesis', 'for= must be greater than 0', {
+        remedy: `For example every=${trigger}:for=1.`,
+      });
     }
-    throw new UsageError('bad-nemesis', 'for= must be greater than 0', {
-      remedy: `For example every=${trigger}:for=1.`,
-    });
+    return { everyMs: forMs, forMs, trigger, ...limits };
   }
-  const everyMs = durationMs('every', defaultEveryMs);
-  const forMs = durationMs('for', everyMs / 2);
+
+  const everyMs = durationMs(options, 'every') ?? defaultEveryMs;
+  const forMs = parseDurationMs(options.get('for') ?? String(everyMs / 2 / 1000), 'nemesis option for');
   if (forMs <= 0 || forMs >= everyMs) {
     throw new UsageError('bad-nemesis', `for= must be greater than 0 and less than every=${everyMs / 1000}`, {
       remedy: 'Leave a gap in which the cluster can recover, for example for=5:every=10.',
     });
   }
   return { everyMs, forMs, ...limits };
+}
+
+function parseSingleFault(options: NemesisOptions): Schedule {
+  const atMs = durationMs(options, 'at') ?? 0;
+  const forMs = durationMs(options, 'for') ?? defaultForMs;
+  const isRepeated = ['every', 'times', 'from', 'until'].some((name) => options.has(name));
+  if (isRepeated || atMs < 0 || forMs <= 0) {
+    const message = 'a single fault needs at >= 0 and for > 0, without every=, times=, from= or until=';
+    throw new UsageError('bad-nemesis', message, { remedy: 'For example at=5:for=4. Omit at= for repeated faults.' });
+  }
+  return { atMs, forMs };
+}
+
+function parseTimes(options: NemesisOptions): number | undefined {
+  const times = options.get('times');
+  if (times === undefined) {
+    return undefined;
+  }
+  if (!/^[1-9]\d*$/.test(times)) {
+    throw new UsageError('bad-nemesis', `times=${times} is not a positive integer`, { remedy: 'For example times=3.' });
+  }
+  return Number(times);
+}
+
+function durationMs(options: NemesisOptions, name: string): number | undefined {
+  const value = options.get(name);
+  return value === undefined ? undefined : parseDurationMs(value, `nemesis option ${name}`);
 }

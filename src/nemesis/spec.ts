@@ -1,3 +1,6 @@
+// The list of built-in nemeses, and the way from `--nemesis kill:target=leader` to one that can
+// run: `parseNemesis` makes a `NemesisSpec`, which a run stores, and `createNemesis` validates it.
+
 import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
 import { formatPairs } from '../base/options.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -104,12 +107,14 @@ export function createNemesis(
       remedy: 'Add nodes (--nodes 5), or use another nemesis (--nemesis kill).',
     });
   }
+
   if (!hasSchedule(spec)) {
     options.set('every', defaultEvery(timeLimitMs));
   }
   const chooseTarget = kind.create(options, context);
   const schedule = parseSchedule(options);
   checkFitsTimeLimit(formatNemesis(spec), schedule, timeLimitMs);
+
   const choose = async (cluster: Cluster, first?: string, round?: number): Promise<ChosenFault> => {
     const target = await chooseTarget(cluster, first, round);
     return { target, fault: kind.createFault(target, cluster) };
@@ -138,6 +143,9 @@ export function isInjectable(spec: NemesisSpec, cluster: Cluster, userNemeses?: 
  * option `times`.
  */
 export function requestedFaultCount(specs: readonly NemesisSpec[]): number | null {
+  if (specs.some(({ options }) => options['times'] === undefined)) {
+    return null;
+  }
   const sum = specs.reduce((count, { options }) => count + Number(options['times']), 0);
   return sum > 0 ? sum : null;
 }
@@ -163,6 +171,7 @@ export function getNemesisKind(name: string, userNemeses?: UserNemeses): Nemesis
   if (kind !== undefined) {
     return kind;
   }
+
   if (isModule(name)) {
     throw new UsageError('unknown-nemesis', `the module ${name} has not been loaded`, {
       remedy: `If you trust it, pass --nemesis ${name}.`,

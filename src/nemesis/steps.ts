@@ -28,6 +28,7 @@ export async function waitForStep(
     node ??= stepNode;
     sleeper.cancel();
   };
+
   const unsubscribe = cluster.onStep?.((step) => {
     if (step.kind === kind && remainingSkips-- <= 0) {
       onStep(step.node);
@@ -36,6 +37,7 @@ export async function waitForStep(
   if (unsubscribe === undefined) {
     void pollForStep(cluster, kind, sleeper, onStep);
   }
+
   await sleeper.sleep(timeoutMs);
   sleeper.cancel();
   unsubscribe?.();
@@ -63,6 +65,7 @@ async function pollForStep(
       onStep(node);
     }
   };
+
   while (!sleeper.isCancelled) {
     await Promise.all(servingNodes(cluster).map(poll));
     await sleeper.sleep(pollIntervalMs);

@@ -1,10 +1,14 @@
+// Chooses the nodes that a fault hits. A run has few faults, so independent random choices would
+// often miss a node or the leader. Instead, a nemesis begins with the leader, cycles through its
+// targets, and prefers the nodes that it has hit least.
+
 import { present } from '../base/assert.ts';
 import { UsageError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, type Link, servingNodes, targetNodes } from '../cluster/cluster.ts';
 import { awaitLeader, findLeader } from '../cluster/status.ts';
 import type { ChooseTarget, FaultTarget, NemesisContext, NemesisOptions } from './nemesis.ts';
-import { parseChoice, ShuffledCycle } from './options.ts';
+import { parseChoice, randomChoiceOption, ShuffledCycle } from './options.ts';
 
 /** The possible targets of a fault: a number of nodes, or the leader. */
 export const targets = ['one', 'minority', 'majority', 'all', 'leader'] as const;
@@ -43,7 +47,7 @@ const defaultTargets = ['one', 'minority', 'majority', 'leader'] as const;
  * the nemesis cycles through the default targets. The rest use a single target, which may be `all`.
  */
 export function randomTargetOption(random: Random): Readonly<Record<string, string>> {
-  return random.integer(1, 2) === 1 ? {} : { target: random.pick(targets) };
+  return randomChoiceOption(random, 'target', targets);
 }
 
 /** The nodes that a target such as `minority` currently resolves to. */
@@ -95,6 +99,7 @@ export class TargetSelector<Choice extends string> {
     if (cluster.nodes.length === 1) {
       return { node: fallback };
     }
+
     const leader = await awaitLeader(cluster, electionWaitMs);
     if (leader !== null) {
       return { node: leader };
@@ -158,6 +163,7 @@ export class NodeTargets {
     this.#random = context.random;
     this.#nemesis = nemesis;
     this.#named = parseNodesOption(options, nemesis, context);
+
     if (this.#named === undefined || option === undefined) {
       return;
     }
@@ -175,6 +181,7 @@ export class NodeTargets {
     if (this.#named !== undefined) {
       return { target: 'named', nodes: this.#named };
     }
+
     const target = this.#selector.next();
     const nodes = targetNodes(cluster, this.#nemesis);
     const shuffled = this.#selector.leastHitFirst(this.#random.shuffle(nodes));

@@ -2,7 +2,9 @@ import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { createFailoverTest } from '../../src/controller/monitors/failover-monitor.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
-import { type FaultDeps, faultWindows, scheduleNemesis } from '../../src/nemesis/rounds.ts';
+import { faultWindows } from '../../src/nemesis/fault-windows.ts';
+import type { FaultDeps } from '../../src/nemesis/ports.ts';
+import { scheduleNemesis } from '../../src/nemesis/rounds.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { specOf } from '../support/spec.ts';
 

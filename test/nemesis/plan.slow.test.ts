@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { extractFaultPlan, type PlannedFault, replayFaults } from '../../src/nemesis/plan.ts';
-import type { FaultDeps } from '../../src/nemesis/rounds.ts';
+import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { scaled } from '../support/scale.ts';
 import { specOf } from '../support/spec.ts';

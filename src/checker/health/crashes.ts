@@ -1,6 +1,6 @@
 import { plural } from '../../base/format.ts';
 import type { ExitCause, NodeCrashValue } from '../../history/event-values.ts';
-import { eventsOf } from '../../history/events.ts';
+import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type Anomaly, type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
@@ -30,61 +30,70 @@ export type CrashOrigins = ReadonlyMap<string, readonly CrashOrigin[]>;
  * memory, the verdict is `unknown`.
  */
 export function checkCrashes(history: readonly Operation[], origins?: CrashOrigins): CheckerResult {
-  const anomalies: Anomaly[] = [];
-  const externalKills: string[] = [];
-  const restarted: string[] = [];
-  const counts = new Map<string, number>();
-  for (const { index, time = 0, value } of eventsOf(history, 'node-crash')) {
-    const crash = value;
-    const earlier = counts.get(crash.node) ?? 0;
-    counts.set(crash.node, earlier + 1);
-    if (crash.cause === 'liveness-probe' && !followsFault(history, time)) {
-      externalKills.push(
-        `${crash.node} exited with code ${crash.exitCode} or failed a probe, although there was no fault`,
-      );
-    }
-    if (crash.restart !== undefined) {
-      restarted.push(crash.node);
-      continue;
-    }
-    const { node, cause = 'itself', output } = crash;
-    const externalReason = externalCauses[cause];
-    if (externalReason === null) {
-      // A fault may start a crashed node again. Its later crashes usually follow from the first.
-      if (anomalies.some(({ nodes }) => nodes?.[0] === node)) {
-        continue;
-      }
-      const times = restarted.filter((other) => other === node).length;
-      const restartNote = times === 0 ? '' : ` It had been restarted ${times === 1 ? 'once' : `${times} times`}.`;
-      const origin = origins?.get(node)?.[earlier] ?? {};
-      const sentence = `${describeCrash(crash)}${describeOrigin(origin)}${restartNote}`;
-      anomalies.push({
-        kind: 'node-crash',
-        sentence,
-        operations: [index],
-        nodes: [node],
-        details: { output, ...origin },
-      });
-    } else {
-      externalKills.push(`${node} was killed externally: ${externalReason}`);
-    }
-  }
+  const crashes = eventsOf(history, 'node-crash');
+  const anomalies = crashAnomalies(crashes, origins);
   if (anomalies.length > 0) {
     return { valid: false, reason: plural(anomalies.length, 'node crash', 'node crashes'), anomalies };
   }
-  if (externalKills.length > 0) {
-    return { valid: 'unknown', reason: externalKills.join('; '), anomalies };
+
+  const doubts = crashes.flatMap((crash) => describeDoubt(crash, history) ?? []);
+  if (doubts.length > 0) {
+    return { valid: 'unknown', reason: doubts.join('; '), anomalies };
   }
-  if (restarted.length === 0) {
+  if (crashes.length === 0) {
     return { valid: true, reason: 'no node crashed', anomalies };
   }
-  const times = `${plural(restarted.length, 'node crash', 'node crashes')} followed by a restart`;
-  return {
-    valid: true,
-    reason: `${times} (${formatList([...new Set(restarted)].sort())})`,
-    anomalies,
-    stats: { restarts: restarted.length },
-  };
+
+  const nodes = [...new Set(crashes.map(({ value }) => value.node))].sort();
+  const reason = `${plural(crashes.length, 'node crash', 'node crashes')} followed by a restart (${formatList(nodes)})`;
+  return { valid: true, reason, anomalies, stats: { restarts: crashes.length } };
+}
+
+type Crash = HarnessEvent<'node-crash'>;
+
+/**
+ * Reports the first crash of each node that was its own fault, and that no restart followed. A
+ * fault may start the node again, but its later crashes usually follow from the first.
+ */
+function crashAnomalies(crashes: readonly Crash[], origins: CrashOrigins | undefined): Anomaly[] {
+  const anomalies = new Map<string, Anomaly>();
+  for (const { index, value: crash } of crashes) {
+    const { node, cause = 'itself', restart, output } = crash;
+    if (restart !== undefined || externalCauses[cause] !== null || anomalies.has(node)) {
+      continue;
+    }
+
+    const ofNode = crashes.map(({ value }) => value).filter((other) => other.node === node);
+    const earlier = ofNode.slice(0, ofNode.indexOf(crash));
+    const origin = origins?.get(node)?.[earlier.length] ?? {};
+    const sentence = `${describeCrash(crash)}${describeOrigin(origin)}${describeRestarts(earlier)}`;
+    anomalies.set(node, {
+      kind: 'node-crash',
+      sentence,
+      operations: [index],
+      nodes: [node],
+      details: { output, ...origin },
+    });
+  }
+  return [...anomalies.values()];
+}
+
+function describeRestarts(crashes: readonly NodeCrashValue[]): string {
+  const count = crashes.filter(({ restart }) => restart !== undefined).length;
+  if (count === 0) {
+    return '';
+  }
+  return ` It had been restarted ${count === 1 ? 'once' : `${count} times`}.`;
+}
+
+/** Says why an exit that is no anomaly still prevents a valid verdict. Null if it does not. */
+function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]): string | null {
+  const { node, cause = 'itself', exitCode, restart } = value;
+  if (cause === 'liveness-probe' && !followsFault(history, time)) {
+    return `${node} exited with code ${exitCode} or failed a probe, although there was no fault`;
+  }
+  const externalCause = externalCauses[cause];
+  return restart === undefined && externalCause !== null ? `${node} was killed externally: ${externalCause}` : null;
 }
 
 /**

@@ -1,3 +1,6 @@
+// Says what a run did not test: nodes and leaders that no fault hit, and states that it never
+// reached. None of this changes the verdict. It tells the user how much a valid one means.
+
 import { addToSet } from '../../base/multimap.ts';
 import { ownValue } from '../../base/value-checks.ts';
 import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
@@ -21,7 +24,9 @@ export const roleTimeoutMs = 1000;
 
 /** Describes a report, such as `leader in term 3, with commit index 55`. */
 export function describeRole({ role, term, commitIndex }: NodeRole): string {
-  return `${role}${term === null ? '' : ` in term ${term}`}${commitIndex == null ? '' : `, with commit index ${commitIndex}`}`;
+  const inTerm = term === null ? '' : ` in term ${term}`;
+  const committed = commitIndex == null ? '' : `, with commit index ${commitIndex}`;
+  return `${role}${inTerm}${committed}`;
 }
 
 export function recordedConnections(history: readonly Operation[]): readonly NodeConnection[] {
@@ -46,6 +51,7 @@ export function coverageWarnings(
   const leaderships = findLeaderships(history);
   const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
   const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
+
   // Whether a fault hit a node while that node was leader, according to the roles that the nodes
   // reported. If no node ever reported being leader, falls back to the leader that the nemesis
   // noted for the fault, which may be missing or stale.
@@ -53,6 +59,7 @@ export function coverageWarnings(
     leaderships.length === 0
       ? leader != null && hit.includes(leader)
       : leaderships.some(({ node, fromNs, toNs }) => hit.includes(node) && fromNs <= endTime && toNs >= startTime);
+
   const sentences = [...new Set(nemeses)].flatMap((nemesis) => {
     const effective = faults.filter((fault) => fault.nemesis === nemesis && fault.effective);
     if (effective.length === 0) {
@@ -64,6 +71,7 @@ export function coverageWarnings(
     if (hit.size === 0) {
       return [];
     }
+
     const missed = nodes.filter((node) => !hit.has(node));
     const neverTargeted = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];
     if (neverTargeted.length === 0) {
@@ -72,6 +80,7 @@ export function coverageWarnings(
     const verb = neverTargeted.length === 1 ? 'was' : 'were';
     return [`${formatList(neverTargeted)} ${verb} never ${ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`}`];
   });
+
   const leaderWarning =
     nodes.length > 1 && wasLeaderQueried && !isLeaderKnown
       ? ['no node reported being leader, so it is unknown whether a fault hit the leader']
@@ -83,30 +92,61 @@ export function coverageWarnings(
  * Lists what a run did not reach, each with the way to reach it. Most of it applies only to a
  * cluster whose roles were polled.
  */
-export function notTried(faults: readonly FaultRecord[], history: readonly Operation[], finalRestart = 'none') {
-  const restart = finalRestartIndex(history);
-  const reached = new Set<string>(eventsOf(history, 'reached').map(({ value }) => value));
-  for (const { nemesis, effective } of faults) {
-    if (effective) {
-      reached.add(nemesis);
-    }
-  }
-  const leaders = findLeaderships(restart < 0 ? history : history.slice(0, restart)).map(({ node }) => node);
-  const { size } = new Set(eventsOf(history, 'node-role').map(({ value }) => value.node));
-  const isKnown = reached.has('snapshotIndex');
-  const dequeue = history.findLast(({ index, type, f }) => index < restart && type === 'ok' && f === 'dequeue');
-  return [
-    size > 1 && new Set(leaders).size < 2 && 'leader change: --nemesis partition:shape=isolate-leader',
-    size > 1 && !isKnown && 'snapshots, as far as is known: report snapshotIndex and lastIndex in `status`',
-    isKnown && !reached.has('snapshot') && 'snapshot: lower the snapshot threshold',
-    size > 1 && isKnown && !reached.has('catch-up') && 'catch-up by snapshot: keep fewer log entries, and pad messages',
-    size > 0 && !reached.has('power') && "power cut: --nemesis power, or default faults with 'power' in `survives`",
-    size > 1 && !reached.has('transfer') && 'leadership transfer: --nemesis transfer alone (needs `administration`)',
-    size > 1 && !reached.has('membership') && 'membership change: --nemesis membership alone (needs `administration`)',
-    dequeue?.value === null && 'loss of elements in the final restart (queue drained first): --nemesis kill:target=all',
-    restart < 0 && finalRestart === 'all' && 'final restart: it needs a complete run in which no disk was damaged',
-    size > 0 && finalRestart !== 'all' && "final restart: 'kill' in `survives`, or --final-restart all",
-  ].filter((line) => line !== false);
+export function notTried(
+  faults: readonly FaultRecord[],
+  history: readonly Operation[],
+  finalRestart = 'none',
+): string[] {
+  const polledNodes = new Set(eventsOf(history, 'node-role').map(({ value }) => value.node));
+  const isPolled = polledNodes.size > 0;
+  const isReplicated = polledNodes.size > 1;
+  const lacksFault = (name: string): boolean => !faults.some(({ nemesis, effective }) => nemesis === name && effective);
+
+  const reached = new Set(eventsOf(history, 'reached').map(({ value }) => value));
+  const reportsSnapshots = reached.has('snapshotIndex');
+
+  const restartIndex = finalRestartIndex(history);
+  const beforeRestart = restartIndex < 0 ? history : history.slice(0, restartIndex);
+  const leaders = new Set(findLeaderships(beforeRestart).map(({ node }) => node));
+  const lastDequeue = beforeRestart.findLast(({ type, f }) => type === 'ok' && f === 'dequeue');
+
+  const gaps = [
+    { applies: isReplicated && leaders.size < 2, advice: 'leader change: --nemesis partition:shape=isolate-leader' },
+    {
+      applies: isReplicated && !reportsSnapshots,
+      advice: 'snapshots, as far as is known: report snapshotIndex and lastIndex in `status`',
+    },
+    { applies: reportsSnapshots && !reached.has('snapshot'), advice: 'snapshot: lower the snapshot threshold' },
+    {
+      applies: isReplicated && reportsSnapshots && !reached.has('catch-up'),
+      advice: 'catch-up by snapshot: keep fewer log entries, and pad messages',
+    },
+    {
+      applies: isPolled && lacksFault('power'),
+      advice: "power cut: --nemesis power, or default faults with 'power' in `survives`",
+    },
+    {
+      applies: isReplicated && lacksFault('transfer'),
+      advice: 'leadership transfer: --nemesis transfer alone (needs `administration`)',
+    },
+    {
+      applies: isReplicated && lacksFault('membership'),
+      advice: 'membership change: --nemesis membership alone (needs `administration`)',
+    },
+    {
+      applies: restartIndex >= 0 && lastDequeue?.value === null,
+      advice: 'loss of elements in the final restart (queue drained first): --nemesis kill:target=all',
+    },
+    {
+      applies: restartIndex < 0 && finalRestart === 'all',
+      advice: 'final restart: it needs a complete run in which no disk was damaged',
+    },
+    {
+      applies: isPolled && finalRestart !== 'all',
+      advice: "final restart: 'kill' in `survives`, or --final-restart all",
+    },
+  ];
+  return gaps.filter(({ applies }) => applies).map(({ advice }) => advice);
 }
 
 interface Leadership {
@@ -134,6 +174,7 @@ function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
       changes.push({ node: latest?.[0], fromNs: time });
     }
   }
+
   return changes.flatMap(({ node, fromNs }, index) => {
     const toNs = changes[index + 1]?.fromNs ?? Number.POSITIVE_INFINITY;
     return node === undefined ? [] : [{ node, fromNs, toNs }];

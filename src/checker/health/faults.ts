@@ -10,9 +10,9 @@ export const httpErrorsName = 'http-errors';
 /**
  * Extracts the faults from a history. A nemesis named `X` records two calls for each fault, linked
  * by the `fault` field in their values:
- * - `start-X` injects the fault. It is invoked with
- *   `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}` (see `FaultRecord`). It completes with `{"fault","evidence","effective"}`
- *   once the fault is active.
+ * - `start-X` injects the fault. Its invocation has the target, and the fields of `FaultRecord`
+ *   that are known in advance. It completes with `{"fault","evidence","effective"}` once the fault
+ *   is active.
  * - `stop-X` heals the fault. It is invoked with `{"fault"}`. It also completes with
  *   `{"fault","evidence","effective"}`, or with `"stillActive":true` if healing failed.
  *
@@ -68,19 +68,20 @@ function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
   const stop = recordOf(lastStop?.completion?.value)['stillActive'] === true ? null : lastStop;
   const endTime = stop?.completion?.time;
   const parts = [start.invocation, start.completion, stop?.invocation, stop?.completion];
+
   return {
     nemesis,
     description: typeof description === 'string' ? description : nemesis,
     startTime: start.invocation.time ?? 0,
-    ...(start.completion?.time === undefined ? {} : { injectedTime: start.completion.time }),
-    ...(stop?.invocation.time === undefined ? {} : { stopTime: stop.invocation.time }),
-    ...(endTime === undefined ? {} : { endTime }),
+    injectedTime: start.completion?.time,
+    stopTime: stop?.invocation.time,
+    endTime,
     effective: start.completion !== null && (injected.effective || healed.effective),
     leavesQuorum: leavesQuorum === true,
-    ...(Array.isArray(hit) ? { hit: hit.filter((node) => typeof node === 'string') } : {}),
-    ...(typeof hub === 'string' ? { hub } : {}),
-    ...(typeof leader === 'string' || leader === null ? { leader } : {}),
-    ...(typeof nodeCount === 'number' ? { nodeCount } : {}),
+    hit: Array.isArray(hit) ? hit.filter((node) => typeof node === 'string') : undefined,
+    hub: typeof hub === 'string' ? hub : undefined,
+    leader: typeof leader === 'string' || leader === null ? leader : undefined,
+    nodeCount: typeof nodeCount === 'number' ? nodeCount : undefined,
     evidence: [...injected.evidence, ...healed.evidence],
     operations: parts.flatMap((operation) => (operation ? [operation.index] : [])),
   };

@@ -13,6 +13,7 @@ export function checkFinalChecks(history: readonly Operation[]): CheckerResult {
   if (operation === undefined) {
     return { valid: 'unknown', reason: 'the final checks did not run', anomalies: [] };
   }
+
   const outcomes = operation.value;
   const anomalies = outcomes.flatMap(({ name, violations, detail }) => {
     if (violations === null || violations === 0) {
@@ -24,6 +25,7 @@ export function checkFinalChecks(history: readonly Operation[]): CheckerResult {
   if (anomalies.length > 0) {
     return { valid: false, reason: `${plural(anomalies.length, 'final check')} failed`, anomalies };
   }
+
   const errors = outcomes
     .filter(({ violations }) => violations === null)
     .map(({ name, detail }) => `"${name}" could not run: ${detail}`);

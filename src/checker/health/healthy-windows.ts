@@ -1,3 +1,11 @@
+// Finds the periods in which a cluster has no excuse for not serving its clients. A run is cut at
+// every change of its faults, and a piece counts if its faults together leave a healthy majority.
+// With three nodes:
+//
+//   kill n1        [---------------]
+//   pause n2               [---------------]
+//   healthy    yes |  yes  |  no   |  yes  | yes
+
 import { isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
@@ -30,11 +38,13 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
   const boundaries = [beginNs, ...changes.filter((time) => time > beginNs && time < endNs), endNs].sort(
     (a, b) => a - b,
   );
+
   return boundaries.slice(1).flatMap((toNs, index): HealthyWindow[] => {
     const fromNs = boundaries[index] ?? beginNs;
     if (toNs - fromNs < minDurationNs) {
       return [];
     }
+
     const active = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
     const isSettled = active.every(
       ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
@@ -98,6 +108,7 @@ export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) {
     return false;
   }
+
   // In a partial partition, one node (the hub) may be the only link between two sides. Combined
   // with another fault, this can block elections even though a majority is connected. For example,
   // a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach

@@ -1,3 +1,7 @@
+// Searches the nodes' logs for panics, failed assertions and corruption, which clients may never
+// notice. `searchLogs` finds the lines, a run records them, and `checkLogMatches` gives the
+// verdict.
+
 import { plural } from '../../base/format.ts';
 import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.ts';
@@ -70,16 +74,14 @@ export function searchLogs(
   const failing: LogMatch[] = [];
   const unlisted = new Map<string, number>();
   const total = { logs: 0, lines: 0 };
+
   for (const { node, source, lines } of logs) {
     total.logs++;
     let lineNumber = 0;
     for (const line of lines) {
       lineNumber++;
-      // Rust prints the message of a panic on the next line.
-      const previous = failing.at(-1);
-      if (previous?.node === node && previous.line === lineNumber - 1 && /panicked at \S+:$/.test(previous.text)) {
-        failing[failing.length - 1] = { ...previous, text: truncateLine(`${previous.text} ${line.trim()}`) };
-      }
+      continuePanicMessage(failing, { node, line: lineNumber, text: line });
+
       // The first matching pattern determines the kind of anomaly. Use `search` rather than `test`,
       // because `search` ignores a regular expression's `lastIndex`.
       const match = compiled.find(
@@ -88,6 +90,7 @@ export function searchLogs(
       if (match === undefined || isHarmless(line, node, match.kind)) {
         continue;
       }
+
       const { kind } = match;
       // One crash prints several matching lines, and repeats them after each restart.
       if (kind === 'crash' && failing.some((found) => found.kind === kind && found.node === node)) {
@@ -128,6 +131,14 @@ export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValu
       ? 'no node has logged anything'
       : `no error patterns in ${plural(lines, 'line')} of ${plural(logs, 'log')}`;
   return { valid: true, reason, anomalies: [], stats };
+}
+
+/** Rust prints the message of a panic on the next line. This appends such a line to its match. */
+function continuePanicMessage(matches: LogMatch[], next: Pick<LogMatch, 'node' | 'line' | 'text'>): void {
+  const last = matches.at(-1);
+  if (last?.node === next.node && last.line === next.line - 1 && /panicked at \S+:$/.test(last.text)) {
+    matches[matches.length - 1] = { ...last, text: truncateLine(`${last.text} ${next.text.trim()}`) };
+  }
 }
 
 function toRegExp(pattern: string | RegExp): RegExp {

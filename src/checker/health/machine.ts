@@ -78,6 +78,7 @@ export class MachineLoad {
     if (this.#busy.length === 0) {
       return null;
     }
+
     const loads = this.#busy.map(({ load }) => load);
     const { nodesMs, controllerMs, slowThresholdMs = Number.POSITIVE_INFINITY, remedy } = this.#tolerance;
     const limitOf = (host: string): number => Math.min(host === 'controller' ? controllerMs : nodesMs, slowThresholdMs);
@@ -88,6 +89,7 @@ export class MachineLoad {
       ...worst('nodes waited for a CPU for up to %s', (load) => load.processorWaitMs),
       ...worst('small writes to the disk took up to %s', (load) => load.diskWriteMs),
     ];
+
     const seconds = Math.ceil(this.stalledNs() / 1e9);
     return `The machine was too busy for ${seconds} s of the run: ${formatList(delays)}. ${remedy}`;
   }

@@ -1,3 +1,6 @@
+// A history in which almost nothing succeeded satisfies every consistency model. These checks keep
+// such a history from being called valid.
+
 import type { Overview } from '../overview.ts';
 import type { CheckerResult } from '../verdict.ts';
 
@@ -44,6 +47,7 @@ export function requireMinSuccesses(
   if (progress.valid !== true || answered >= needed) {
     return progress;
   }
+
   const duration = seconds < 0.5 ? '' : ` in ${Math.round(seconds)} s`;
   const reason = `only ${answered} of ${attempted} operations sent under load succeeded${duration}, too few for a verdict`;
   return { ...progress, valid: 'unknown', reason };
@@ -58,6 +62,7 @@ export function requireMinSuccessesInHistory(sanityResult: CheckerResult, overvi
   const answered = [...declined.values()].reduce((sum, count) => sum + count, succeeded);
   const load = { seconds: ((endTime ?? 0) - startTime) / 1e9, rate: Number.MAX_VALUE, isMachineTooBusy: false };
   const { valid, reason } = requireMinSuccesses({ ...sanityResult, stats: { attempted, answered } }, load);
+
   const neverSucceeded = [...byFunction].find(
     ([f, n]) => n.ok === 0 && !declined.has(f) && n.fail + n.info >= minFailedAttempts,
   );

@@ -1,3 +1,6 @@
+// Relates faults to what clients saw, for reports: when service stopped, which faults were active,
+// and how long it took to resume. Nothing here decides a verdict: `progress.ts` does that.
+
 import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
@@ -73,47 +76,62 @@ export function describeNoFault(faults: readonly FaultRecord[], { nearby }: Find
  */
 export function findOutages(requests: RequestTimes, faults: readonly FaultRecord[]): Outage[] {
   const served = Float64Array.from(requests.served).sort();
-  const longGapNs = 1e9 / (maxServedShare * usualThroughput(served));
-  const periods: Omit<Outage, 'faults'>[] = [];
-  let next = 0;
-  for (const [beginNs, endNs] of busyPeriods(requests, Math.max(minOutageNs, longGapNs))) {
-    let fromNs = beginNs;
-    let sinceLast = 0;
-    let hasEnded = true;
-    while (hasEnded) {
-      hasEnded = (served[next] ?? Number.POSITIVE_INFINITY) <= endNs;
-      const toNs = hasEnded ? served[next++]! : endNs;
-      if (toNs - fromNs >= longGapNs) {
-        const last = periods.at(-1);
-        const count = (last?.served ?? 0) + sinceLast;
-        const continues =
-          last?.hasEnded === true && fromNs - last.toNs <= maxReliefNs && count * longGapNs <= toNs - last.fromNs;
-        if (continues) {
-          periods[periods.length - 1] = { fromNs: last.fromNs, toNs, served: count, hasEnded };
-        } else {
-          periods.push({ fromNs, toNs, served: 0, hasEnded });
-        }
-        sinceLast = 0;
-      }
-      sinceLast++;
-      fromNs = toNs;
-    }
-  }
+  const periods = slowPeriods(requests, served).filter(({ fromNs, toNs }) => toNs - fromNs >= minOutageNs);
+
   return periods.flatMap((period) => {
     const { fromNs, toNs } = period;
-    if (toNs - fromNs < minOutageNs) {
-      return [];
-    }
     const overlapping = faults.flatMap((fault, index) =>
       fault.startTime < toNs && endOf(fault) > fromNs ? [index] : [],
     );
     const related = overlapping.length > 0 ? overlapping : faultsAt(faults, [fromNs]);
+
     const isStartup = fromNs < (served[0] ?? 0) && related.length === 0;
     // Without a request sent in vain, the clients were only polling slowly or waiting for an old
     // request.
     const isIdle = !requests.unserved.some((beganNs) => fromNs <= beganNs && beganNs < toNs);
     return isIdle || isStartup ? [] : [{ ...period, faults: related }];
   });
+}
+
+type Period = Omit<Outage, 'faults'>;
+
+/**
+ * Finds the long gaps between the sorted times in `served`, and joins those with little service
+ * between them. At a usual 100 results per second, a gap of 0.1 s is long. Results at 5.0, 7.0,
+ * 7.01 and 9.0 s then give one period from 5 to 9 s, in which two requests were served.
+ */
+function slowPeriods(requests: RequestTimes, served: Float64Array): Period[] {
+  const longGapNs = 1e9 / (maxServedShare * usualThroughput(served));
+  const periods: Period[] = [];
+  let servedSinceLast = 0;
+
+  const addGap = (fromNs: number, toNs: number, { hasEnded }: Pick<Period, 'hasEnded'>): void => {
+    if (toNs - fromNs < longGapNs) {
+      return;
+    }
+    const last = periods.at(-1);
+    const count = (last?.served ?? 0) + servedSinceLast;
+    const followsLast = last?.hasEnded === true && fromNs - last.toNs <= maxReliefNs;
+    if (followsLast && count * longGapNs <= toNs - last.fromNs) {
+      periods[periods.length - 1] = { fromNs: last.fromNs, toNs, served: count, hasEnded };
+    } else {
+      periods.push({ fromNs, toNs, served: 0, hasEnded });
+    }
+    servedSinceLast = 0;
+  };
+
+  let next = 0;
+  for (const [beginNs, endNs] of busyPeriods(requests, Math.max(minOutageNs, longGapNs))) {
+    let fromNs = beginNs;
+    servedSinceLast = 0;
+    for (; next < served.length && served[next]! <= endNs; next++) {
+      addGap(fromNs, served[next]!, { hasEnded: true });
+      fromNs = served[next]!;
+      servedSinceLast++;
+    }
+    addGap(fromNs, endNs, { hasEnded: false });
+  }
+  return periods;
 }
 
 /**
@@ -182,8 +200,8 @@ export function describeOutage({ fromNs, toNs, served }: Outage): string {
  */
 export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'outages'>, index: number): string {
   const fault = faults[index]!;
-  const own = outages.filter((outage) => outage.faults.includes(index));
-  const last = own.at(-1);
+  const ofFault = outages.filter((outage) => outage.faults.includes(index));
+  const last = ofFault.at(-1);
   if (last === undefined) {
     const { longestPauseNs } = fault;
     if (longestPauseNs === undefined) {
@@ -191,7 +209,8 @@ export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'ou
     }
     return `No outage: results paused for at most ${formatDuration(longestPauseNs)}.`;
   }
-  const sentences = own.map((outage) => {
+
+  const sentences = ofFault.map((outage) => {
     const others = outage.faults.filter((other) => other !== index);
     return `${describeOutage(outage)}${others.length === 0 ? '' : `, shared with ${nameFaults(faults, others)}`}.`;
   });
@@ -217,6 +236,7 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
   if (!fault.leavesQuorum) {
     return 'no';
   }
+
   let answer = 'yes';
   // The set of active faults grows only when a fault starts.
   for (const { startTime } of faults) {
@@ -228,6 +248,7 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
     if (others.length === 0) {
       continue;
     }
+
     const isLost =
       active.some(({ leavesQuorum }) => !leavesQuorum) ||
       2 * affectedNodes(active).size >= (fault.nodeCount ?? Number.POSITIVE_INFINITY);

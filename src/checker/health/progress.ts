@@ -1,3 +1,7 @@
+// The liveness check during faults. Client operations become `Attempt`s, and each healthy window
+// (see `healthy-windows.ts`) is searched for a long gap between responses. A gap alone proves
+// nothing, because clients may have been idle: several attempts must also have failed in it.
+
 import { formatElapsed, plural } from '../../base/format.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
@@ -44,69 +48,95 @@ export function checkProgress(
   machine?: MachineLoad,
   startMs = 0,
 ): CheckerResult {
-  const all = attemptsUnderLoad(history, maxOutageMs * 1e6);
-  const attempts = all.filter(({ outcome }) => outcome !== 'unsent');
-  const windows = healthyWindows(history, maxOutageMs * 1e6, startMs * 1e6);
-  const underFault = windows.filter(({ faults }) => faults.length > 0);
+  const maxOutageNs = maxOutageMs * 1e6;
+  const withUnsent = attemptsUnderLoad(history, maxOutageNs);
+  const attempts = withUnsent.filter(({ outcome }) => outcome !== 'unsent');
+  const windows = healthyWindows(history, maxOutageNs, startMs * 1e6);
+  const stats = progressStats(attempts, windows);
+
   const findings = new AnomalyCollector();
   for (const window of windows) {
-    const outage = longestOutage(window, attempts, maxOutageMs * 1e6, machine);
-    if (outage === null) {
-      continue;
+    const outage = longestOutage(window, attempts, maxOutageNs, machine);
+    if (outage !== null) {
+      const anomaly = describeOutage(outage, window);
+      const sentence = `${anomaly.sentence}${describeLastReports(history, outage.endNs)}`;
+      findings.add('no-progress', anomaly.operations[0], () => ({ ...anomaly, sentence }));
     }
-    const anomaly = describeOutage(outage, window);
-    const sentence = `${anomaly.sentence}${describeLastReports(history, outage.endNs)}`;
-    findings.add('no-progress', anomaly.operations[0], () => ({ ...anomaly, sentence }));
   }
-  const answered = attempts.filter(({ outcome }) => outcome !== 'denied').length;
-  const servedUnderFault = attempts.filter((attempt) => underFault.some((window) => isServedIn(window, attempt)));
-  const stats = {
-    attempted: attempts.length,
-    answered,
-    healthyWindows: windows.length,
-    healthyWindowsUnderFault: underFault.length,
-    answeredInThese: servedUnderFault.length,
-  };
-  const result = (valid: CheckerResult['valid'], reason: string) => ({ valid, reason, ...findings.result(), stats });
   if (findings.total > 0) {
-    return result(
-      false,
-      `no progress in ${findings.total} of ${plural(windows.length, 'window')} with a healthy majority`,
-    );
+    const reason = `no progress in ${findings.total} of ${plural(windows.length, 'window')} with a healthy majority`;
+    return { valid: false, reason, ...findings.result(), stats };
   }
+
   // Look for outages again, first counting the time lost to machine overload, and then also the
   // operations that were never sent. An outage that appears only now may be the fault of the
   // harness or its machine, so the verdict is unknown rather than false.
-  for (const [requests, caveat] of [
-    [attempts, 'an overloaded host may be the cause'],
-    [all, 'some operations were never sent, since no client was connected'],
-  ] as const) {
-    for (const window of windows) {
-      const outage = longestOutage(window, requests, maxOutageMs * 1e6);
-      if (outage === null) {
-        continue;
-      }
-      const { sentence } = describeOutage(outage, window);
-      return result('unknown', `${sentence.slice(0, -1)}, but ${caveat}`);
+  const doubt =
+    describeExcusedOutage(windows, attempts, maxOutageNs, 'an overloaded host may be the cause') ??
+    describeExcusedOutage(
+      windows,
+      withUnsent,
+      maxOutageNs,
+      'some operations were never sent, since no client was connected',
+    ) ??
+    describeAlwaysFailing(attempts);
+  if (doubt !== null) {
+    return { valid: 'unknown', reason: doubt, ...findings.result(), stats };
+  }
+
+  return { ...verdictWithoutOutage(history, attempts, stats), ...findings.result(), stats };
+}
+
+function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWindow[]) {
+  const underFault = windows.filter(({ faults }) => faults.length > 0);
+  return {
+    attempted: attempts.length,
+    answered: attempts.filter(({ outcome }) => outcome !== 'denied').length,
+    healthyWindows: windows.length,
+    healthyWindowsUnderFault: underFault.length,
+    answeredInThese: attempts.filter((attempt) => underFault.some((window) => isServedIn(window, attempt))).length,
+  };
+}
+
+/**
+ * Describes the first outage, with no allowance for an overloaded machine. Null if there is none.
+ */
+function describeExcusedOutage(
+  windows: readonly HealthyWindow[],
+  attempts: readonly Attempt[],
+  maxOutageNs: number,
+  excuse: string,
+): string | null {
+  for (const window of windows) {
+    const outage = longestOutage(window, attempts, maxOutageNs);
+    if (outage !== null) {
+      return `${describeOutage(outage, window).sentence.slice(0, -1)}, but ${excuse}`;
     }
   }
-  const neverSucceeded = describeAlwaysFailing(attempts);
-  if (neverSucceeded !== null) {
-    return result('unknown', neverSucceeded);
-  }
+  return null;
+}
+
+/** Says what evidence there is that clients were served during faults. */
+function verdictWithoutOutage(
+  history: readonly Operation[],
+  attempts: readonly Attempt[],
+  { healthyWindowsUnderFault, answeredInThese }: ReturnType<typeof progressStats>,
+): Pick<CheckerResult, 'valid' | 'reason' | 'untested'> {
   // A failed compare-and-set shows progress too, but is not among the operations that other figures
   // count as successes.
   const verb = attempts.some(({ outcome }) => outcome === 'refused') ? 'got a result' : 'succeeded';
-  const formatWindows = (times: number) => `${plural(times, 'window')} in which faults left a majority healthy`;
-  if (underFault.length > 0 && servedUnderFault.length === 0) {
-    return result('unknown', `no operation succeeded in ${formatWindows(underFault.length)}`);
+  const inWindows = (count: number) => `in ${plural(count, 'window')} in which faults left a majority healthy`;
+
+  if (answeredInThese > 0) {
+    return {
+      valid: true,
+      reason: `${plural(answeredInThese, 'operation')} ${verb} ${inWindows(healthyWindowsUnderFault)}`,
+    };
   }
-  if (underFault.length > 0) {
-    return result(
-      true,
-      `${plural(servedUnderFault.length, 'operation')} ${verb} in ${formatWindows(underFault.length)}`,
-    );
+  if (healthyWindowsUnderFault > 0) {
+    return { valid: 'unknown', reason: `no operation succeeded ${inWindows(healthyWindowsUnderFault)}` };
   }
+
   // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter
   // periods, which can still show that clients were served during a fault.
   const served = healthyWindows(history, 0)
@@ -114,10 +144,10 @@ export function checkProgress(
     .filter((count) => count > 0);
   if (served.length === 0) {
     const reason = 'availability was not tested, since no fault was both mild and long enough to require progress';
-    return { ...result(true, reason), untested: true };
+    return { valid: true, reason, untested: true };
   }
   const total = served.reduce((sum, count) => sum + count, 0);
-  return result(true, `${plural(total, 'operation')} ${verb} in ${formatWindows(served.length)}`);
+  return { valid: true, reason: `${plural(total, 'operation')} ${verb} ${inWindows(served.length)}` };
 }
 
 /**
@@ -263,22 +293,24 @@ function longestOutage(
   machine?: MachineLoad,
 ): Outage | null {
   const within = attempts.filter(({ beginNs, endNs }) => beginNs < window.endNs && endNs > window.beginNs);
-  const kinds = [...new Set(within.map(({ invocation }) => invocation.f))];
-  const outages = kinds.flatMap((f) => {
+  const reachedHealthyNode = ({ invocation, hungAt }: Attempt): boolean =>
+    !window.hit.has(invocation.node ?? '') && !window.hit.has(hungAt ?? '');
+  const isTooLong = ({ beginNs, endNs }: Gap): boolean =>
+    endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0) > maxOutageNs;
+
+  const outages: Outage[] = [];
+  for (const f of new Set(within.map(({ invocation }) => invocation.f))) {
     const ofKind = within.filter(({ invocation }) => invocation.f === f);
-    return gapsBetweenResponses(window, ofKind)
-      .filter(({ beginNs, endNs }) => endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0) > maxOutageNs)
-      .map(({ beginNs, endNs }): Outage => {
-        const denied = ofKind.filter(
-          (attempt) =>
-            !window.hit.has(attempt.invocation.node ?? '') &&
-            !window.hit.has(attempt.hungAt ?? '') &&
-            isOutageEvidence(attempt, { beginNs, endNs }, maxOutageNs),
-        );
-        return { f, beginNs, endNs, denied };
-      })
-      .filter(({ denied }) => denied.length >= minFailuresPerOutage);
-  });
+    for (const gap of gapsBetweenResponses(window, ofKind).filter(isTooLong)) {
+      const denied = ofKind.filter(
+        (attempt) => reachedHealthyNode(attempt) && isOutageEvidence(attempt, gap, maxOutageNs),
+      );
+      if (denied.length >= minFailuresPerOutage) {
+        outages.push({ f, ...gap, denied });
+      }
+    }
+  }
+
   const lengthNs = (outage: Outage): number => outage.endNs - outage.beginNs;
   return outages.toSorted((a, b) => lengthNs(b) - lengthNs(a))[0] ?? null;
 }

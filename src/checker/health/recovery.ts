@@ -1,6 +1,9 @@
+// The liveness check after the faults. The controller probes every node and records a `recovery`
+// event. This file turns that into a verdict and, if it is invalid, into the likeliest reason.
+
 import { addToList } from '../../base/multimap.ts';
 import type { RecoveryValue, ReportedState, UnresponsiveNode } from '../../history/event-values.ts';
-import { isEvent, isEventStart, lastEvent } from '../../history/events.ts';
+import { type HarnessEvent, isEvent, isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
@@ -15,79 +18,102 @@ import { isUnsent } from './unsent.ts';
  * is `unknown`.
  */
 export function checkRecovery(history: readonly Operation[], machine?: MachineLoad): CheckerResult {
-  const operation = lastEvent(history, 'recovery');
-  if (operation === undefined) {
+  const recovery = lastEvent(history, 'recovery');
+  if (recovery === undefined) {
     return { valid: 'unknown', reason: 'the run ended before recovery was tried', anomalies: [] };
   }
-  const {
-    timeoutMs,
-    answeredAfterMs,
-    membersAfterMs,
-    silent: details = {},
-    declining = [],
-    redirecting = [],
-    crashLooping = [],
-    states = {},
-  } = operation.value;
-  const silent = Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null);
-  const times = Object.values(answeredAfterMs).filter((afterMs) => afterMs !== null);
-  const stats = { answeredAfterMs, ...(membersAfterMs === undefined ? {} : { membersAfterMs }) };
-  const restart = finalRestartIndex(history);
+  const { value } = recovery;
+  const { timeoutMs, crashLooping = [], declining = [] } = value;
+
   if (crashLooping.length > 0) {
     const sentence = `${formatList(crashLooping)} kept crashing ${timeoutMs / 1000} s after all faults were healed.`;
-    const anomaly = { kind: 'no-recovery', sentence, operations: [operation.index], nodes: crashLooping };
-    return { valid: false, reason: sentence, anomalies: [anomaly], stats };
+    const anomaly = { kind: 'no-recovery', sentence, operations: [recovery.index], nodes: crashLooping };
+    return { valid: false, reason: sentence, anomalies: [anomaly], stats: statsOf(value) };
   }
-  if (silent.length === 0 && membersAfterMs !== null) {
-    // A node that declines every operation may be right to do so (as with "sold out"), or may be
-    // stuck. The history cannot tell which.
-    if (declining.length > 0) {
-      const reason = `${formatList(declining.toSorted())} declined every operation after the faults, so it is not known whether writes work again`;
-      return { valid: 'unknown', reason, anomalies: [], stats };
-    }
-    const limit = redirecting.length === 0 ? '' : ` (${formatList(redirecting)} only with NotLeader)`;
-    const within = `within ${Math.max(0, ...times)} ms of`;
-    if (restart < 0) {
-      return { valid: true, reason: `every node responded ${within} the last heal${limit}`, anomalies: [], stats };
-    }
-    const before = checkRecovery(history.slice(0, restart), machine);
-    if (before.valid === true && history.some((operation) => isEvent(operation, 'unread-after-restart'))) {
-      return { ...before, valid: 'unknown', reason: 'some reads never succeeded after the final restart of all nodes' };
-    }
-    return { ...before, reason: `${before.reason}; after a final restart of all nodes, ${within} their start` };
+  if (silentNodes(value).length > 0 || value.membersAfterMs === null) {
+    return failedRecovery(history, recovery, machine);
+  }
+
+  // A node that declines every operation may be right to do so (as with "sold out"), or may be
+  // stuck. The history cannot tell which.
+  if (declining.length > 0) {
+    const reason = `${formatList(declining.toSorted())} declined every operation after the faults, so it is not known whether writes work again`;
+    return { valid: 'unknown', reason, anomalies: [], stats: statsOf(value) };
+  }
+  return successfulRecovery(history, value, machine);
+}
+
+function silentNodes({ answeredAfterMs }: RecoveryValue): string[] {
+  return Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null);
+}
+
+function statsOf({ answeredAfterMs, membersAfterMs }: RecoveryValue) {
+  return membersAfterMs === undefined ? { answeredAfterMs } : { answeredAfterMs, membersAfterMs };
+}
+
+function successfulRecovery(
+  history: readonly Operation[],
+  value: RecoveryValue,
+  machine: MachineLoad | undefined,
+): CheckerResult {
+  const { answeredAfterMs, redirecting = [] } = value;
+  const slowestMs = Math.max(0, ...Object.values(answeredAfterMs).filter((afterMs) => afterMs !== null));
+  const restartIndex = finalRestartIndex(history);
+  if (restartIndex < 0) {
+    const caveat = redirecting.length === 0 ? '' : ` (${formatList(redirecting)} only with NotLeader)`;
+    const reason = `every node responded within ${slowestMs} ms of the last heal${caveat}`;
+    return { valid: true, reason, anomalies: [], stats: statsOf(value) };
+  }
+
+  // This was the recovery from the final restart. The figures are those of the one before it.
+  const before = checkRecovery(history.slice(0, restartIndex), machine);
+  if (before.valid === true && history.some((operation) => isEvent(operation, 'unread-after-restart'))) {
+    return { ...before, valid: 'unknown', reason: 'some reads never succeeded after the final restart of all nodes' };
+  }
+  return {
+    ...before,
+    reason: `${before.reason}; after a final restart of all nodes, within ${slowestMs} ms of their start`,
+  };
+}
+
+function failedRecovery(
+  history: readonly Operation[],
+  recovery: HarnessEvent<'recovery'>,
+  machine: MachineLoad | undefined,
+): CheckerResult {
+  const { value } = recovery;
+  const { silent: details = {}, states = {} } = value;
+  const nodes = silentNodes(value);
+  const stats = statsOf(value);
+
+  const failure = describeFailure(value, describeStartOfRecovery(history));
+  const cause = describeLag(nodes, states) ?? describeMembershipChange(value) ?? sharedError(Object.values(details));
+  const summary = cause === null ? failure : `${failure}: ${cause}`;
+
+  // The system is not to blame for the harness or its machine.
+  if (!hadEnoughTime(history, recovery, value.timeoutMs, machine)) {
+    return { valid: 'unknown', reason: `${summary}, but an overloaded host may be the cause`, anomalies: [], stats };
+  }
+  if (wereMostlyUnsent(history, nodes)) {
+    const reason = `${summary}, but clients were not connected, so most operations were never sent`;
+    return { valid: 'unknown', reason, anomalies: [], stats };
+  }
+
+  const advice = Object.values(details).some(({ error }) => error.endsWith('(refused)')) ? [declinedAdvice] : [];
+  const sentence = [`${summary}.`, ...describeStates(states), ...describeLastErrors(details), ...advice].join(' ');
+  const anomaly = { kind: 'no-recovery', sentence, operations: [recovery.index], nodes };
+  const hasDetails = Object.keys(details).length > 0;
+  return { valid: false, reason: `${summary}.`, anomalies: [hasDetails ? { ...anomaly, details } : anomaly], stats };
+}
+
+function describeStartOfRecovery(history: readonly Operation[]): string {
+  if (finalRestartIndex(history) >= 0) {
+    return 'all nodes were restarted';
   }
   // Healing can fail because of the system under test, for example if it refuses to readmit a
   // member. In that case, the message must not claim that all faults were healed.
   const isHealed = extractFaults(history).every(({ endTime }) => endTime !== undefined);
-  const healing = isHealed ? 'all faults were healed' : 'the last attempt to heal the faults';
-  const since = restart < 0 ? healing : 'all nodes were restarted';
-  const haveExited = membersAfterMs !== null && silent.every((node) => details[node]?.exited === true);
-  const failure = haveExited
-    ? `${formatList(silent)} exited and did not complete an operation after ${since}`
-    : `${describeFailure(silent, membersAfterMs !== null)} within ${timeoutMs / 1000} s after ${since}`;
-  const refusal = sharedError(Object.values(details));
-  const reasons = [
-    describeLag(silent, states),
-    membersAfterMs === null ? describeMembershipChange(states) : null,
-    refusal,
-  ];
-  const reason = reasons.find((candidate) => candidate !== null);
-  const sentence = `${failure}${reason === undefined ? '' : `: ${reason}`}.`;
-  const caveat = hadEnoughTime(history, operation, timeoutMs, machine)
-    ? wereMostlyUnsent(history, silent) && 'clients were not connected, so most operations were never sent'
-    : 'an overloaded host may be the cause';
-  if (caveat !== false) {
-    return { valid: 'unknown', reason: `${sentence.slice(0, -1)}, but ${caveat}`, anomalies: [], stats };
-  }
-  const advice = Object.values(details).some(({ error }) => error.endsWith('(refused)')) ? [declinedAdvice] : [];
-  const anomaly = {
-    kind: 'no-recovery',
-    sentence: [sentence, ...describeStates(states), ...describeLastErrors(details), ...advice].join(' '),
-    operations: [operation.index],
-    nodes: silent,
-    ...(Object.keys(details).length === 0 ? {} : { details }),
-  };
-  return { valid: false, reason: sentence, anomalies: [anomaly], stats };
+  return isHealed ? 'all faults were healed' : 'the last attempt to heal the faults';
 }
 
 /**
@@ -140,14 +166,19 @@ function wereMostlyUnsent(history: readonly Operation[], silent: readonly string
   return silent.length > 0 && silent.every(isMostlyUnsent);
 }
 
-function describeFailure(silent: readonly string[], restored: boolean): string {
-  const unresponsiveText = `${silent.join(', ')} did not complete an operation`;
-  if (restored) {
-    return unresponsiveText;
+function describeFailure(value: RecoveryValue, start: string): string {
+  const nodes = silentNodes(value);
+  const inTime = `within ${value.timeoutMs / 1000} s after ${start}`;
+  if (nodes.length === 0) {
+    return `Not all nodes became voters again ${inTime}`;
   }
-  return silent.length > 0
-    ? `${unresponsiveText}, and not all nodes became voters again,`
-    : 'Not all nodes became voters again';
+  if (value.membersAfterMs === null) {
+    return `${nodes.join(', ')} did not complete an operation, and not all nodes became voters again, ${inTime}`;
+  }
+  if (nodes.every((node) => value.silent?.[node]?.exited)) {
+    return `${formatList(nodes)} exited and did not complete an operation after ${start}`;
+  }
+  return `${nodes.join(', ')} did not complete an operation ${inTime}`;
 }
 
 /**
@@ -172,10 +203,10 @@ function findLeader(states: States): (ReportedState & { readonly id: string }) |
  * Describes an unfinished membership change: `the leader n3 had not finished a membership change,
  * with n1 (incoming) and n2 (outgoing)`. Returns null if there was none.
  */
-function describeMembershipChange(states: States): string | null {
+function describeMembershipChange({ membersAfterMs, states = {} }: RecoveryValue): string | null {
   const { id, members = [] } = findLeader(states) ?? {};
   const changing = members.filter(({ role }) => !['voter', 'learner'].includes(role));
-  if (changing.length === 0) {
+  if (membersAfterMs !== null || changing.length === 0) {
     return null;
   }
   const roles = changing.map((member) => `${member.id} (${member.role})`);
@@ -224,15 +255,23 @@ function describeStates(states: States): readonly string[] {
     if (state === null) {
       return `${node} did not respond`;
     }
-    const { isLeader, leader, term, lastIndex, commitIndex, members } = state;
-    const following = leader === undefined ? 'did not lead' : leader === null ? 'knew no leader' : `followed ${leader}`;
-    const role = isLeader ? 'led' : following;
+    const { term, lastIndex, commitIndex, members } = state;
     const commit = commitIndex === undefined ? '' : `, with commit index ${commitIndex}`;
     const log =
       lastIndex === undefined ? commit : `, with ${lastIndex} entries, ${commitIndex ?? 'an unknown number'} committed`;
     const roles = members?.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)) ?? [];
     const group = roles.length === 0 ? '' : `, in a cluster of ${formatList(roles)}`;
-    return `${node} ${role}${term ? ` in term ${term}` : ''}${log}${group}`;
+    return `${node} ${describeLeadership(state)}${term ? ` in term ${term}` : ''}${log}${group}`;
   });
   return parts.length === 0 ? [] : [`At the end ${parts.join('; ')}.`];
+}
+
+function describeLeadership({ isLeader, leader }: ReportedState): string {
+  if (isLeader) {
+    return 'led';
+  }
+  if (leader === undefined) {
+    return 'did not lead';
+  }
+  return leader === null ? 'knew no leader' : `followed ${leader}`;
 }

@@ -32,6 +32,7 @@ export function twoLeaderWarnings(history: readonly Operation[]): string[] {
   if (overlap === undefined) {
     return [];
   }
+
   const { first, second, toNs } = overlap;
   const role = first.term === null ? 'the leader' : `the leader of term ${first.term}`;
   const period = `from ${formatElapsed(second.fromNs)} until at least ${formatElapsed(toNs)}`;
@@ -45,6 +46,7 @@ function findClaims(history: readonly Operation[]): Claim[] {
   const current = new Map<string, Claim>();
   // Nodes are polled at least as long as clients are active.
   const endNs = history.findLast(({ process }) => process !== 'nemesis')?.time ?? 0;
+
   for (const { time = 0, value } of eventsOf(history, 'node-role')) {
     const { node, role, term } = value;
     const previous = current.get(node);
@@ -52,6 +54,7 @@ function findClaims(history: readonly Operation[]): Claim[] {
       previous.toNs = time - pollingDelayNs;
     }
     current.delete(node);
+
     if (role !== 'leader') {
       continue;
     }

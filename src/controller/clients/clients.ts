@@ -1,7 +1,11 @@
+// The clients of a run: they take operations from the workload, send them to nodes, and record each
+// invocation and completion. As in Jepsen, a process has at most one operation in flight, and its
+// number is never used again after an unknown outcome. The checkers rely on both.
+
 import { assert } from '../../base/assert.ts';
 import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
-import type { RecordOperation } from '../../history/operation.ts';
+import type { NewOperation, RecordOperation } from '../../history/operation.ts';
 import type { NodeDescriptor } from '../../system/definition.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import type { IdleClient, WorkloadRun } from '../../workload/workload.ts';
@@ -83,6 +87,7 @@ export class Clients {
   readonly #ports: ClientsDeps;
   readonly #settings: ClientSettings;
   readonly #workers: Worker[];
+  /** The calls of `perform` that wait for an idle worker. */
   readonly #waiting: ((worker: Worker) => void)[] = [];
   /**
    * The random stream for picking idle workers after the load has ended. It is separate from the
@@ -93,8 +98,10 @@ export class Clients {
   readonly #backoff: NodeBackoff;
   readonly #search: LeaderSearch;
   #timer: Timer | null = null;
+  /** While a nemesis restricts the load: the only node to use, and how many more writes it gets. */
   #limit: { readonly node: string; count: number } | null = null;
   #isRunning = false;
+  /** The operations whose time has come, and that wait for an idle worker. */
   #dueCount = 0;
   /** The choice that the due operations share, if they come in bursts. */
   #shared: SharedChoice | undefined;
@@ -108,6 +115,7 @@ export class Clients {
     this.#backoff = new NodeBackoff(ports.clock);
     this.#search = new LeaderSearch(ports.clock, settings.nodes, ports.describeNodes);
     this.#randomAfterLoad = ports.random.fork('after the load');
+
     const { concurrency, readers } = settings;
     const count = concurrency + (ports.workload.nextRead === undefined ? 0 : readers);
     this.#workers = Array.from({ length: count }, (_, index) => ({
@@ -137,6 +145,7 @@ export class Clients {
     this.#isRunning = true;
     const { clock, bursts } = this.#ports;
     this.#startNs = clock.nowNs();
+
     for (const { atNs, client, node, isReadOnly, random, shared } of script) {
       const worker = this.#workers[client];
       if (worker === undefined) {
@@ -209,6 +218,7 @@ export class Clients {
     // Intervals between operations are uniformly distributed between 0 and twice the mean, as in
     // Jepsen's `stagger`.
     this.#nextNs += count * Math.round((random.fraction() * 2e9) / rate);
+
     // Schedule relative to the previous operation's planned time rather than the current time.
     // Otherwise, late timers would lower the rate.
     const delayMs = Math.max(0, this.#nextNs - this.#ports.clock.nowNs()) / 1e6;
@@ -253,21 +263,22 @@ export class Clients {
 
   #startOperation(worker: Worker, idleNode: string, isReadOnly: boolean, shared: SharedChoice | undefined): boolean {
     const { workload, bursts } = this.#ports;
+    // A worker that holds something, such as a lock, stays with the node that granted it.
     const node = workload.pendingCleanup?.(worker.index) === undefined ? idleNode : worker.lastNode;
     const client = this.#idleClient(worker, node);
+
     const atNs = this.#ports.clock.nowNs() - this.#startNs;
     const random = bursts.random.getState();
     const invocation = bursts.generate(shared, () =>
       isReadOnly ? workload.nextRead?.(client) : workload.next(client),
     );
     const isEmpty = typeof invocation !== 'object';
-    this.#ports.onNextOperation?.(
-      { atNs, client: worker.index, node, isReadOnly, random, ...(shared && { shared }) },
-      isEmpty,
-    );
+    this.#ports.onNextOperation?.({ atNs, client: worker.index, node, isReadOnly, random, shared }, isEmpty);
     if (isEmpty) {
       return false;
     }
+
+    // Under a restricted load, an operation uses up one write unless it turns out to write nothing.
     const limit = this.#limit;
     if (limit !== null) {
       limit.count--;
@@ -279,6 +290,7 @@ export class Clients {
       if (limit !== null && (type === 'fail' || !isWriteOperation(invocation))) {
         limit.count++;
       }
+
       const { queued } = worker;
       worker.queued = null;
       if (queued === null) {
@@ -332,21 +344,22 @@ export class Clients {
     const { process } = worker;
     const startNs = this.#ports.clock.nowNs();
     this.#ports.record({ type: 'invoke', process, ...invocation, node });
+
     const isPinned = this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
     const clientOf = (name: string): Client => this.#clientOf(worker, name);
     this.#search.invoke(node, invocation, isPinned, clientOf, (completion, responder, hasResponded) => {
       worker.lastNode = responder;
       this.#ports.workload.completed?.(invocation, completion, worker.index);
       this.#backoff.recordOutcome(node, startNs, hasResponded);
-      const key = invocation.key === undefined ? {} : { key: invocation.key };
-      const value = completion.value === undefined ? { value: invocation.value } : {};
-      this.#ports.record({ process, f: invocation.f, ...key, ...value, ...completion, node: responder });
+      this.#ports.record(toCompletionOperation(process, invocation, completion, responder));
+
       const needsCleanup = this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
       // Switch to a new process number and new clients if the outcome is unknown. Do the same if
       // the operation failed and the worker still has cleanup to do, such as releasing a lock.
       if (completion.type === 'info' || (needsCleanup && completion.type === 'fail')) {
         this.#replaceProcess(worker);
       }
+
       worker.isBusy = false;
       if (!this.#isRunning) {
         this.#invokeCleanup(worker);
@@ -371,7 +384,8 @@ export class Clients {
     if (existing !== undefined) {
       return existing;
     }
-    const client = this.#ports.openClient(node, Math.floor(worker.index / this.#settings.nodes.length) % 2 === 0);
+    const hasLongTimeout = Math.floor(worker.index / this.#settings.nodes.length) % 2 === 0;
+    const client = this.#ports.openClient(node, hasLongTimeout);
     worker.clients.set(node, client);
     return client;
   }
@@ -396,6 +410,7 @@ export class Clients {
     if (cleanup === undefined) {
       return;
     }
+
     const error = {
       code: 'client-closed',
       message: 'not sent, but closing the client may have had the same effect',
@@ -418,4 +433,18 @@ export class Clients {
       this.#onIdle = null;
     }
   }
+}
+
+/**
+ * Builds the history's record of a completion. It repeats the invocation's value if it has none.
+ */
+function toCompletionOperation(
+  process: number,
+  invocation: Invocation,
+  completion: Completion,
+  node: string,
+): NewOperation {
+  const key = invocation.key === undefined ? {} : { key: invocation.key };
+  const value = completion.value === undefined ? { value: invocation.value } : {};
+  return { process, f: invocation.f, ...key, ...value, ...completion, node };
 }

@@ -53,10 +53,13 @@ export class LeaderSearch {
   ) {
     const startNs = this.#clock.nowNs();
     const responses = new Map<string, string | undefined>();
+
     const ask = (node: string): void => {
       const client = clientOf(node);
       const nowNs = this.#clock.nowNs();
       this.#silences.set(node, { firstNs: this.#silences.get(node)?.firstNs ?? nowNs, lastNs: nowNs });
+
+      // There is a hint, perhaps empty, if the client threw `NotLeader`.
       const onCompletion = (completion: Completion, hint?: string): void => {
         const hasResponded = client.failedToConnect !== true && isNodeResponse(completion);
         if (hasResponded) {
@@ -65,11 +68,14 @@ export class LeaderSearch {
         if (node !== first) {
           this.#reorder(node, hasResponded && hint === undefined);
         }
+
         const isUnreachable = node !== first && completion.type === 'fail' && !hasResponded;
-        if ((hint === undefined && !isUnreachable) || isPinned || isLocal(invocation)) {
+        const isRedirected = hint !== undefined || isUnreachable;
+        if (!isRedirected || isPinned || isLocal(invocation)) {
           done(completion, node, hasResponded || node !== first);
           return;
         }
+
         responses.set(node, completion.error?.message);
         const next = [...this.#nodesNamedBy(hint), ...this.#order].find(
           (other) => this.#order.includes(other) && !responses.has(other) && !this.#isSilent(other),
@@ -80,8 +86,10 @@ export class LeaderSearch {
           ask(next);
         }
       };
+
       client.invoke(invocation, onCompletion, (nowNs - startNs) / 1e6);
     };
+
     ask(first);
   }
 

@@ -37,6 +37,7 @@ export class CrashMonitor {
     let beforeDeadline = this.#lastCrashes.get(node);
     let seenStartCount = 0;
     let seenStartMs = 0;
+
     return async () => {
       const last = this.#lastCrashes.get(node);
       if (last === undefined) {
@@ -47,12 +48,15 @@ export class CrashMonitor {
       if (restart === undefined) {
         return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
       }
+
+      // Only a crash after the deadline shows that the node has had its time.
       if (!deadline.isExpired()) {
         beforeDeadline = last;
       }
       if (last !== beforeDeadline && restart > maxConsecutiveRestarts) {
         return 'crash-loop';
       }
+
       const cluster = this.#cluster;
       if (cluster.restartsNodes) {
         // The kubelet's back-off is neither uptime, nor time in which the node could have
@@ -63,6 +67,7 @@ export class CrashMonitor {
         }
         seenStartCount = cluster.startCount(node);
       }
+
       const uptimeMs = cluster.clock.nowNs() / 1e6 - Math.max(seenStartMs, last.timeMs + restartDelayMs(restart));
       return uptimeMs > stableAfterMs ? 'stable' : 'restarting';
     };

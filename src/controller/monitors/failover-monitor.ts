@@ -3,7 +3,7 @@ import type { Clock } from '../../base/ports/clock.ts';
 import { attemptOutcome, isResponse } from '../../checker/health/progress.ts';
 import { isLocal } from '../../checker/overview.ts';
 import type { NewOperation } from '../../history/operation.ts';
-import type { FailoverTest } from '../../nemesis/rounds.ts';
+import type { FailoverTest } from '../../nemesis/ports.ts';
 
 /**
  * Extra time for the first fault, in milliseconds. If clients are still not served when the
@@ -36,9 +36,11 @@ export function createFailoverTest(
 ): FailoverTest & { readonly observe: (operation: NewOperation) => void } {
   const latest = new Map<string, Attempts>();
   const inFlight = new Map<NewOperation['process'], { readonly attempts: Attempts; readonly startNs: number }>();
+
   return {
     timeoutMs: failoverMs + marginMs,
     isDone: false,
+
     observe: (operation) => {
       const { process, type, f, node = '' } = operation;
       if (process === 'nemesis' || isLocal(operation)) {
@@ -56,6 +58,8 @@ export function createFailoverTest(
         inFlight.delete(process);
       }
     },
+
+    // Each kind of operation that was sent to the healthy nodes needs a recent response.
     isServed: (sinceNs, faultyNodes) => {
       const requests = [...latest.values()].filter(
         ({ startNs, node }) => startNs > sinceNs && !faultyNodes.includes(node),

@@ -58,36 +58,31 @@ export class StatusRules {
    */
   add(status: ReportedStatus, incarnation: string, timeNs: number): void {
     const { node, term, isLeader, commitIndex = 0 } = status;
-    let series = this.#series.get(node);
-    if (series?.incarnation !== incarnation) {
-      if (series !== undefined && !this.#keepsTerms()) {
-        for (const facts of [this.#leaders, this.#storedTerms]) {
-          facts.clear();
-        }
-      }
-      const lows = { term: 0, commitIndex: 0 };
-      series = { incarnation, previous: status, highest: { ...lows }, lows, repeats: 0, sinceNs: timeNs };
-      this.#series.set(node, series);
-    }
+    const series = this.#seriesOf(status, incarnation, timeNs);
     const { previous } = series;
     if (previous.term !== term || previous.isLeader !== isLeader) {
-      Object.assign(series, { repeats: 0, sinceNs: timeNs });
+      series.repeats = 0;
+      series.sinceNs = timeNs;
     }
     series.repeats++;
     series.previous = status;
+
     if (!(term > 0)) {
       return;
     }
     if (!this.#termSeenNs.has(term)) {
       this.#termSeenNs.set(term, timeNs);
     }
-    for (const field of ['term', 'commitIndex'] as const) {
-      this.#checkFall(field, status, series);
-    }
+
+    // Terms and commit indexes never fall, and a stored term survives a restart.
+    this.#checkFall('term', status, series);
+    this.#checkFall('commitIndex', status, series);
     const stored = this.#storedTerms.get(node) ?? 0;
     if (series.repeats >= latePolls && series.highest.term < stored) {
       this.#report(checkDurableVote(node, { term: stored, votedFor: null }, { term, votedFor: null }));
     }
+
+    // Believe a role only once it has been repeated. Then no other node may lead the same term.
     if (series.repeats < timelyPolls) {
       return;
     }
@@ -100,6 +95,31 @@ export class StatusRules {
     }
   }
 
+  /** Returns the node's current series, which is a new one if the node may have restarted. */
+  #seriesOf(status: ReportedStatus, incarnation: string, timeNs: number): Series {
+    const current = this.#series.get(status.node);
+    if (current?.incarnation === incarnation) {
+      return current;
+    }
+
+    // A node that lost its disk may vote again in an old term, so earlier facts prove nothing.
+    if (current !== undefined && !this.#keepsTerms()) {
+      this.#leaders.clear();
+      this.#storedTerms.clear();
+    }
+
+    const series: Series = {
+      incarnation,
+      previous: status,
+      highest: { term: 0, commitIndex: 0 },
+      lows: { term: 0, commitIndex: 0 },
+      repeats: 0,
+      sinceNs: timeNs,
+    };
+    this.#series.set(status.node, series);
+    return series;
+  }
+
   #checkFall(field: 'term' | 'commitIndex', status: ReportedStatus, { highest, lows }: Series): void {
     const { node, term, [field]: value = 0 } = status;
     if (value > highest[field]) {
@@ -109,6 +129,7 @@ export class StatusRules {
     if (lows[field] < timelyPolls) {
       return;
     }
+
     const subject = field === 'term' ? `the term of ${node}` : `in term ${term}, the commit index of ${node}`;
     const sentence = `${subject} falls from ${highest[field]} to ${value} without a restart`;
     this.#report({ rule: field === 'term' ? 'current-term' : 'state-machine-safety', nodes: [node], sentence, term });

@@ -2,8 +2,10 @@
 // both from its script instead of choosing them.
 
 import { asChaosError } from '../../base/errors.ts';
+import { faultWindows } from '../../nemesis/fault-windows.ts';
 import { replayFaults } from '../../nemesis/plan.ts';
-import { type FaultDeps, faultWindows, type RunningNemesis, scheduleNemesis } from '../../nemesis/rounds.ts';
+import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
+import { scheduleNemesis } from '../../nemesis/rounds.ts';
 import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
 import type { Run } from '../run-state.ts';
 /** Runs clients and nemeses until time is up and all faults are healed. The load goes on. */

@@ -1,3 +1,7 @@
+// Tests that the cluster serves clients while no fault is active: before the first fault, and after
+// the last one. Each node gets the workload's probe operation until one succeeds. For a recovery,
+// this only records what happened, and `checker/health/recovery.ts` gives the verdict.
+
 import { present } from '../../base/assert.ts';
 import { ChaosError, UsageError } from '../../base/errors.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
@@ -41,92 +45,130 @@ export async function awaitRecovery(
   workload: WorkloadRun,
   perform: Perform,
   record: RecordOperation,
-  { timeoutMs, deadline, restoresMembership, crashes }: RecoveryOptions,
+  options: RecoveryOptions,
 ): Promise<readonly string[]> {
-  const { clock } = cluster;
+  const { timeoutMs } = options;
   const nodes = servingNodes(cluster);
-  const startNs = clock.nowNs();
-  const elapsedMs = (): number => Math.round((clock.nowNs() - startNs) / 1e6);
+  const probes = new RecoveryProbes(cluster, workload, perform, options);
   beginEvent(record, 'recovery', { timeoutMs });
+
   // Probe the network between the machines now, and again if recovery fails. An outage at either
   // time means that the system is not to blame. Even if the network came back in between, the
   // cluster did not get its full time to recover.
   const initialDownLinks = findDownLinks(cluster).catch(() => []);
-  const silent: { [node: string]: UnresponsiveNode } = {};
-  const declining: string[] = [];
-  const unchecked: string[] = [];
-  const crashTrackers = new Map(cluster.nodes.map((node) => [node, crashes.track(node, deadline)]));
-  const crashState = (node: string) => present(crashTrackers.get(node), `${node} is not in this cluster`)();
-  const awaitResponse = async (node: string): Promise<number | null> => {
-    const probe = requireCatchUp(cluster, perform, unchecked);
-    const completion = await probeUntilOk(cluster, workload, probe, node, deadline, () => crashState(node));
+
+  const [membersAfterMs, ...responseTimesMs] = await Promise.all([
+    probes.awaitMembership(),
+    ...nodes.map((node) => probes.awaitResponse(node)),
+  ]);
+  const answeredAfterMs = Object.fromEntries(nodes.map((node, index) => [node, responseTimesMs[index] ?? null]));
+  const endStates = await Promise.all(cluster.nodes.map((node) => probes.awaitStable(node)));
+  const crashLooping = cluster.nodes.filter((_, index) => endStates[index] === 'crash-loop');
+
+  const recovered = crashLooping.length === 0 && membersAfterMs !== null && !responseTimesMs.includes(null);
+  if (!recovered) {
+    requireNetwork([...(await initialDownLinks), ...(await findDownLinks(cluster))]);
+  }
+
+  endEvent(record, 'recovery', {
+    timeoutMs,
+    recovered,
+    answeredAfterMs,
+    silent: unlessEmpty(probes.silent),
+    crashLooping: unlessEmpty(crashLooping),
+    declining: unlessEmpty(probes.declining),
+    redirecting: unlessEmpty(probes.redirecting.sort()),
+    states: recovered || cluster.system.status === undefined ? undefined : await fetchNodeStates(cluster),
+    membersAfterMs,
+  });
+  return nodes.filter((node) => answeredAfterMs[node] !== null && !crashLooping.includes(node));
+}
+
+function unlessEmpty<Collection extends object>(collection: Collection): Collection | undefined {
+  return Object.keys(collection).length === 0 ? undefined : collection;
+}
+
+/** The waits of one recovery. The public fields collect their findings, as in `RecoveryValue`. */
+class RecoveryProbes {
+  readonly silent: Record<string, UnresponsiveNode> = {};
+  readonly declining: string[] = [];
+  readonly redirecting: string[] = [];
+
+  readonly #cluster: Cluster;
+  readonly #workload: WorkloadRun;
+  readonly #perform: Perform;
+  readonly #options: RecoveryOptions;
+  readonly #startNs: number;
+  readonly #crashTrackers: ReadonlyMap<string, () => Promise<CrashState>>;
+
+  constructor(cluster: Cluster, workload: WorkloadRun, perform: Perform, options: RecoveryOptions) {
+    this.#cluster = cluster;
+    this.#workload = workload;
+    this.#perform = perform;
+    this.#options = options;
+    this.#startNs = cluster.clock.nowNs();
+    this.#crashTrackers = new Map(cluster.nodes.map((node) => [node, options.crashes.track(node, options.deadline)]));
+  }
+
+  /** Resolves to the milliseconds until the node responded, or to null if it never did. */
+  async awaitResponse(node: string): Promise<number | null> {
+    const cluster = this.#cluster;
+    const crashState = this.#crashTrackers.get(node)!;
+    const probe = requireCatchUp(cluster, this.#perform, this.redirecting);
+    const completion = await probeUntilOk(cluster, this.#workload, probe, node, this.#options.deadline, crashState);
+
     if (completion.type === 'ok') {
-      return elapsedMs();
+      return this.#elapsedMs();
     }
     if (completion.type === 'fail' && completion.error?.code === 'declined') {
-      declining.push(node);
-      return elapsedMs();
+      this.declining.push(node);
+      return this.#elapsedMs();
     }
     if (completion.error?.code === clientBugCode) {
       const remedy = "Fix the client in the system's module.";
       throw new UsageError(clientBugCode, `client bug on ${node}: ${completion.error.message}`, { remedy });
     }
+
     const output = await cluster.lastOutput(node).catch(() => '');
-    silent[node] = {
-      error: formatError(completion),
-      output,
-      ...((await crashState(node)) === 'exited' && { exited: true }),
-    };
+    const hasExited = (await crashState()) === 'exited';
+    this.silent[node] = { error: formatError(completion), output, exited: hasExited || undefined };
     return null;
-  };
-  // Keep sending operations while waiting, because they may be what crashes the node.
-  const awaitStable = async (node: string): Promise<CrashState> => {
+  }
+
+  /** Waits until a node that its supervisor restarted stays up, or clearly does not. */
+  async awaitStable(node: string): Promise<CrashState> {
+    const crashState = this.#crashTrackers.get(node)!;
     for (;;) {
-      const state = await crashState(node);
+      const state = await crashState();
       if (state !== 'restarting') {
         return state;
       }
-      if (nodes.includes(node)) {
-        await perform(node, workload.probe(node));
+      // Keep sending operations while waiting, because they may be what crashes the node.
+      if (servingNodes(this.#cluster).includes(node)) {
+        await this.#perform(node, this.#workload.probe(node));
       }
-      await sleep(clock, probeIntervalMs);
+      await sleep(this.#cluster.clock, probeIntervalMs);
     }
-  };
-  const awaitMembership = async (): Promise<number | null | undefined> => {
+  }
+
+  /** Makes every node a voter again. Resolves to the value of `membersAfterMs`. */
+  async awaitMembership(): Promise<number | null | undefined> {
+    const { restoresMembership, timeoutMs, deadline } = this.#options;
     if (!restoresMembership) {
       return undefined;
     }
-    for (;;) {
-      if ((await restoreMembership(cluster, timeoutMs)).ok) {
-        return elapsedMs();
+    do {
+      const result = await restoreMembership(this.#cluster, timeoutMs);
+      if (result.ok) {
+        return this.#elapsedMs();
       }
-      if (deadline.isExpired()) {
-        return null;
-      }
-    }
-  };
-  const [membersAfterMs, ...responseTimesMs] = await Promise.all([awaitMembership(), ...nodes.map(awaitResponse)]);
-  const answeredAfterMs = Object.fromEntries(nodes.map((node, index) => [node, responseTimesMs[index] ?? null]));
-  const endStates = await Promise.all(cluster.nodes.map(awaitStable));
-  const crashLooping = cluster.nodes.filter((_, index) => endStates[index] === 'crash-loop');
-  const recovered =
-    crashLooping.length === 0 && membersAfterMs !== null && responseTimesMs.every((afterMs) => afterMs !== null);
-  if (!recovered) {
-    requireNetwork([...(await initialDownLinks), ...(await findDownLinks(cluster))]);
+    } while (!deadline.isExpired());
+    return null;
   }
-  const value: RecoveryValue = {
-    timeoutMs,
-    recovered,
-    answeredAfterMs,
-    ...(Object.keys(silent).length === 0 ? {} : { silent }),
-    ...(crashLooping.length === 0 ? {} : { crashLooping }),
-    ...(declining.length === 0 ? {} : { declining }),
-    ...(unchecked.length === 0 ? {} : { redirecting: unchecked.sort() }),
-    ...(recovered || cluster.system.status === undefined ? {} : { states: await fetchNodeStates(cluster) }),
-    ...(membersAfterMs === undefined ? {} : { membersAfterMs }),
-  };
-  endEvent(record, 'recovery', value);
-  return nodes.filter((node) => answeredAfterMs[node] !== null && !crashLooping.includes(node));
+
+  #elapsedMs(): number {
+    return Math.round((this.#cluster.clock.nowNs() - this.#startNs) / 1e6);
+  }
 }
 
 /**
@@ -142,17 +184,20 @@ function requireCatchUp(cluster: Cluster, perform: Perform, unchecked: string[])
     if (completion.type !== 'ok' || completion.node === undefined) {
       return completion;
     }
+
     const statusOf = (name: string) => (cluster.system.status ? nodeStatus(cluster, name, statusTimeoutMs) : {});
-    const [leader, own]: (Partial<NodeStatus> | null)[] = await Promise.all([completion.node, node].map(statusOf));
+    const [leader, follower]: (Partial<NodeStatus> | null)[] = await Promise.all([completion.node, node].map(statusOf));
     goal ??= leader?.commitIndex;
-    const isUnchecked = leader && own && (goal === undefined || own.commitIndex === undefined);
+
+    const isUnchecked = leader && follower && (goal === undefined || follower.commitIndex === undefined);
     if (isUnchecked) {
       unchecked.push(node);
     }
-    if (isUnchecked || (own?.commitIndex ?? -1) >= (goal ?? Number.POSITIVE_INFINITY)) {
+    if (isUnchecked || (follower?.commitIndex ?? -1) >= (goal ?? Number.POSITIVE_INFINITY)) {
       return completion;
     }
-    const message = `${node} redirects to ${completion.node}, but its commit index is ${own?.commitIndex ?? 'unknown'} instead of ${goal ?? "the leader's"}`;
+
+    const message = `${node} redirects to ${completion.node}, but its commit index is ${follower?.commitIndex ?? 'unknown'} instead of ${goal ?? "the leader's"}`;
     return { type: 'fail', error: { code: 'not-caught-up', message } };
   };
 }
@@ -223,7 +268,8 @@ async function probeUntilOk(
       return completion;
     }
     const state = await crashState();
-    if (state === 'stable' ? deadline.isExpired() : state !== 'restarting') {
+    const mayStillRecover = state === 'restarting' || (state === 'stable' && !deadline.isExpired());
+    if (!mayStillRecover) {
       return completion;
     }
     await sleep(clock, probeIntervalMs);
@@ -254,6 +300,7 @@ export async function requireWorkingClients(
   if (index < 0) {
     return;
   }
+
   const reason = formatError(present(completions[index], 'a node has no operation result'));
   const message = `no operation succeeded on ${nodes[index]} before the first fault. Last error: ${reason}`;
   throw new UsageError('no-operation-succeeds', message, {

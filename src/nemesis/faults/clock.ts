@@ -1,12 +1,16 @@
+// Clock faults. Their evidence is three readings of each node's clocks: `before` the change, at its
+// `start`, and at the `end` of a short wait. The first two show a jump, and the last two a drift.
+
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { ClockChange } from '../../base/ports/conditions.ts';
+import { recordOf } from '../../base/value-checks.ts';
 import type { ClockFaults, Cluster } from '../../cluster/cluster.ts';
 import { nodeStatus } from '../../cluster/status.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, parseNumberOption, ShuffledCycle } from '../options.ts';
+import { allowedChoices, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
 const faultTypes = ['drift', 'jump'] as const;
@@ -44,6 +48,7 @@ export const clock: NemesisKind = {
         remedy: `Use at least ${minJumpMs} ms, for example jump=1m.`,
       });
     }
+
     return async (cluster, first) => {
       const fault = cycle.next();
       const chosen = await targets.choose(cluster, first);
@@ -63,7 +68,7 @@ export const clock: NemesisKind = {
   },
   randomOptions: (random) => ({
     ...randomTargetOption(random),
-    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(faultTypes) }),
+    ...randomChoiceOption(random, 'fault', faultTypes),
     rate: String(random.pick([1.05, 1.2, 1.5, 2])),
     // A clock jump makes a node see the same timestamps twice only if the jump is shorter than the
     // run.
@@ -74,10 +79,8 @@ export const clock: NemesisKind = {
 /** Creates a fault that changes the clocks of `nodes`. `changes[i]` applies to `nodes[i]`. */
 function createFault(nodes: readonly string[], changes: readonly ClockChange[], cluster: Cluster): Fault {
   const clocks = present(cluster.clocks, 'the backend has no clock faults');
-  const inverse = changes.map(({ rate, jumpMs }) => ({
-    ...(rate === undefined ? {} : { rate: 1 }),
-    ...(jumpMs === undefined ? {} : { jumpMs: -jumpMs }),
-  }));
+  const inverse = changes.map(inverseOf);
+
   let injected: ClockEvidence | null = null;
   return {
     description: nodes.map((node, index) => `${node} ${describeChange(changes[index] ?? {})}`).join(', '),
@@ -102,12 +105,21 @@ function createFault(nodes: readonly string[], changes: readonly ClockChange[], 
   };
 }
 
+/** Returns the change that makes a clock correct again. */
+function inverseOf({ rate, jumpMs }: ClockChange): ClockChange {
+  if (rate !== undefined) {
+    return { rate: 1 };
+  }
+  return jumpMs === undefined ? {} : { jumpMs: -jumpMs };
+}
+
+/** Reads a change from a recorded target. It is a drift or a jump, never both. */
 function parseChange(recorded: unknown): ClockChange {
-  const { rate, jumpMs } = (recorded ?? {}) as { rate?: unknown; jumpMs?: unknown };
-  return {
-    ...(typeof rate === 'number' && rate > 0 ? { rate } : {}),
-    ...(typeof jumpMs === 'number' ? { jumpMs } : {}),
-  };
+  const { rate, jumpMs } = recordOf(recorded);
+  if (typeof rate === 'number' && rate > 0) {
+    return { rate };
+  }
+  return typeof jumpMs === 'number' ? { jumpMs } : {};
 }
 
 function describeChange({ rate, jumpMs }: ClockChange): string {
@@ -153,6 +165,7 @@ async function change(
   const start = await readAllClocks(cluster, clocks, nodes);
   await sleep(cluster.clock, measureMs);
   const end = await readAllClocks(cluster, clocks, nodes);
+
   const results = nodes.map((node, index) =>
     compareClocks(node, changes[index] ?? {}, before[index] ?? null, start[index] ?? null, end[index] ?? null),
   );
@@ -183,24 +196,27 @@ const maxReadNs = 5e6;
 const maxAttempts = 5;
 
 function readAllClocks(cluster: Cluster, clocks: ClockFaults, nodes: readonly string[]): Promise<Readings> {
-  return Promise.all(
-    nodes.map(async (node) => {
-      let fastest: (Reading & { readonly latencyNs: number }) | null = null;
-      for (let attempt = 1; attempt <= maxAttempts && (fastest === null || fastest.latencyNs > maxReadNs); attempt++) {
-        const beforeNs = cluster.clock.nowNs();
-        const reading = await readClocks(cluster, clocks, node);
-        if (reading === null) {
-          return null;
-        }
-        const latencyNs = cluster.clock.nowNs() - beforeNs;
-        if (fastest !== null && fastest.latencyNs <= latencyNs) {
-          continue;
-        }
-        fastest = { ...reading, trueNs: Math.round(beforeNs + latencyNs / 2), latencyNs };
-      }
-      return fastest;
-    }),
-  );
+  return Promise.all(nodes.map((node) => fastestReading(cluster, clocks, node)));
+}
+
+async function fastestReading(cluster: Cluster, clocks: ClockFaults, node: string): Promise<Reading | null> {
+  let fastest: (Reading & { readonly latencyNs: number }) | null = null;
+  for (let attempt = 1; attempt <= maxAttempts; attempt++) {
+    const beforeNs = cluster.clock.nowNs();
+    const reading = await readClocks(cluster, clocks, node);
+    if (reading === null) {
+      return null;
+    }
+
+    const latencyNs = cluster.clock.nowNs() - beforeNs;
+    if (fastest === null || latencyNs < fastest.latencyNs) {
+      fastest = { ...reading, trueNs: Math.round(beforeNs + latencyNs / 2), latencyNs };
+    }
+    if (latencyNs <= maxReadNs) {
+      break;
+    }
+  }
+  return fastest;
 }
 
 async function readClocks(
@@ -239,10 +255,12 @@ function compareClocks(
       isAccurate: true,
     };
   }
+
   const rate = (end.nowNs - start.nowNs) / (end.trueNs - start.trueNs);
   // The jump is how much further the wall clock advanced than the node's own monotonic clock. The
   // node reads both at the same instant, so request latency does not affect the result.
   const jumpMs = start.wallMs - before.wallMs - (start.nowNs - before.nowNs) / 1e6;
+
   const matchesRate = (expected: number): boolean => Math.abs(rate - expected) < rateTolerance * expected;
   const matchesJump = (expectedMs: number): boolean => Math.abs(jumpMs - expectedMs) < jumpToleranceMs;
   return {

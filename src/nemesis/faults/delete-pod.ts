@@ -28,6 +28,7 @@ function createFault(nodes: readonly string[], cluster: Cluster): Fault {
       observed: { before, after },
     };
   };
+
   return {
     description: nodes.join(' '),
     leavesQuorum: leavesQuorum(cluster, nodes),

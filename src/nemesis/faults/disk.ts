@@ -1,3 +1,6 @@
+// Disk faults. A faulty disk has an effect only once a node uses it, so the evidence is collected
+// when the fault is healed: from the disk's counters, and from what the node printed.
+
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
@@ -5,10 +8,12 @@ import { isTexts, recordOf } from '../../base/value-checks.ts';
 import type { Cluster, DiskFaults } from '../../cluster/cluster.ts';
 import type { NewOperation } from '../../history/operation.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, parseChoice, ShuffledCycle } from '../options.ts';
+import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
 const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
+/** How much of a node's output the evidence quotes. */
+const maxOutputChars = 200;
 
 /** The nemesis that makes disks slow, full or faulty, or flips a bit in previously written data. */
 export const disk: NemesisKind = {
@@ -28,7 +33,7 @@ export const disk: NemesisKind = {
       const fault = cycle.next();
       const chosen = await targets.choose(cluster, first);
       const flips = chosen.nodes.map(() => ({ fraction: random.fraction(), bit: random.integer(0, 7) }));
-      return { fault, ...chosen, delayMs, ...(fault === 'bitflip' ? { flips } : {}) };
+      return { fault, ...chosen, delayMs, flips: fault === 'bitflip' ? flips : undefined };
     };
   },
   needsDiskFaults: true,
@@ -44,7 +49,7 @@ export const disk: NemesisKind = {
   },
   randomOptions: (random) => ({
     ...randomTargetOption(random),
-    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(faultTypes) }),
+    ...randomChoiceOption(random, 'fault', faultTypes),
     delay: `${random.pick([20, 200, 1000])}ms`,
   }),
 };
@@ -89,6 +94,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
     description: `${fault} on ${nodes.join(' ')}`,
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
+
     inject: async (name) => {
       for (const node of nodes) {
         before.set(node, await disks.counters(node));
@@ -98,6 +104,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
       }
       return { evidence: [], effective: false, observed: {} };
     },
+
     heal: async (name) => {
       const evidence = await collectEvidence(cluster, disks, fault, before);
       for (const index of nodes.keys()) {
@@ -131,7 +138,7 @@ async function collectEvidence(
         fault === 'slow' ? slowdownEffect(baseline, now) : errorEffect(fault, baseline, now, output);
       return {
         isVisible,
-        sentence: `${node}: disk ${sentence}; process ${detail}, last output: ${output.slice(-200)}`,
+        sentence: `${node}: disk ${sentence}; process ${detail}, last output: ${output.slice(-maxOutputChars)}`,
       };
     }),
   );
@@ -179,7 +186,9 @@ const errorExitPattern = /^exited with (?!0|137)/;
  */
 function excerpt(output: string): string {
   const match = corruptionPattern.exec(output);
-  return output.slice(0, Math.max(200, match === null ? 0 : match.index + match[0].length)).slice(-200);
+  return output
+    .slice(0, Math.max(maxOutputChars, match === null ? 0 : match.index + match[0].length))
+    .slice(-maxOutputChars);
 }
 
 /**
@@ -193,6 +202,7 @@ function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFli
     description: `bitflip on ${nodes.join(' ')}`,
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
+
     inject: async (name) => {
       await Promise.all(nodes.map((node) => cluster.kill(node)));
       const flipped = await Promise.all(
@@ -201,6 +211,7 @@ function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFli
         ),
       );
       await Promise.all(nodes.map((node) => cluster.restart(node)));
+
       const evidence = nodes.map((node, index) => {
         const bit = flipped[index];
         return bit == null
@@ -209,6 +220,7 @@ function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFli
       });
       return { evidence, effective: false, observed: { flipped } };
     },
+
     heal: async (name) => {
       const results = await Promise.all(
         nodes.map(async (node) => ({
@@ -220,6 +232,7 @@ function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFli
         await disks.heal(`${name} ${index}`);
       }
       await Promise.all(nodes.map((node) => cluster.restart(node)));
+
       return {
         evidence: results.map(
           ({ detail, output }, index) => `${nodes[index]}: process ${detail}, last output: ${output}`,

@@ -34,12 +34,15 @@ export function divergeLogs(logs: readonly (typeof oldLogs)[number][], random: R
     const serving = random.shuffle(servingNodes(cluster));
     const leader = await awaitLeaderOtherThan(null, round);
     const old = leader ?? present(serving[0], 'a node');
+
     // An isolated leader gets about one entry from each of its clients, and under the usual load
     // its successor would overtake that at once.
     if (log === 'longer' && leader !== null) {
       load.restrict({ node: old, count: Number.POSITIVE_INFINITY });
       await round.sleep(drainMs);
     }
+
+    // Cut off the leader, and wait for a successor.
     const note = leader === null ? { note: 'no leader found' } : {};
     const first = await round.inject({ shape: 'isolate-leader', groups: split(cluster.nodes, [old]), ...note });
     const successor = leader === null ? null : await awaitLeaderOtherThan(old, round);
@@ -51,20 +54,26 @@ export function divergeLogs(logs: readonly (typeof oldLogs)[number][], random: R
       await first.heal();
       return load.restrict(null);
     }
+
+    // Let the successor's log diverge from the old leader's.
     if (log === 'compacted') {
       await awaitCompaction(old, successor, round);
     } else {
       await awaitWrite(log === 'longer' ? successor : null, round);
     }
+
+    // Cut off the successor instead, with as many nodes as leaves a bare majority.
     const others = serving.filter((node) => node !== old);
     const minority = moveFirst(successor, others).slice(0, Math.floor((serving.length - 1) / 2));
+    const logEnds = await describeLogs(cluster, [old, successor]);
     const second = await round.inject({
       shape: 'halves',
       groups: split(cluster.nodes, minority),
-      note: `the old leader ${old} rejoins without its successor ${successor}${await describeLogs(cluster, [old, successor])}`,
+      note: `the old leader ${old} rejoins without its successor ${successor}${logEnds}`,
     });
     load.restrict(null);
     await first.heal();
+
     await Promise.all([round.sleep(forMs), second.awaitService()]);
     await second.heal();
   };
@@ -104,7 +113,9 @@ async function awaitCompaction(old: string, successor: string, { cluster, forMs,
     const [behind, ahead] = await Promise.all(
       [old, successor].map((node) => nodeStatus(cluster, node, statusTimeoutMs)),
     );
-    return (ahead?.snapshotIndex ?? Number.POSITIVE_INFINITY) > (behind?.lastIndex ?? behind?.commitIndex ?? 0) || null;
+    const compactedIndex = ahead?.snapshotIndex ?? Number.POSITIVE_INFINITY;
+    const oldLastIndex = behind?.lastIndex ?? behind?.commitIndex ?? 0;
+    return compactedIndex > oldLastIndex ? true : null;
   });
 }
 

@@ -23,17 +23,20 @@ export const httpErrors: NemesisKind = {
     status: 'the HTTP status (default: 429, 500 or 503 before; 500, 502 or 504 after)',
     percent: 'percentage of requests that fail (70)',
   },
+
   create: (options, context) => {
     const { random } = context;
     const named = parseNodesOption(options, httpErrorsName, context);
     const percent = parseNumberOption(httpErrorsName, 'percent', options.get('percent') ?? '70', 1, 100);
     const text = options.get('status');
     const status = text === undefined ? null : Math.trunc(parseNumberOption(httpErrorsName, 'status', text, 400, 599));
+
     const isRefusal = status !== null && (status < 500 || status === 503) && !options.has('when');
     const cycle = new ShuffledCycle(
       allowedChoices(options, 'when', isRefusal ? (['before'] as const) : moments),
       random,
     );
+
     return async ({ system }) => {
       const stubs = stubsOf(system);
       const when = cycle.next();
@@ -42,11 +45,13 @@ export const httpErrors: NemesisKind = {
       return { nodes, when, status: status ?? random.pick(defaultStatuses[when]), percent };
     };
   },
+
   createFault: (target, cluster) => {
     const nodes = targetedNodes(target, cluster);
     const when = parseChoice(target['when'], moments, 'when');
     const status = Number(target['status']);
     const percent = Number(target['percent']);
+
     return {
       description: `${status} from ${nodes.join(' ')} ${when} it acts`,
       leavesQuorum: false,

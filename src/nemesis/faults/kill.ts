@@ -19,8 +19,9 @@ export const kill: NemesisKind = {
   leaderOptions: { target: 'leader' },
   createFault: (target, cluster) =>
     createOutage(targetedNodes(target, cluster), cluster, createNodeStopper(target, cluster)),
-  randomOptions: (random) => ({
-    ...randomTargetOption(random),
-    ...(random.integer(1, 4) === 1 ? { signal: 'term' } : {}),
-  }),
+  randomOptions: (random) => {
+    const target = randomTargetOption(random);
+    const isGraceful = random.integer(1, 4) === 1;
+    return isGraceful ? { ...target, signal: 'term' } : target;
+  },
 };

@@ -8,7 +8,7 @@ import {
   restoreMembership,
 } from '../../cluster/membership.ts';
 import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, ShuffledCycle } from '../options.ts';
+import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { isNodeList, leavesQuorum, NodeTargets, nodesOption, type Target, unknownNodesError } from '../targets.ts';
 import { describeMembership, membershipShapes, membershipStages, nonVoters } from './membership-shapes.ts';
 
@@ -60,8 +60,8 @@ export const membership: NemesisKind = {
   requiredAdminAction: 'changeMembers',
   createFault: (target, cluster) => createFault(String(target['shape']), parseStages(target, cluster), cluster),
   randomOptions: (random) => ({
-    ...(random.integer(1, 2) === 1 ? {} : { target: random.pick(targets) }),
-    ...(random.integer(1, 2) === 1 ? {} : { shape: random.pick(membershipShapes) }),
+    ...randomChoiceOption(random, 'target', targets),
+    ...randomChoiceOption(random, 'shape', membershipShapes),
   }),
 };
 
@@ -89,16 +89,19 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
   const preexisting: MemberNames[] = [];
   const provesEffect = (stage: MemberNames, confirmedBy: readonly string[]): boolean =>
     isMajority(confirmedBy, stage) && !preexisting.includes(stage);
+
   return {
     description: `${shape}: ${stages.map((stage) => describeMembership(nodes, stage)).join('; then ')}`,
     leavesQuorum: leavesQuorum(cluster, hit),
     hit,
+
     inject: async () => {
       for (const stage of stages) {
         if (isMajority(await membersReporting(cluster, stage), stage)) {
           preexisting.push(stage);
         }
       }
+
       const evidence: string[] = [];
       const observed: (readonly string[])[] = [];
       for (const stage of stages) {
@@ -107,10 +110,12 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
         evidence.push(describeConfirmation(cluster, stage, confirmedBy, changed.ok ? null : changed.error.message));
         observed.push(confirmedBy);
       }
+
       const effective = stages.some((stage, index) => provesEffect(stage, observed[index] ?? []));
       await Promise.all(offline.map((node) => cluster.kill(node)));
       return { evidence, effective, observed: { confirmedBy: observed } };
     },
+
     heal: async () => {
       const before = await membersReporting(cluster, last);
       if (offline.length > 0) {
@@ -118,6 +123,7 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
       }
       await Promise.all(offline.map((node) => cluster.restart(node)));
       const result = await restoreMembership(cluster, healTimeoutMs);
+
       const error = result.ok ? null : result.error.message;
       const restored =
         error === null
@@ -127,7 +133,7 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
         evidence: [`before healing, ${describeConfirmation(cluster, last, before, null)}`, restored],
         // A membership change may take effect even after its request has timed out.
         effective: provesEffect(last, before),
-        ...(error === null ? {} : { stillActive: true }),
+        stillActive: error === null ? undefined : true,
         observed: { before, error },
       };
     },

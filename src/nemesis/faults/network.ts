@@ -5,7 +5,7 @@ import { type LinkCondition, type LinkTraffic, type ResetFault, resetFaults } fr
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import { dependenciesOf } from '../../system/definition.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';
+import { allowedChoices, parseChoice, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
 const packetFaults = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth'] as const;
@@ -73,7 +73,7 @@ export const network: NemesisKind = {
   },
   randomOptions: (random) => ({
     ...randomTargetOption(random),
-    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(defaultFaults) }),
+    ...randomChoiceOption(random, 'fault', defaultFaults),
     delay: `${random.pick([2, 10, 50, 200])}ms`,
     percent: String(random.pick([1, 5, 20, 50])),
     bandwidth: String(random.pick([8, 32, 256])),
@@ -88,21 +88,24 @@ interface LinkFaultSettings {
   readonly kilobytes: number;
 }
 
+/** Returns the links to and from `nodes`. */
+function linksOf(nodes: readonly string[], cluster: Cluster): Link[] {
+  return cluster.nodes
+    .flatMap((from) => cluster.nodes.map((to) => ({ from, to })))
+    .filter(({ from, to }) => from !== to && (nodes.includes(from) || nodes.includes(to)))
+    .filter((link) => cluster.partitions.hasLink(link));
+}
+
 function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
   const faults = present(cluster.network, 'the backend supports this fault');
   const { fault, nodes } = target;
-  const links = cluster.nodes
-    .flatMap((from) =>
-      cluster.nodes
-        .filter((to) => to !== from && (nodes.includes(from) || nodes.includes(to)))
-        .map((to) => ({ from, to })),
-    )
-    .filter((link) => cluster.partitions.hasLink(link));
+  const links = linksOf(nodes, cluster);
   const condition = toLinkCondition(target, cluster);
   const baseline = new Map<Link, LinkTraffic>();
   const bytes = pingBytes(target);
   let probed: Link | undefined;
   let isDetected = false;
+
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
     // The links between the other nodes stay healthy, so those nodes can make progress if they form
@@ -111,6 +114,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
     // If a target is a service that the nodes depend on, such as a database, the fault affects
     // every node.
     hit: nodes.every((node) => servingNodes(cluster).includes(node)) ? nodes : cluster.nodes,
+
     inject: async (name) => {
       const open = await cluster.partitions.probe();
       probed = links.find(({ from, to }) => open.some((link) => link.from === from && link.to === to));
@@ -118,6 +122,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
       await faults.degrade(name, links, condition);
       const during = await ping(faults, probed, bytes);
       isDetected = showsEffect(fault, before, during);
+
       // Read the network counters after sending the test messages, so that only the nodes' own
       // messages are counted.
       for (const link of links) {
@@ -129,6 +134,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
       ];
       return { evidence, effective: isDetected, observed: { before, during } };
     },
+
     heal: async (name) => {
       const { sentence, all, affected } = await countAffected(faults, fault, baseline);
       await faults.restore(name);
@@ -158,6 +164,7 @@ function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoSta
   if (before === null || during === null || before.sent === 0 || during.sent === 0) {
     return false;
   }
+
   const slower = before.medianMs !== null && during.medianMs !== null && during.medianMs > 1.5 * before.medianMs;
   const lost = before.received === before.sent && during.received < during.sent;
   switch (fault) {

@@ -32,6 +32,7 @@ export function createOutage(
    * fault.
    */
   const killed: string[] = [];
+
   const stopAndObserve = async (node: string): Promise<void> => {
     // Start reading the node's state before killing it, but do not delay the kill by waiting for
     // the result.
@@ -39,9 +40,11 @@ export function createOutage(
     await stop(node);
     before.set(node, await observation);
   };
+
   const inject = async (): Promise<Evidence> => {
     await Promise.all(nodes.map(stopAndObserve));
     const after = await observeAll(cluster, nodes);
+
     const evidence: string[] = [];
     for (const [node, { state, detail, connection, startCount }] of after) {
       const isRestarted = cluster.restartsNodes && startCount > (before.get(node)?.startCount ?? 0);
@@ -54,12 +57,15 @@ export function createOutage(
         `${node}: process ${before.get(node)?.detail}, then ${isRestarted ? 'restarted' : detail}, ${describeConnection(connection)}`,
       );
     }
+
     const observed = { before: Object.fromEntries(before), after: Object.fromEntries(after) };
     return { evidence, effective: killed.length > 0, observed };
   };
+
   const heal = async (): Promise<Evidence> => {
     await Promise.all(nodes.map((node) => cluster.restart(node)));
     const after = await observeAll(cluster, nodes);
+
     const evidence = await Promise.all(
       after.map(async ([node, current]) => {
         const pids = `pid ${before.get(node)?.pid ?? 'none'} → ${current.pid ?? 'none'}`;
@@ -72,6 +78,7 @@ export function createOutage(
     evidence.push(...(await extraEvidence(nodes)));
     return { evidence, effective, observed: { after: Object.fromEntries(after) } };
   };
+
   return { description: nodes.join(' '), leavesQuorum: leavesQuorum(cluster, nodes), hit: nodes, inject, heal };
 }
 

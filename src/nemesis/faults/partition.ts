@@ -1,9 +1,12 @@
+// Network partitions. The nemesis chooses a shape and groups of nodes, and `partition-shapes.ts`
+// says which links that cuts. Probes of those links and counts of dropped packets are the evidence.
+
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
 import type { Evidence, Fault, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
-import { allowedChoices, parseChoice } from '../options.ts';
+import { allowedChoices, parseChoice, randomChoiceOption } from '../options.ts';
 import {
   isNodeList,
   leavesQuorum,
@@ -24,6 +27,9 @@ import {
   split,
 } from './partition-shapes.ts';
 
+const maxProbes = 3;
+const probeIntervalMs = 300;
+
 /** The nemesis that cuts links so that some nodes cannot communicate with others. */
 export const partition: NemesisKind = {
   name: 'partition',
@@ -39,10 +45,12 @@ export const partition: NemesisKind = {
     // Start with the `hosts` shape (a partition between machines), because no other nemesis affects
     // the network between machines.
     selector.moveToFront('hosts');
+
     return async (cluster, first) => {
       if (namedSide !== undefined) {
         return { shape: namedSide.shape, groups: split(cluster.nodes, namedSide.nodes) };
       }
+
       const shape = selector.next();
       const shuffled = selector.leastHitFirst(context.random.shuffle(cluster.nodes));
       const ordered = first === undefined ? shuffled : moveFirst(first, shuffled);
@@ -76,8 +84,7 @@ export const partition: NemesisKind = {
     }
     return createFault(shape, groups, cluster);
   },
-  randomOptions: (random, nodeCount) =>
-    random.integer(1, 2) === 1 ? {} : { shape: random.pick(feasibleShapes(nodeCount, 1)) },
+  randomOptions: (random, nodeCount) => randomChoiceOption(random, 'shape', feasibleShapes(nodeCount, 1)),
 };
 
 /**
@@ -105,6 +112,7 @@ function parseShapes(options: NemesisOptions, context: NemesisContext): readonly
   if (feasible.length > 0) {
     return feasible;
   }
+
   const [shape = 'halves'] = chosen;
   if (shape === 'hosts') {
     throw new UsageError('bad-nemesis', 'nemesis partition: shape=hosts requires more than one machine', {
@@ -130,6 +138,7 @@ async function chooseGroups(
 ): Promise<ChosenGroups> {
   const half = Math.floor(cluster.nodes.length / 2);
   const [first = ''] = shuffled;
+
   switch (shape) {
     case 'halves':
       return { groups: split(cluster.nodes, shuffled.slice(0, half)) };
@@ -158,11 +167,12 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
   const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
   const { isolated: hit, hub } = connectivity(cluster.nodes, links);
   let leaked = false;
+
   return {
     description: describePartition(shape, groups),
     leavesQuorum: leavesQuorum(cluster, hit, links),
     hit,
-    ...(hub === null ? {} : { hub }),
+    hub: hub ?? undefined,
     inject: async (fault) => {
       const evidence = await inject(cluster, fault, links);
       leaked = !evidence.effective;
@@ -197,6 +207,7 @@ async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Pr
   const packets = dropped.reduce((sum, count) => sum + count.packets, 0);
   await cluster.partitions.heal(fault);
   const stillClosed = await probeUntilOpen(cluster, links);
+
   const evidence = [
     `packet counters: ${packets} packets dropped on ${dropped.length} of ${links.length} links`,
     stillClosed.length === 0
@@ -214,10 +225,10 @@ async function probeUntilOpen(cluster: Cluster, links: readonly Link[]): Promise
   for (let attempt = 1; ; attempt++) {
     const open = await cluster.partitions.probe();
     const closed = links.filter((link) => !includes(open, link));
-    if (closed.length === 0 || attempt === 3) {
+    if (closed.length === 0 || attempt === maxProbes) {
       return closed;
     }
-    await sleep(cluster.clock, 300);
+    await sleep(cluster.clock, probeIntervalMs);
   }
 }
 

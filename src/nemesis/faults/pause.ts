@@ -86,8 +86,10 @@ async function observeAll(cluster: Cluster, nodes: readonly string[]): Promise<R
 }
 
 function formatEvidence(observations: Readonly<Record<string, PauseObservation>>): string[] {
-  return Object.entries(observations).map(
-    ([node, { detail, responds }]) =>
-      `${node}: process ${detail}${responds === null ? '' : responds ? ', responding' : ', not responding'}`,
-  );
+  return Object.entries(observations).map(([node, { detail, responds }]) => {
+    if (responds === null) {
+      return `${node}: process ${detail}`;
+    }
+    return `${node}: process ${detail}, ${responds ? 'responding' : 'not responding'}`;
+  });
 }

@@ -51,8 +51,11 @@ function callTimeoutMs(call: number): number {
 function createFault(nodes: readonly string[], call: number | null, files: PowerCutFiles, cluster: Cluster): Fault {
   const faults = present(cluster.power, 'the backend supports this fault');
   const [first, ...others] = nodes;
+  /** The disk call before which the power was cut, or null if the node never made it. */
   let stoppedAt: Promise<string | null> | null = null;
+  /** For each node, the files that kept their unsynced writes. */
   const spared = new Map<string, readonly string[]>();
+
   const cutPower = async (node: string): Promise<void> => {
     if (call !== null && first !== undefined) {
       stoppedAt ??= faults.cutBeforeCall(first, call, callTimeoutMs(call), others, files);
@@ -60,12 +63,14 @@ function createFault(nodes: readonly string[], call: number | null, files: Power
     }
     spared.set(node, await faults.cut(node, files));
   };
+
   const describeLoss = async (node: string): Promise<string> => {
     const { lostWrites, tornWrites } = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
     const paths = abbreviate(spared.get(node) ?? [], 3, String).join(', ');
     const note = paths === '' ? '' : `; spared, unless files=all: ${paths}`;
     return `${node}: disk lost ${lostWrites} unsynced writes and tore ${tornWrites} so far${note}`;
   };
+
   const describeCrashPoint = async (): Promise<readonly string[]> => {
     if (stoppedAt === null || call === null) {
       return [];
@@ -74,6 +79,7 @@ function createFault(nodes: readonly string[], call: number | null, files: Power
     const notReached = `${first}: fewer than ${call} disk calls, power cut after ${callTimeoutMs(call)} ms`;
     return [diskCall === null ? notReached : `${first}: power cut before disk call ${call} (${diskCall})`];
   };
+
   const fault = createOutage(nodes, cluster, cutPower, async (hit) => [
     ...(await describeCrashPoint()),
     ...(await Promise.all(hit.map(describeLoss))),

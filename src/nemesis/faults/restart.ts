@@ -2,7 +2,7 @@ import { UsageError } from '../../base/errors.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { plannedNodes } from '../../cluster/membership.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, ShuffledCycle } from '../options.ts';
+import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 import { createNodeStopper, signals } from './outage.ts';
 import { orderLeaderLast, rollingRestart } from './rolling.ts';
@@ -37,7 +37,7 @@ export const restart: NemesisKind = {
       createNodeStopper(target, cluster),
       cluster,
     ),
-  randomOptions: (random) => (random.integer(1, 2) === 1 ? {} : { addresses: random.pick(addressChoices) }),
+  randomOptions: (random) => randomChoiceOption(random, 'addresses', addressChoices),
 };
 
 function createFault(
@@ -54,6 +54,7 @@ function createFault(
       return 'at the same address';
     });
   }
+
   const { addresses } = cluster;
   if (addresses === null) {
     throw new UsageError('bad-plan', `the backend ${cluster.backend} cannot change node addresses`, {

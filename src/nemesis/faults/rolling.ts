@@ -49,6 +49,7 @@ export function rollingRestart(
         const isReady = await pollUntil(clock, pollIntervalMs, deadlineAfter(clock, readyTimeoutMs), async () =>
           (await isServing(cluster, node)) ? true : null,
         );
+
         const after = await cluster.observe(node);
         if (after.startCount > before.startCount) {
           restarts++;
@@ -71,6 +72,7 @@ async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   const { plan, system } = cluster;
   const { ready = {} } = system;
   const testedNode = (name: string) => new TestedNode(name, cluster, requestTimeoutMs);
+
   const { state, connection } = await cluster.observe(node);
   const serving = servingNodes(cluster);
   if (!serving.includes(node)) {
@@ -79,6 +81,7 @@ async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   if (connection !== 'accepted') {
     return false;
   }
+
   try {
     if (ready.node !== undefined) {
       await awaitResponse(cluster, requestTimeoutMs, ready.node(testedNode(node), plan));

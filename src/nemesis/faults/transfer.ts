@@ -37,6 +37,7 @@ async function chooseTransferees(hops: number, cluster: Cluster, random: Random)
   const leader = await leaderStatus(cluster, statusTimeoutMs);
   const voters = leader?.members?.filter(({ role }) => role === 'voter').map(({ id }) => id) ?? [];
   const candidates = voters.length > 1 ? voters : servingNodes(cluster);
+
   const transferees: string[] = [];
   let last = leader?.node;
   while (transferees.length < hops) {
@@ -87,6 +88,7 @@ async function transferTo(cluster: Cluster, transferee: string): Promise<Transfe
   if (leader === null) {
     return { sentence: `transfer to ${transferee} skipped: no leader`, witness: null };
   }
+
   const before = describeLeader(leader.node, leader.term);
   const [to] = plannedNodes(cluster, [transferee]);
   const result = await runAdmin(
@@ -94,6 +96,7 @@ async function transferTo(cluster: Cluster, transferee: string): Promise<Transfe
     leader.node,
     ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
   );
+
   const witness = await waitForConfirmation(cluster, transferee, leader, result.ok ? transferTimeoutMs : 0);
   const failure = result.ok ? '' : `, transfer request failed (${result.error.message})`;
   if (witness === null) {
@@ -120,6 +123,7 @@ async function waitForConfirmation(cluster: Cluster, transferee: string, before:
     if (witness !== undefined) {
       return witness;
     }
+
     // Some systems do not report which leader a node follows. In that case, the old leader must
     // report that it has stepped down, and the new leader must report that it has taken over.
     const oldLeader = responses.find(

@@ -1,0 +1,74 @@
+// Injects and heals single faults, and records that in the history. `checker/health/faults.ts`
+// reads those records back for the verdict, and `plan.ts` for a replay.
+
+import { servingNodes } from '../cluster/cluster.ts';
+import { findLeader } from '../cluster/status.ts';
+import type { ChosenFault, FaultTarget } from './nemesis.ts';
+import type { FaultDeps } from './ports.ts';
+
+/**
+ * The leader at the time a fault started. Null if there was no leader, and absent if the leader was
+ * not queried.
+ */
+interface LeaderInfo {
+  readonly leader?: string | null | undefined;
+}
+
+/** The timeout for querying the nodes for the current leader. */
+export const leaderTimeoutMs = 300;
+
+export async function queryLeader({ cluster }: FaultDeps): Promise<LeaderInfo> {
+  const canQuery = cluster.inspectLeader !== null || cluster.system.status !== undefined;
+  return canQuery ? { leader: await findLeader(cluster, leaderTimeoutMs) } : {};
+}
+
+export interface NamedFault {
+  readonly name: string;
+  /** The kind of nemesis that injected the fault, such as `kill`. */
+  readonly nemesis: string;
+  readonly target: FaultTarget;
+}
+
+/**
+ * Injects one fault, awaits the `waitForEnd` callback, and heals the fault.
+ *
+ * The history gets two operations, each with an invocation and a completion. For the `kill`
+ * nemesis, they are `start-kill` and `stop-kill`. All four records carry the fault's name in their
+ * `fault` field. The first also holds the target, which is enough to replay the fault.
+ */
+export async function injectAndHeal(
+  ports: FaultDeps,
+  named: NamedFault & ChosenFault & LeaderInfo,
+  waitForEnd: () => Promise<void>,
+): Promise<void> {
+  await injectFault(ports, named);
+  await waitForEnd();
+  await healFault(ports, named);
+}
+
+/** Injects a fault, and records its `start-` operation. */
+export async function injectFault(
+  { cluster, record }: FaultDeps,
+  named: NamedFault & ChosenFault & LeaderInfo,
+): Promise<void> {
+  const { name, nemesis, target, fault, leader } = named;
+  const { leavesQuorum, hit, hub } = fault;
+  const { note } = target;
+  const description = typeof note === 'string' ? `${fault.description} (${note})` : fault.description;
+  const nodeCount = servingNodes(cluster).length;
+  const value = { fault: name, description, leavesQuorum, hit, hub, leader, nodeCount, target };
+
+  record({ type: 'invoke', f: `start-${nemesis}`, value });
+  const injected = await fault.inject(name);
+  record({ type: 'info', f: `start-${nemesis}`, value: { fault: name, ...injected } });
+}
+
+/** Heals a fault, and records its `stop-` operation. */
+export async function healFault(
+  { record }: FaultDeps,
+  { name, nemesis, fault }: NamedFault & ChosenFault,
+): Promise<void> {
+  record({ type: 'invoke', f: `stop-${nemesis}`, value: { fault: name } });
+  const healed = await fault.heal(name);
+  record({ type: 'info', f: `stop-${nemesis}`, value: { fault: name, ...healed } });
+}

@@ -1,0 +1,120 @@
+import { type CancellableSleep, type Clock, cancellableSleep, pollUntil } from '../base/ports/clock.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { findLeader } from '../cluster/status.ts';
+import type { StepKind } from '../system/observer.ts';
+import { leaderTimeoutMs } from './inject.ts';
+import type { FailoverTest, WriteMonitor } from './ports.ts';
+import { waitForStep } from './steps.ts';
+
+const electionPollMs = 2;
+const writePollMs = 2;
+const sequencePollMs = 20;
+
+/** The things that a nemesis waits for between and during its faults. `stop` ends every wait. */
+export class Waits {
+  readonly #cluster: Cluster;
+  readonly #clock: Clock;
+  readonly #endNs: number;
+  readonly #sleeper: CancellableSleep;
+  /** The latest wait for a step. It has a sleeper of its own, which the step cancels. */
+  #stepSleeper: CancellableSleep | null = null;
+
+  /** `endNs` is the end of the nemesis's window, on the cluster's clock. */
+  constructor(cluster: Cluster, endNs: number) {
+    this.#cluster = cluster;
+    this.#clock = cluster.clock;
+    this.#endNs = endNs;
+    this.#sleeper = cancellableSleep(cluster.clock);
+  }
+
+  get isStopped(): boolean {
+    return this.#sleeper.isCancelled;
+  }
+
+  stop(): void {
+    this.#sleeper.cancel();
+    this.#stepSleeper?.cancel();
+  }
+
+  /** The time until the window ends. Negative afterwards. */
+  remainingMs(): number {
+    return (this.#endNs - this.#clock.nowNs()) / 1e6;
+  }
+
+  sleep(durationMs: number): Promise<void> {
+    return this.#sleeper.sleep(durationMs);
+  }
+
+  /** Resolves to the first result of `attempt` that is not null, or to null on timeout. */
+  poll<Result>(timeoutMs: number, attempt: () => Promise<Result | null>): Promise<Result | null> {
+    const deadlineNs = Math.min(this.#endNs, this.#clock.nowNs() + timeoutMs * 1e6);
+    return pollUntil(this.#clock, sequencePollMs, { isExpired: () => !this.#hasTimeUntil(deadlineNs) }, attempt);
+  }
+
+  /**
+   * Waits for `minMs`, or up to twice that if `oldLeader` has no successor by then. If the old
+   * leader came back before being replaced, the failover would go untested.
+   */
+  async forFailover(oldLeader: string, minMs: number): Promise<void> {
+    const pollMs = leaderTimeoutMs;
+    const minEndNs = this.#clock.nowNs() + minMs * 1e6;
+    const lastPollNs = Math.min(this.#endNs, minEndNs + minMs * 1e6) - pollMs * 1e6;
+
+    await this.sleep(Math.max(0, minMs - pollMs));
+    while (this.#hasTimeUntil(lastPollNs)) {
+      const leader = await findLeader(this.#cluster, pollMs);
+      if (leader !== null && leader !== oldLeader) {
+        break;
+      }
+      await this.sleep(pollMs);
+    }
+    await this.sleep(Math.max(0, minEndNs - this.#clock.nowNs()) / 1e6);
+  }
+
+  /** Waits until a node other than `oldLeader` leads. */
+  async forElection(oldLeader: string | null, timeoutMs: number): Promise<void> {
+    const deadlineNs = this.#clock.nowNs() + timeoutMs * 1e6;
+    while (this.#hasTimeUntil(deadlineNs)) {
+      const leader = await findLeader(this.#cluster, leaderTimeoutMs);
+      if (leader !== null && leader !== oldLeader) {
+        return;
+      }
+      await this.sleep(electionPollMs);
+    }
+  }
+
+  /**
+   * Waits until the nodes outside `hit` serve their clients, during a fault that began at
+   * `sinceNs`.
+   */
+  async forService(test: FailoverTest, hit: readonly string[], sinceNs: number): Promise<void> {
+    const deadlineNs = Math.min(this.#endNs, sinceNs + test.timeoutMs * 1e6);
+    while (this.#hasTimeUntil(deadlineNs) && !test.isServed(sinceNs, hit)) {
+      await this.sleep(leaderTimeoutMs);
+    }
+  }
+
+  /** Waits until all nodes have acknowledged a write. Resolves to false on timeout. */
+  async forWrites(writes: WriteMonitor, timeoutMs: number): Promise<boolean> {
+    const deadlineNs = this.#clock.nowNs() + Math.min(timeoutMs, writes.timeoutMs) * 1e6;
+    while (this.#hasTimeUntil(deadlineNs)) {
+      if (writes.haveAllWritten()) {
+        return true;
+      }
+      await this.sleep(writePollMs);
+    }
+    return false;
+  }
+
+  /**
+   * Resolves to the node that takes such a step after `skipCount` others, or to null on timeout.
+   */
+  forStep(kind: StepKind, timeoutMs: number, skipCount: number): Promise<string | null> {
+    this.#stepSleeper = cancellableSleep(this.#clock);
+    return waitForStep(this.#cluster, kind, this.#stepSleeper, Math.max(0, timeoutMs), skipCount);
+  }
+
+  #hasTimeUntil(deadlineNs: number): boolean {
+    return !this.isStopped && this.#clock.nowNs() < deadlineNs;
+  }
+}
