@@ -11,7 +11,7 @@ const skippedSteps = {
   'Install raft-chaos': '`.ci/run` has built the program, and `npm link` changes the machine',
   'Install what compiles Redis': '`.ci/run` installs the same packages',
   'Install the real databases, and the compiler for the simulated Redis': 'it changes the machine',
-  'Build the site, which fails on a dead link': 'it takes minutes, and test/ci/release.test.ts builds the site',
+  'Build the site, which fails on a dead link': 'it takes minutes, and test/ci/release.slow.test.ts builds the site',
   'Build the agent': '`.ci/run` has built it',
   'Run all checks': 'these tests are among them',
   'Run a shard of the slow tests': 'these tests are among them',
@@ -31,7 +31,7 @@ const skippedSteps = {
 const testedSteps = [
   'Run nightly tests',
   'Report failures as issues',
-  // In release.test.ts and release.docker.test.ts:
+  // In release.slow.test.ts and release.docker.slow.test.ts:
   'Set the version',
   'Make the packages',
   'Build the site',

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { captured, pageAt, root } from '../support/pages.ts';
 import { missingFrom, parseTutorial, tutorialAt } from './tutorial.ts';
 
-/** The last two are followed in tutorials.docker.test.ts. */
+/** The last two are followed in tutorials.docker.slow.test.ts. */
 const tutorials = ['check-a-history', 'node-service', 'your-own-raft', 'your-own-system'];
 
 it('every tutorial has a test', () => {

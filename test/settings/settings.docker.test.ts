@@ -1,8 +1,8 @@
 import { describe } from 'vitest';
 import { needsDocker } from '../support/needs.ts';
 import { describeSettings } from './scenario.ts';
-import { isQuick, tables } from './settings-docker.fixtures.ts';
+import { isQuickInDocker, tables } from './tables.ts';
 
 describe.skipIf(!(await needsDocker()))('settings', () => {
-  describeSettings('docker', tables, isQuick);
+  describeSettings('docker', tables, isQuickInDocker);
 });

@@ -1,4 +1,4 @@
 import { describeSettings } from './scenario.ts';
-import { slow, tables } from './sim.fixtures.ts';
+import { slowInSimulator, tables } from './tables.ts';
 
-describeSettings('sim', tables, (setting) => slow.includes(setting));
+describeSettings('sim', tables, (setting) => slowInSimulator.includes(setting));

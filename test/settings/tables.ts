@@ -2,7 +2,12 @@ import { administrationCases, definitionCases, dependencyCases, readyCases } fro
 import { latencyCases, optionCases, raftOptionCases } from './option-cases.ts';
 
 /** These run several swarms each. */
-export const slow = ['definition survives', 'option --keep-going', 'option --shrink'];
+export const slowInSimulator = ['definition survives', 'option --keep-going', 'option --shrink'];
+
+/** These share one run. All cases together take many minutes. */
+const quickInDocker = ['name', 'command', 'environment', 'port', 'nodes', 'status', 'version', 'keepFiles'];
+export const isQuickInDocker = (setting: string): boolean =>
+  quickInDocker.some((name) => setting === `definition ${name}`);
 
 export const tables = {
   definition: definitionCases,
