@@ -115,7 +115,7 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       - name: Reproduce known bugs
-        run: npm ci && npm run build && npm run redis && npm run found -- --again
+        run: npm ci && npm run build && npm run redis && rm -r test/verdicts/found/results && npm run verdicts -- found
         env: { RAFT_CHAOS_CHROMIUM: /usr/bin/google-chrome }
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ !cancelled() }}
@@ -129,7 +129,7 @@ jobs:
   # Fails if a correct system is not valid, or a broken one is not invalid.
   accuracy:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 120
     permissions: { contents: read }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -139,7 +139,7 @@ jobs:
       - name: Install PostgreSQL, and the compiler for the simulated Redis
         run: sudo apt-get update && sudo apt-get install -y postgresql clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Check the verdicts of correct and broken systems
-        run: npm ci && npm run build && npm run redis && npm run accuracy
+        run: npm ci && npm run build && npm run redis && npm run verdicts -- accuracy
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ failure() }}
         with:
@@ -162,7 +162,7 @@ jobs:
       - name: Install the real databases, and the compiler for the simulated Redis
         run: sudo apt-get update && sudo apt-get install -y postgresql redis-server clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Compare programs with simulated ones
-        run: npm ci && npm run build && npm run redis && node test/verdicts/packages/run.mjs
+        run: npm ci && npm run build && npm run redis && npm run verdicts -- packages
 
   # Jobs, and faults in pods, on a real cluster of two nodes.
   kubernetes:

@@ -1,5 +1,6 @@
 // `npm run pictures`: runs the commands of the README and the docs, and writes their pictures and
-// sample outputs. Needs Chromium. The pictures in docs/found/ belong to `npm run found`.
+// sample outputs. Needs Chromium. The pictures in docs/found/ belong to
+// `npm run verdicts -- found`.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

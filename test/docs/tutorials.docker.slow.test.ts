@@ -8,8 +8,8 @@ describe.runIf(await needsDocker()).concurrent('a reader can follow', () => {
     await followTutorial('your-own-system', { environment: { RAFT_CHAOS_TIME_LIMIT: '15', RAFT_CHAOS_SEED: '1' } });
   });
 
-  // The page's runs take half an hour, and pysyncobj does not fail in each. `npm run found`
-  // reproduces its bugs.
+  // The page's runs take half an hour, and pysyncobj does not fail in each.
+  // `npm run verdicts -- found` reproduces its bugs.
   it.runIf(needsProgram('go', 'version') && needsProgram('pip', '--version'))(
     'your-own-raft, with single short runs, and without faults for pysyncobj',
     async () => {

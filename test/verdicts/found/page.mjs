@@ -1,4 +1,5 @@
-import { commandOf, defaultSeeds, findingDefault, isFind, optionWords } from './commands.mjs';
+import { isFind } from '../case.mjs';
+import { commandOf, defaultSeeds, findingDefault, optionArgs } from './cases.mjs';
 
 /** The result of a search by hand for three open bugs. Its runs are not stored. */
 const hashicorpSearch = `**hashicorp/raft 1.7.3**, 11 minutes of targeted runs, no valid control:
@@ -46,7 +47,7 @@ export function pageOf(all) {
   return `# Bugs of real systems
 
 ${found.length} anomalies of ${systems.size} systems, each found by one command. The systems are unmodified, unless a row says otherwise. Default runs were tried on ${tried.length} and find ${byDefault.length}, of which ${simulated.length} are simulated.
-[The tutorial](tutorials/find-the-cause.md) shows how to follow an anomaly to its cause. \`npm run found\` writes this page from [its runs](../test/verdicts/found/results).
+[The tutorial](tutorials/find-the-cause.md) shows how to follow an anomaly to its cause. \`npm run verdicts -- found\` writes this page from [its runs](../test/verdicts/found/results).
 
 - **found**: the runs that showed this anomaly, and their median time until the verdict, without the start of containers. Measured ${range(runs.map(({ day }) => day))}, at a load of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core.
 - **control**: the same command with a corrected version or a safe setting. A few valid runs do not prove it correct.
@@ -60,7 +61,7 @@ In a clone, after \`npm run build && npm run redis\`. An example needs its packa
 
 | row | command | the control has |
 | --- | --- | --- |
-${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${shownSeed(row)}\` | \`${optionWords(row.correction).join(' ')}\` |`).join('\n')}
+${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${shownSeed(row)}\` | \`${optionArgs(row.correction).join(' ')}\` |`).join('\n')}
 `;
 }
 

@@ -1,17 +1,21 @@
-// The rows of docs/found.md.
+// The rows of docs/found.md. cases.mjs turns each into cases.
 //
 //   name         names the row's results and its picture
 //   system       with its version; the first word identifies the system
 //   anomaly      in one sentence
 //   kinds        the kinds of anomalies that count as a find
-//   report       a public report, if one is known, and `standing`: what the behaviour is by that report, which selects the table (page.mjs)
-//   draft        otherwise the draft of a report in docs/found/, and `discovery`: a paragraph on how the bug was found
+//   report       a public report, if one is known
+//   standing     what the behaviour is by that report, which selects the table (page.mjs)
+//   draft        without a public report, the draft of one in docs/found/
+//   discovery    a paragraph on how the bug was found
 //   module, workload, nodes, options
 //                what default runs get too; they get the workload without its options
 //   correction   the options by which the control differs
 //   settings     the faults and the load, which default runs do not get
-//   profile         the seed of the default run that is tried first, 1 to 5; without settings, that run is the row's command
-//   isKeptApart  the row was added after the profiles were made, and neither they nor its module were tuned for default runs to find it
+//   profile      the seed of the default run that is tried first, 1 to 5; without settings, that
+//                run is the row's command
+//   isKeptApart  the row was added after the profiles were made, and neither they nor its module
+//                were tuned for default runs to find it
 //   simulations  makes each run a swarm of this many simulations, instead of a run in Docker
 
 const lost = ['lost'];

@@ -30,8 +30,8 @@ async function start(prepare) {
   const remove = () => rmSync(folder, { recursive: true });
   try {
     chmodSync(folder, 0o777);
-    const [program, ...words] = prepare(port, folder);
-    const server = spawn(program, words, { ...user, cwd: folder });
+    const [program, ...args] = prepare(port, folder);
+    const server = spawn(program, args, { ...user, cwd: folder });
     const ended = once(server, 'close');
     let output = '';
     const ready = new Promise((resolve) => {
@@ -61,8 +61,8 @@ async function start(prepare) {
 export function startPostgres() {
   return start((port, folder) => {
     const programs = execFileSync('pg_config', ['--bindir'], { encoding: 'utf8' }).trim();
-    const words = ['-D', 'data', '-A', 'trust', '-U', 'postgres', '--no-sync'];
-    execFileSync(join(programs, 'initdb'), words, { ...user, cwd: folder });
+    const args = ['-D', 'data', '-A', 'trust', '-U', 'postgres', '--no-sync'];
+    execFileSync(join(programs, 'initdb'), args, { ...user, cwd: folder });
     return [join(programs, 'postgres'), '-D', 'data', '-p', port, '-k', folder, '-h', '127.0.0.1'];
   });
 }

@@ -6,14 +6,11 @@ const sql = `
   CREATE TABLE audit (name text);
   CREATE FUNCTION lock_count(name text) RETURNS void LANGUAGE sql AS 'SELECT pg_advisory_xact_lock(hashtext(name))'`;
 
-export const counts = (server) => ({
+export default defineSystem({
   ...styled,
   name: 'counts',
   program: '../services/counts.js',
   nodes: 3,
-  dependencies: { db: postgres({ server, sql, settings: { idle_in_transaction_session_timeout: '10s' } }) },
+  dependencies: { db: postgres({ sql, settings: { idle_in_transaction_session_timeout: '10s' } }) },
   clients: { counter: (node) => ({ add: method(node, 'add'), read: method(node, 'read') }) },
 });
-
-// Explicit transactions need a real server.
-export default defineSystem(counts('installed'));

@@ -1,6 +1,55 @@
-// The commands of a row, and what their runs prove.
+// The cases of a row, and what their runs prove.
+import { dirname } from 'node:path';
+import { isFind } from '../case.mjs';
+import { packages as npmBugPackages } from '../npm-bugs/suite.mjs';
 
+const bugRuns = 3;
+const controlRuns = 2;
 const defaultRuns = 5;
+
+/**
+ * Returns a row's cases. Each also has the `row` and the `part` under which its runs are stored.
+ */
+export function casesOf(row) {
+  const createCase = (part, fields) => ({
+    name: `${row.name}/${part}`,
+    command: commandOf(row, part),
+    backend: row.simulations === undefined ? 'docker' : 'sim',
+    packages: packagesOf(row),
+    row,
+    part,
+    ...fields,
+  });
+  const firstSeeds = (length) => Array.from({ length }, (_, index) => seedOf(row, index));
+
+  return [
+    createCase('bug', { is: 'broken', kinds: row.kinds, seeds: firstSeeds(bugRuns) }),
+    createCase('control', { is: 'correct', seeds: firstSeeds(controlRuns) }),
+    ...defaultSeeds(row).flatMap((seed) => [
+      createCase('default', {
+        name: `${row.name}/default/${seed}`,
+        is: 'broken',
+        kinds: row.kinds,
+        seeds: [seed],
+        accepts: { miss: 'the suite counts how many rows default runs find' },
+      }),
+      createCase('defaultControl', {
+        name: `${row.name}/defaultControl/${seed}`,
+        is: 'correct',
+        seeds: [seed],
+        accepts: { unknown: 'a profile may leave a slow control too few operations to check' },
+      }),
+    ]),
+  ];
+}
+
+/** Only simulated rows are Node.js programs. An example has its packages beside its module. */
+function packagesOf({ module, simulations }) {
+  if (simulations === undefined) {
+    return undefined;
+  }
+  return module.startsWith('examples/') ? { folder: dirname(module) } : npmBugPackages;
+}
 
 /**
  * Returns the command for one part of a row, without a seed. `bug` and `control` have the row's
@@ -15,13 +64,13 @@ export function commandOf(row, part) {
     `raft-chaos run --system ${row.module}`,
     `--workload ${isDefault ? row.workload.split(':')[0] : row.workload}`,
     ...(row.nodes === undefined ? [] : [`--nodes ${row.nodes}`]),
-    ...optionWords(options),
+    ...optionArgs(options),
     ...(isDefault || row.settings === undefined ? [] : [row.settings]),
     ...(row.simulations === undefined ? [] : [`--backend sim --seeds ${simulations} --shrink 0`]),
   ].join(' ');
 }
 
-export function optionWords(options) {
+export function optionArgs(options) {
   return Object.entries(options).map(([name, value]) => `--option ${name}=${value}`);
 }
 
@@ -30,8 +79,8 @@ export function optionWords(options) {
  * swarms begin far enough apart to share none. A row without settings takes only the seeds that
  * choose its profile.
  */
-export function seedOf(row, place) {
-  return row.settings === undefined ? (row.profile ?? 1) + place * defaultRuns : 1 + place * (row.simulations ?? 1);
+function seedOf(row, index) {
+  return row.settings === undefined ? (row.profile ?? 1) + index * defaultRuns : 1 + index * (row.simulations ?? 1);
 }
 
 /**
@@ -42,18 +91,13 @@ export function defaultSeeds({ simulations, profile = 1 }) {
   if (simulations !== undefined) {
     return [1];
   }
-  return [...new Set([profile, ...Array.from({ length: defaultRuns }, (_, place) => place + 1)])];
+  return [...new Set([profile, ...Array.from({ length: defaultRuns }, (_, index) => index + 1)])];
 }
 
 /** Returns the stored runs of each part, without those of a command that the row no longer has. */
 export function measuredOf(row, stored) {
   const runsOf = (part) => (stored[part] ?? []).filter(({ command }) => command === commandOf(row, part));
   return Object.fromEntries(['bug', 'control', 'default', 'defaultControl'].map((part) => [part, runsOf(part)]));
-}
-
-/** Whether a run shows the row's anomaly. A run that is invalid for another reason does not. */
-export function isFind(row, { valid, kinds }) {
-  return valid === false && kinds.split(' ').some((kind) => row.kinds.includes(kind));
 }
 
 /**

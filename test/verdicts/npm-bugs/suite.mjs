@@ -1,6 +1,13 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+// Measures how many public bugs of npm packages a default swarm finds. A swarm ends at its first
+// failure, as a user's does, so a bug that another failure hides counts as missed.
+import { isFind } from '../case.mjs';
+
+const firstSeeds = [1, 1001, 2001];
+const maxMissesPerSeed = 1;
+export const swarmSize = 60;
+
+/** They are old and many, so `npm ci` of the repository leaves them out. */
+export const packages = { folder: 'test/verdicts/npm-bugs/services' };
 
 /**
  * Publicly reported bugs of npm packages, each rebuilt as a small service. `lib=old` has the bug.
@@ -11,7 +18,7 @@ import { join } from 'node:path';
  *   without the simulator.
  * - `correct`: the value of `lib` that has neither bug, for the accuracy suite.
  */
-export const cases = [
+export const bugs = [
   { name: 'knex', report: 'knex#3847', kinds: ['lost'], control: 'fixed' },
   {
     name: 'node-redis',
@@ -52,15 +59,28 @@ export const cases = [
 
 export const moduleOf = (name) => `test/verdicts/npm-bugs/${name}.mjs`;
 
-/**
- * Installs the packages of the services, unless they are there. They are old and many, so `npm ci`
- * of the repository leaves them out.
- */
-export function installServices(cwd = join(import.meta.dirname, 'services')) {
-  if (existsSync(join(cwd, 'node_modules'))) {
-    return;
-  }
-  // `npm run` passes the repository's `engine-strict` on, and one package asks for a newer Node.js
-  // than it needs.
-  execFileSync('npm', ['ci', '--no-engine-strict'], { cwd, stdio: ['ignore', 'ignore', 'inherit'] });
+export default { cases: bugs.flatMap(casesOf), finish };
+
+function casesOf({ name, workload, kinds, control, secondBug }) {
+  const system = `--system ${moduleOf(name)}${workload === undefined ? '' : ` --workload ${workload}`}`;
+  const swarm = (lib) => ({
+    command: `raft-chaos run ${system} --option lib=${lib} --backend sim --seeds ${swarmSize} --shrink 0`,
+    backend: 'sim',
+    seeds: firstSeeds,
+    packages,
+  });
+  const accepts = { invalid: secondBug, unknown: 'a control must only raise no false alarm' };
+  return [
+    { name: `${name}/bug`, is: 'broken', kinds, ...swarm('old') },
+    { name: `${name}/control`, is: 'correct', accepts, ...swarm(control) },
+  ];
+}
+
+function finish(results) {
+  const broken = results.filter(({ testCase }) => testCase.is === 'broken');
+  return firstSeeds.flatMap((seed, index) => {
+    const missed = broken.filter(({ testCase, runs }) => !isFind(testCase, runs[index]));
+    const names = missed.map(({ testCase }) => testCase.name);
+    return missed.length > maxMissesPerSeed ? [`the swarms from seed ${seed} miss ${names.join(', ')}`] : [];
+  });
 }

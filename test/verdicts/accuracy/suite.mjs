@@ -1,25 +1,25 @@
-import { moduleOf, cases as npmBugs } from '../npm-bugs/cases.mjs';
+import { parse } from 'node:path';
+import * as npmBugs from '../npm-bugs/suite.mjs';
 import { handlers } from './systems/races-workload.mjs';
 
+const shop = {
+  system: 'examples/services/shop/system.ts',
+  packages: { folder: 'examples/services/shop/app', runsScripts: true },
+};
+
 /**
- * The systems of the accuracy suite. To add one, add an entry. Decide whether it is correct or
- * broken before its first run.
+ * The systems of the accuracy suite. Each becomes a case for every backend on which it runs.
  *
- * - `is`: `correct` (must be valid) or `broken` (must be invalid).
- * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. A case
- *   cannot set others, so it cannot be tuned.
- * - `seeds`: the size of its swarm, if not 10. Only the bugs of npm packages have one, the same as
- *   in test/verdicts/npm-bugs.
- * - `docker`: also run it in Docker, where it must get the same verdict. That is a single run, so a
- *   bug must not depend on luck. `'only'` is for a system that cannot be simulated.
+ * - `is`, `accepts`, `packages`: as in ../case.mjs.
+ * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. An
+ *   entry cannot set others, so it cannot be tuned.
+ * - `swarmSize`: 10, except for the bugs of npm packages.
+ * - `docker`: also run it in Docker. That is a single run, so a bug must not depend on luck.
+ *   `'only'` is for a system that cannot be simulated.
  * - `kubernetes`: also run it on Kubernetes, if the suite is given a cluster. The value is its
  *   `--nemesis`, because `delete-pod` is no default.
- * - `mayBeUnknown`: the reason why no history can prove the verdict. Without it, unknown is a wrong
- *   verdict.
- * - `knownMiss`: the reason why a broken system is still valid. It counts as valid in the matrix,
- *   and fails the suite once it is found.
  */
-export const cases = [
+const systems = [
   { is: 'correct', system: 'raft', docker: true, kubernetes: 'partition,delete-pod' },
   { is: 'broken', system: 'raft', bug: 'stale-read', docker: true, kubernetes: 'partition,delete-pod' },
   { is: 'broken', system: 'raft', bug: 'lost-ack' },
@@ -32,9 +32,9 @@ export const cases = [
   { is: 'broken', system: 'examples/services/counts/system.ts', option: 'read=plain' },
   { is: 'correct', system: 'examples/services/seats/system.ts', option: 'booking=atomic', docker: true },
   { is: 'broken', system: 'examples/services/seats/system.ts', option: 'booking=steps' },
-  { is: 'correct', system: 'examples/services/shop/system.ts', option: 'mistake=none' },
-  { is: 'broken', system: 'examples/services/shop/system.ts', option: 'mistake=charge' },
-  { is: 'broken', system: 'examples/services/shop/system.ts', option: 'mistake=outbox' },
+  { is: 'correct', ...shop, option: 'mistake=none' },
+  { is: 'broken', ...shop, option: 'mistake=charge' },
+  { is: 'broken', ...shop, option: 'mistake=outbox' },
 
   styled('shop', 'ok-plain', 'requests'),
   styled('shop', 'ok-202', 'requests', { docker: true }),
@@ -65,10 +65,10 @@ export const cases = [
 
   styled('shop', 'ok-delayed-queue', 'queue'),
   styled('shop', 'ok-visibility', 'queue', {
-    mayBeUnknown: 'a dequeue whose ack timed out may have removed its element',
+    accepts: { unknown: 'a dequeue whose ack timed out may have removed its element' },
   }),
   styled('shop', 'bad-pop', 'queue', {
-    mayBeUnknown: 'a dequeue that timed out may have delivered the missing element',
+    accepts: { unknown: 'a dequeue that timed out may have delivered the missing element' },
   }),
 
   styled('shop', 'ok-plain', 'lock'),
@@ -121,8 +121,13 @@ export const cases = [
   { is: 'correct', system: pathOf('memory'), workload: 'bank' },
   { is: 'broken', system: pathOf('forgetful'), workload: 'register' },
 
-  ...npmBugs.flatMap(({ name, workload, control, correct = control }) => {
-    const shared = { system: moduleOf(name), ...(workload && { workload }), seeds: 60 };
+  ...npmBugs.bugs.flatMap(({ name, workload, control, correct = control }) => {
+    const shared = {
+      system: npmBugs.moduleOf(name),
+      workload,
+      swarmSize: npmBugs.swarmSize,
+      packages: npmBugs.packages,
+    };
     return [
       { is: 'broken', option: 'lib=old', ...shared },
       { is: 'correct', option: `lib=${correct}`, ...shared },
@@ -133,8 +138,37 @@ export const cases = [
   maelstrom('broken', 'bad-send-once'),
 ];
 
+export default { cases: systems.flatMap(casesOf) };
+
+function casesOf(entry) {
+  const { is, accepts, packages, docker, kubernetes, swarmSize = 10 } = entry;
+  const options = ['system', 'option', 'workload', 'bug'].filter((key) => entry[key] !== undefined);
+  const command = `raft-chaos run ${options.map((key) => `--${key} ${entry[key]}`).join(' ')}`;
+
+  const backendArgs = {};
+  if (docker !== 'only') {
+    backendArgs.sim = `--backend sim --seeds ${swarmSize} --shrink 0`;
+  }
+  if (docker) {
+    backendArgs.docker = '--backend docker';
+  }
+  if (kubernetes) {
+    backendArgs.kubernetes = `--nemesis ${kubernetes}`;
+  }
+
+  return Object.entries(backendArgs).map(([backend, args]) => {
+    const name = `${nameOf(entry)}/${backend}`;
+    return { name, is, command: `${command} ${args}`, backend, seeds: [1], accepts, packages };
+  });
+}
+
+function nameOf({ system, option, workload, bug }) {
+  const systemName = parse(system.replace('/system.ts', '')).name;
+  return [systemName, option?.replace(/^style=/, ''), workload && parse(workload).name, bug].filter(Boolean).join('/');
+}
+
 /**
- * Returns the case for a style of a system in systems/. Styles whose name starts with `ok-` are
+ * Returns the entry for a style of a system in systems/. Styles whose name starts with `ok-` are
  * correct.
  */
 function styled(name, style, workload, more = {}) {

@@ -1,0 +1,94 @@
+// The format of a case in all suites, how it is run, and when it passes.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+
+/**
+ * @typedef {object} Case
+ * @property {string} name Unique in its suite.
+ * @property {'correct' | 'broken'} is A correct system must be valid with every seed, and a broken
+ *   one invalid with at least one. Decide this before the first run.
+ * @property {string} command Without its seed. Arguments are separated by single spaces.
+ * @property {'sim' | 'docker' | 'kubernetes'} backend Where the command runs.
+ * @property {number[]} seeds The command runs once for each.
+ * @property {string[]} [kinds] The kinds of anomalies that show the bug. By default, any does.
+ * @property {{ miss?: string, unknown?: string, invalid?: string }} [accepts] The exceptions to
+ *   `is`, each with its reason. `miss` lets a bug go unfound.
+ * @property {{ folder: string, runsScripts?: boolean }} [packages] Where `npm ci` must run first.
+ *
+ * @typedef {object} Run
+ * @property {number} seed
+ * @property {boolean | 'unknown' | null} valid Null if the harness failed.
+ * @property {string} kinds The kinds of its anomalies, separated by spaces.
+ * @property {string} summary
+ * @property {number} [simulations] How many runs a swarm completed.
+ * @property {string} [folder] Where the run is stored. For a swarm, the run with its verdict.
+ */
+
+export const root = join(import.meta.dirname, '../..');
+
+export const verdictNames = new Map([
+  [true, 'valid'],
+  [false, 'invalid'],
+  ['unknown', 'unknown'],
+  [null, 'harness failure'],
+]);
+
+const verdictByExitStatus = [true, false, 'unknown'];
+
+/**
+ * Runs a case's command, and returns a `Run`. Throws if the command is refused or the harness
+ * fails, even if another run of the same swarm found an anomaly.
+ */
+export function runCommand({ command, packages }, seed, runsDir) {
+  if (packages !== undefined) {
+    installPackages(packages);
+  }
+
+  const args = ['dist/cli/main.js', ...command.split(' ').slice(1), '--seed', seed, '--json', '--runs-dir', runsDir];
+  const options = { cwd: root, encoding: 'utf8', maxBuffer: 2 ** 28 };
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, options);
+  const valid = verdictByExitStatus[status];
+  const result = valid === undefined || stdout === '' ? undefined : JSON.parse(stdout);
+  if (result === undefined || result.error || result.failed > 0) {
+    throw new Error(`status ${status}: ${(stdout + stderr).replace(/\s+/g, ' ').slice(-600)}`);
+  }
+
+  // A swarm lists only its runs that are not valid.
+  const runs = (result.notValid ?? [result]).filter((run) => run.valid === valid);
+  const kinds = new Set(runs.flatMap(({ anomalies }) => anomalies.map(({ kind }) => kind)));
+  return {
+    seed,
+    valid,
+    kinds: [...kinds].join(' '),
+    summary: (runs[0]?.summary ?? `${result.valid} simulations are valid.`).slice(0, 300),
+    simulations: result.completed,
+    folder: runs[0]?.folder ?? undefined,
+  };
+}
+
+function installPackages({ folder, runsScripts = false }) {
+  const cwd = join(root, folder);
+  if (!existsSync(join(cwd, 'node_modules'))) {
+    // `npm run` passes the repository's `engine-strict` on, and some packages ask for a newer
+    // Node.js than they need.
+    const args = ['ci', '--no-engine-strict', `--ignore-scripts=${!runsScripts}`];
+    execFileSync('npm', args, { cwd, stdio: ['ignore', 'ignore', 'inherit'] });
+  }
+}
+
+/** Whether a run shows the bug. A run that is invalid for another reason does not. */
+export function isFind({ kinds }, run) {
+  return run.valid === false && (kinds === undefined || run.kinds.split(' ').some((kind) => kinds.includes(kind)));
+}
+
+/** Returns the runs that make a case fail: none if it passes. */
+export function wrongRuns(testCase, runs) {
+  const { is, accepts = {} } = testCase;
+  const isAccepted = (run) => accepts[verdictNames.get(run.valid)] !== undefined;
+  if (is === 'correct') {
+    return runs.filter((run) => run.valid !== true && !isAccepted(run));
+  }
+  const passes = accepts.miss !== undefined || runs.some((run) => isFind(testCase, run) || isAccepted(run));
+  return passes ? runs.filter((run) => run.valid === null) : runs;
+}

@@ -1,0 +1,65 @@
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { pageAt } from '../support/pages.ts';
+import { foundSuite, runSuite, writeSuite } from './fixtures.ts';
+
+const results = join(import.meta.dirname, 'found/results');
+
+/** The suite with only those seeds for which it has a stored run, so that nothing is started. */
+const storedSuite = `${foundSuite.replace('export default', 'const suite =')}
+import { existsSync, readFileSync } from 'node:fs';
+for (const testCase of suite.cases) {
+  const file = new URL(testCase.row.name + '.json', import.meta.url);
+  const runs = existsSync(file) ? JSON.parse(readFileSync(file))[testCase.part] : [];
+  testCase.seeds = testCase.seeds.filter((seed) => runs.some((run) => run.seed === seed && run.command === testCase.command));
+}
+export default suite;`;
+
+/** Changes the stored runs of one part of the row `lowdb`, and writes the page from them. */
+function runWithEdit(part: string, change: object, filters = ['lowdb']) {
+  const folder = writeSuite(storedSuite);
+  const stored = JSON.parse(readFileSync(join(results, 'lowdb.json'), 'utf8'));
+  stored[part] = stored[part].map((run: object) => ({ ...run, ...change }));
+  writeFileSync(join(folder, 'lowdb.json'), JSON.stringify(stored));
+  return { ...runSuite(folder, filters), page: readFileSync(join(folder, 'found.md'), 'utf8') };
+}
+
+it('has written docs/found.md from the stored runs', () => {
+  const folder = writeSuite(storedSuite);
+  cpSync(results, folder, { recursive: true });
+  expect(runSuite(folder)).toMatchObject({ status: 0, stderr: '' });
+  expect(readFileSync(join(folder, 'found.md'), 'utf8')).toBe(pageAt('docs/found.md'));
+});
+
+it('has every measured row in one table, and the bugs without a report first', () => {
+  const [tables = '', commands = ''] = pageAt('docs/found.md').split('## Commands');
+  expect(tables.match(/ \| \d+ of \d+(, \d+ s)? \| /g)).toHaveLength(commands.split('`raft-chaos run').length - 1);
+  const sections = tables.split('\n## ').slice(1);
+  expect(sections.map((section) => section.includes('not yet reported upstream'))).toEqual([true, false, false]);
+});
+
+it.each([
+  ['bug', { kinds: 'no-progress' }, '| 0 of '],
+  ['control', { valid: 'unknown' }, 'unknown**'],
+  ['defaultControl', { valid: false }, '| no |'],
+])('fails if the runs of the part %s have %j', (part, change, cell) => {
+  const { status, stderr, page } = runWithEdit(part, change);
+  expect(status).toBe(1);
+  expect(stderr).toMatch(new RegExp(`^lowdb/${part}`));
+  expect(page).toContain(cell);
+});
+
+it('fails if default runs find too few rows', () => {
+  expect(runWithEdit('bug', {}, [])).toMatchObject({ status: 1, stderr: expect.stringContaining('find 1 of') });
+});
+
+it('does not credit a default run whose control is unknown', () => {
+  const { status, page } = runWithEdit('defaultControl', { valid: 'unknown' });
+  expect(status).toBe(0);
+  expect(page).toContain('| no |');
+});
+
+it('does not show the runs of another command', () => {
+  expect(runWithEdit('bug', { command: 'raft-chaos run' }).page).not.toContain('lowdb');
+});

@@ -1,0 +1,111 @@
+// Reproduces the bugs in rows.mjs, runs their controls, and writes docs/found.md.
+//
+// The whole suite takes hours. So each run is stored in results/ as soon as it has ended, and is
+// not repeated. To measure a row again, delete its file there. Invocations for different rows may
+// run concurrently.
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { availableParallelism, loadavg } from 'node:os';
+import { dirname, join } from 'node:path';
+import { isFind, root, runCommand } from '../case.mjs';
+import { casesOf, findingDefault, measuredOf } from './cases.mjs';
+import { pageOf } from './page.mjs';
+import { rows } from './rows.mjs';
+
+/** A few less than default runs usually find, because a race may be missed by chance. */
+const minRowsFoundByDefault = 20;
+
+export class FoundSuite {
+  cases = rows.flatMap(casesOf);
+  #resultsFolder;
+  #docsFolder;
+
+  constructor({ resultsFolder, docsFolder }) {
+    this.#resultsFolder = resultsFolder;
+    this.#docsFolder = docsFolder;
+  }
+
+  run = async (testCase, seed, runsDir) => {
+    const { row, part, command } = testCase;
+    const measured = this.#load(row);
+    const isSameRun = (run) => run.command === command && run.seed === seed;
+    const stored = measured[part].find(isSameRun);
+    if (stored !== undefined) {
+      return stored;
+    }
+    if (!isNeeded(testCase, seed, measured)) {
+      return null;
+    }
+
+    // A row without settings has the same run in two parts.
+    const twin = Object.values(measured).flat().find(isSameRun);
+    const { folder, ...run } = twin ?? measure(testCase, seed, runsDir);
+
+    const isFirstFind = part === 'bug' && isFind(row, run) && !measured.bug.some((other) => isFind(row, other));
+    if (isFirstFind && folder !== undefined) {
+      const { takePicture } = await import('./picture.mjs');
+      const picture = await takePicture(join(folder, 'report.html'), row.kinds);
+      writeAtomically(join(this.#docsFolder, 'found', `${row.name}.webp`), picture);
+    }
+
+    measured[part].push(run);
+    writeAtomically(this.#resultsFile(row), `${JSON.stringify(measured, null, 2)}\n`);
+    return run;
+  };
+
+  finish(results) {
+    const measuredRows = rows.map((row) => ({ ...row, ...this.#load(row) }));
+    writeAtomically(join(this.#docsFolder, 'found.md'), pageOf(measuredRows));
+
+    const count = measuredRows.filter((row) => findingDefault(row, row) !== undefined).length;
+    if (results.length === this.cases.length && count < minRowsFoundByDefault) {
+      return [`default runs find ${count} of the rows, and should find ${minRowsFoundByDefault}`];
+    }
+    return [];
+  }
+
+  #load(row) {
+    const file = this.#resultsFile(row);
+    return measuredOf(row, existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {});
+  }
+
+  #resultsFile(row) {
+    return join(this.#resultsFolder, `${row.name}.json`);
+  }
+}
+
+export default new FoundSuite({ resultsFolder: join(import.meta.dirname, 'results'), docsFolder: join(root, 'docs') });
+
+/** Default runs go on until one has found the bug, and only a find needs its control. */
+function isNeeded({ row, part }, seed, measured) {
+  if (part === 'default') {
+    return findingDefault(row, measured) === undefined;
+  }
+  if (part === 'defaultControl') {
+    return measured.default.some((run) => run.seed === seed && isFind(row, run));
+  }
+  return true;
+}
+
+/** Runs a case, and adds the figures that the page shows. */
+function measure(testCase, seed, runsDir) {
+  let startMs = Date.now();
+  const run = runCommand(testCase, seed, runsDir);
+  if (testCase.backend === 'docker') {
+    // Building an image may take minutes before the cluster is ready, but only once.
+    startMs = Date.parse(JSON.parse(readFileSync(join(run.folder, 'test.json'), 'utf8')).startedAt);
+  }
+  return {
+    command: testCase.command,
+    ...run,
+    seconds: Math.round((Date.now() - startMs) / 1000),
+    loadPerCore: Math.round(loadavg()[0] / availableParallelism()),
+    day: new Date().toISOString().slice(0, 10),
+  };
+}
+
+/** A concurrent invocation must never read a partial file. */
+function writeAtomically(file, content) {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(`${file}.${process.pid}`, content);
+  renameSync(`${file}.${process.pid}`, file);
+}

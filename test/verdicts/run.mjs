@@ -1,0 +1,128 @@
+// Runs the cases of a suite, and prints a confusion matrix. SUITE is a folder with a `suite.mjs`,
+// and each FILTER selects the cases whose name contains it. Exits with 1 if a case fails, and with
+// 254 on a usage error.
+//
+// The default export of `suite.mjs` has:
+//
+//   cases                         as case.mjs describes them
+//   run(testCase, seed, runsDir)  optional, in place of `runCommand`; returns null to skip a seed
+//   finish(results)               optional; returns the problems of the suite as a whole
+import { existsSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { parseArgs } from 'node:util';
+import { root, runCommand, verdictNames, wrongRuns } from './case.mjs';
+
+const usage = `usage: npm run verdicts -- accuracy|npm-bugs|packages|found
+         [--no-docker] [--kubernetes CONTEXT/NAMESPACE] [--runs-dir FOLDER] [FILTER...]`;
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    'no-docker': { type: 'boolean', default: false },
+    kubernetes: { type: 'string' },
+    'runs-dir': { type: 'string', default: join(root, 'runs') },
+  },
+});
+const [suiteFolder = '', ...filters] = positionals;
+const suiteFile = resolve(import.meta.dirname, suiteFolder, 'suite.mjs');
+if (!existsSync(suiteFile)) {
+  refuse(usage);
+}
+const { default: suite } = await import(pathToFileURL(suiteFile).href);
+
+// One case at a time: a swarm uses all cores, and a busy machine makes verdicts in Docker unknown.
+const results = [];
+for (const testCase of selectCases()) {
+  results.push({ testCase, runs: await runCase(testCase) });
+}
+
+for (const backend of new Set(results.map(({ testCase }) => testCase.backend))) {
+  printMatrix(backend);
+}
+const problems = [...results.flatMap(describeWrongRuns), ...(suite.finish?.(results) ?? [])];
+print(`\nProblems: ${problems.length}. Time: ${Math.round(process.uptime())} s.`);
+// Simulated programs may leave handles open, so the process would not end by itself.
+process.stderr.write(problems.map((problem) => `${problem}\n`).join(''), () =>
+  process.exit(problems.length === 0 ? 0 : 1),
+);
+
+function selectCases() {
+  const hasBackend = { sim: true, docker: !values['no-docker'], kubernetes: values.kubernetes !== undefined };
+  const cases = suite.cases.filter(({ backend }) => hasBackend[backend]);
+  for (const filter of filters) {
+    if (!cases.some(({ name }) => name.includes(filter))) {
+      refuse(`no case matches "${filter}"; choose among:\n${cases.map(({ name }) => name).join('\n')}`);
+    }
+  }
+  return cases
+    .filter(({ name }) => filters.length === 0 || filters.some((filter) => name.includes(filter)))
+    .map(withCluster);
+}
+
+function withCluster(testCase) {
+  const { backend, command } = testCase;
+  return backend === 'kubernetes' ? { ...testCase, command: `${command} --kubernetes ${values.kubernetes}` } : testCase;
+}
+
+async function runCase(testCase) {
+  const runs = [];
+  for (const seed of testCase.seeds) {
+    const startMs = Date.now();
+    const run = await runSeed(testCase, seed);
+    if (run === null) {
+      continue;
+    }
+    runs.push(run);
+
+    const verdict = verdictNames.get(run.valid);
+    const swarmSize = run.simulations === undefined ? '' : `${run.simulations} runs, `;
+    const seconds = Math.round((Date.now() - startMs) / 1000);
+    print(`${testCase.name}, seed ${seed}: ${verdict} (${swarmSize}${seconds} s). ${run.summary.slice(0, 100)}`);
+    if (testCase.accepts?.[verdict] !== undefined) {
+      print(`  Accepted: ${testCase.accepts[verdict]}`);
+    }
+  }
+  return runs;
+}
+
+async function runSeed(testCase, seed) {
+  const runsDir = resolve(values['runs-dir'], basename(suiteFolder), testCase.name);
+  try {
+    return await (suite.run ?? runCommand)(testCase, seed, runsDir);
+  } catch (error) {
+    return { seed, valid: null, kinds: '', summary: error.message };
+  }
+}
+
+function describeWrongRuns({ testCase, runs }) {
+  const { name, is, kinds, command } = testCase;
+  const expected = kinds === undefined ? is : `${is} (${kinds.join(' or ')})`;
+  return wrongRuns(testCase, runs).map(
+    ({ seed, valid, summary }) =>
+      `${name} is ${expected}, but got: ${verdictNames.get(valid)}\n  ${summary}\n  ${command} --seed ${seed}`,
+  );
+}
+
+function printMatrix(backend) {
+  print(`\n${backend.padEnd(12)}${[...verdictNames.values()].join('  ')}`);
+  for (const is of ['correct', 'broken']) {
+    const runs = results
+      .filter(({ testCase }) => testCase.backend === backend && testCase.is === is)
+      .flatMap((result) => result.runs);
+    const cells = [...verdictNames].map(([valid, heading]) => {
+      const count = runs.filter((run) => run.valid === valid).length;
+      return String(count).padStart(heading.length);
+    });
+    print(`${is.padEnd(12)}${cells.join('  ')}`);
+  }
+}
+
+function refuse(message) {
+  process.stderr.write(`${message}\n`);
+  process.exit(254);
+}
+
+function print(line) {
+  process.stdout.write(`${line}\n`);
+}
