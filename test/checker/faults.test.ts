@@ -50,7 +50,7 @@ test('a fault that was never healed has no end', () => {
   script.at(2).start('kill-1').at(9).success();
   const [fault] = extractFaults(script.history);
   expect(fault).toMatchObject({ startTime: 2e9, effective: true, operations: [0, 1] });
-  expect(fault).not.toHaveProperty('endTime');
+  expect(fault?.endTime).toBeUndefined();
 });
 
 test('a fault stays healed although a later heal attempt failed', () => {
@@ -64,7 +64,7 @@ test('a fault that could not be healed has no end, but its evidence counts', () 
   script.at(2).start('m-1', { effective: false }).at(9).stopInVain('m-1');
   const [fault] = extractFaults(script.history);
   expect(fault).toMatchObject({ effective: true, operations: [0, 1], evidence: ['m-1 begins', 'm-1 goes on'] });
-  expect(fault).not.toHaveProperty('endTime');
+  expect(fault?.endTime).toBeUndefined();
 });
 
 test('a fault whose injection never completed is ineffective', () => {

@@ -35,7 +35,7 @@ describe('a membership change', () => {
       expect(await membersOf(cluster, voter)).toEqual(members.sort());
       const healed = await heal('fault');
       expect(healed).toMatchObject({ effective: true });
-      expect(healed).not.toHaveProperty('stillActive');
+      expect(healed.stillActive).toBeUndefined();
       for (const node of allNodes) {
         await until(cluster, `${node} knows all members`, async () => {
           const known = await membersOf(cluster, node);
@@ -69,7 +69,7 @@ describe('a membership change', () => {
       await cluster.partitions.cut('cut', isolated('n1'));
       const healing = heal('fault');
       cluster.clock.setTimer(8000, () => void cluster.partitions.heal('cut'));
-      expect(await healing).not.toHaveProperty('stillActive');
+      expect((await healing).stillActive).toBeUndefined();
     }));
 
   it('only requires a majority of its voters and of all nodes', () =>
