@@ -1,11 +1,11 @@
-import { asChaosError, type Outcome } from '../base/errors.ts';
+import { asChaosError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
-import type { Clock } from '../base/ports/clock.ts';
+import type { Clock, Timer } from '../base/ports/clock.ts';
 import { type TlsNetwork, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
 import { NoticeFilter, type NoticeListener } from './notices.ts';
 
 /** How often a node reloads and checks its certificates, in milliseconds. */
-export const certificateReloadIntervalMs = 10_000;
+const certificateReloadIntervalMs = 10_000;
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
@@ -25,6 +25,7 @@ export class Certificates {
   readonly #network: TlsNetwork;
   readonly #notices: NoticeFilter;
   #options: TlsOptions;
+  #reloadTimer: Timer | null = null;
 
   /** `options` holds the certificates that the network is currently using. */
   constructor(clock: Clock, network: TlsNetwork, options: TlsOptions, notify: NoticeListener) {
@@ -34,16 +35,20 @@ export class Certificates {
     this.#notices = new NoticeFilter(clock, notify);
   }
 
-  /**
-   * Switches to new certificates, if any, and warns about certificates that expire soon. Called
-   * every `certificateReloadIntervalMs`. `loaded` is the result of reloading the certificates.
-   */
-  reload(loaded: Outcome<TlsOptions>): void {
+  /** Loads the certificates now, and then periodically until `stopReloading` is called. */
+  startReloading(load: () => TlsOptions): void {
+    this.reload(load);
+    this.#reloadTimer = this.#clock.setTimer(certificateReloadIntervalMs, () => this.startReloading(load));
+  }
+
+  stopReloading(): void {
+    this.#reloadTimer?.cancel();
+  }
+
+  /** Switches to the certificates that `load` returns, and warns if they expire soon. */
+  reload(load: () => TlsOptions): void {
     try {
-      if (!loaded.ok) {
-        throw loaded.error;
-      }
-      this.#install(loaded.value);
+      this.#install(load());
     } catch (error) {
       // Keep using the old certificates, and only emit a notice. The error may be temporary: the
       // certificate and key files do not match while an operator replaces them one at a time.

@@ -47,7 +47,7 @@ export interface RaftConfig<Result = unknown> {
    * The state machine that applies messages. If omitted, read messages from `deliveries` instead;
    * in that case, the log grows until you call `trim`.
    */
-  readonly stateMachine?: AnyStateMachine<Result>;
+  readonly stateMachine?: AnyStateMachine<Result> | undefined;
   /**
    * Controls when the log is compacted into a snapshot and how much of it stays in memory. Defaults
    * to `defaultCompaction`. Set to null to disable snapshots.

@@ -48,7 +48,7 @@ export type { SnapshotStats } from './driver/snapshot-store.ts';
 export { defaultTiming, type Timing } from './driver/timers.ts';
 export { RaftError } from './errors.ts';
 export type { AppliedMessage } from './local-application.ts';
-export type { BroadcastInfo, NodeLimits, ProtocolHooks, RaftPorts, RequestResult } from './member.ts';
+export type { BroadcastInfo, NodeLimits, RaftPorts, RequestResult } from './member.ts';
 export { defaultProtocolConfig } from './member.ts';
 export type { RaftMetrics } from './metrics.ts';
 export type { NoticeCode } from './notices.ts';

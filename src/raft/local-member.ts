@@ -1,56 +1,57 @@
-import { asChaosError, ChaosError, type Outcome } from '../base/errors.ts';
+// The life cycle of a node, below the public class `Raft`. It only moves forward:
+//
+//   new -> starting -> running -> draining -> stopped
+//
+// Only a graceful stop drains; a failure or an immediate stop goes straight to `stopped`. This file
+// also passes each protocol step on to the parts that follow it: requests, metrics, the user's
+// callbacks and the check of the stored position.
+
+import { asChaosError, ChaosError } from '../base/errors.ts';
 import { nowMs, toPromise } from '../base/ports/clock.ts';
-import type { TlsNetwork, TlsOptions } from '../base/ports/network.ts';
+import { wrapCallbacks } from './callbacks.ts';
 import { Certificates } from './certificates.ts';
-import type { LeaderChange, StoredPosition } from './config.ts';
-import type { ResolvedRaftConfig } from './config-validation.ts';
-import type { Application } from './driver/application-queue.ts';
+import type { LeaderChange, RaftConfig, StopOptions } from './config.ts';
+import { loadTls, type ResolvedRaftConfig } from './config-validation.ts';
 import { withDescriptorRetry } from './driver/descriptor-retry.ts';
 import { DiskWatchdog } from './driver/disk-watchdog.ts';
 import type { RaftDriver } from './driver/driver.ts';
 import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
+import type { LeaderTaskRunner } from './driver/leadership.ts';
 import type { LogPosition } from './driver/pending-calls.ts';
+import type { RequestLimiter } from './driver/request-limiter.ts';
 import { type ExclusionReason, RaftError, stoppedError } from './errors.ts';
+import type { LocalApplication } from './local-application.ts';
 import { assembleMember, configuredMembers, describePeersMismatch, type RaftPorts } from './member.ts';
-import { type MemberMetrics, MetricsCollector } from './metrics.ts';
-import type { NoticeCode } from './notices.ts';
+import { MetricsCollector, type RaftMetrics } from './metrics.ts';
 import { latestConfiguration } from './protocol/configuration.ts';
-import type { Configuration, NodeId, Request } from './protocol/messages.ts';
+import type { Configuration, Request } from './protocol/messages.ts';
 import { leaderOf, type State } from './protocol/state.ts';
+import type { Environment } from './real-environment.ts';
 import { backUpState, type Recovery } from './recovery.ts';
-import { leaderCondition, membershipCondition } from './requests/goals.ts';
+import { type ClusterCondition, leaderCondition } from './requests/goals.ts';
 import { RequestRunner } from './requests/requests.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { pickTransferTarget, type RaftStatus, statusOf } from './status.ts';
 import { readWithRetries, StoredPositionCheck } from './stored-position-check.ts';
 import type { PeerTransport } from './transport/peer-transport.ts';
 
-/** The events, other than messages, that a member reports to its application. */
-export interface MemberEvents {
-  onNotice(message: string, code: NoticeCode, count: number): void;
-  onLeaderChange(change: LeaderChange): void;
-  /** Called when the entries up to `index` have been dropped from the log. */
-  onCompacted(index: number): void;
-  /** Called when the node has stopped, or could not start. No more messages will be delivered. */
-  onStopped(error: RaftError): void;
-  /** Called after `onStopped` if the node stopped because of a failure. */
-  onFailure(error: ChaosError): void;
+/** The parts of a node that `Raft` creates, because it uses them too. */
+interface MemberParts {
+  readonly settings: ResolvedRaftConfig;
+  readonly environment: Environment;
+  readonly application: LocalApplication<unknown>;
+  readonly leaderTasks: LeaderTaskRunner;
 }
 
-export interface MemberEnvironment {
-  readonly ports: RaftPorts;
-  readonly directory: string;
-  /** The node's network if it uses TLS with the configured certificates, otherwise null. */
-  readonly tlsNetwork: TlsNetwork | null;
-}
-
-/** A member whose protocol runs on the application's event loop. */
+/** Starts and stops a node, and admits requests only while it is running. */
 export class LocalMember {
   readonly #settings: ResolvedRaftConfig;
   readonly #ports: RaftPorts;
   readonly #directory: string;
-  readonly #application: Application;
-  readonly #events: MemberEvents;
+  readonly #application: LocalApplication<unknown>;
+  readonly #leaderTasks: LeaderTaskRunner;
+  readonly #callbacks: ReturnType<typeof wrapCallbacks>;
+  readonly #tlsSource: RaftConfig['tls'];
   readonly #diskWatchdog: DiskWatchdog;
   readonly #metrics = new MetricsCollector();
   readonly #requests: RequestRunner;
@@ -75,40 +76,41 @@ export class LocalMember {
   /** The failure that stopped the node, or null if there was none. */
   #failure: ChaosError | null = null;
 
-  constructor(
-    settings: ResolvedRaftConfig,
-    { ports, directory, tlsNetwork }: MemberEnvironment,
-    application: Application,
-    events: MemberEvents,
-  ) {
-    this.#settings = settings;
-    this.#directory = directory;
-    this.#application = application;
-    this.#events = events;
+  constructor(config: RaftConfig, { settings, environment, application, leaderTasks }: MemberParts) {
+    const { ports, tlsNetwork } = environment;
     const { clock, disk, network } = ports;
-    this.#diskWatchdog = new DiskWatchdog(clock, disk, (message, code) => events.onNotice(message, code, 1));
+    this.#settings = settings;
+    this.#directory = environment.resolvePath(settings.path);
+    this.#application = application;
+    this.#leaderTasks = leaderTasks;
+    this.#callbacks = wrapCallbacks(config, clock);
+    const { onNotice } = this.#callbacks;
+
+    this.#diskWatchdog = new DiskWatchdog(clock, disk, (message, code) => onNotice(message, code, 1));
     const stopError = () => (this.#stopped ? stoppedError(this.#failure, true) : null);
     // Retry outside the disk watchdog, so that waiting for a free file descriptor is not reported
     // as a hung disk.
-    const retryingDisk = withDescriptorRetry(clock, this.#diskWatchdog.disk, events.onNotice, stopError);
+    const retryingDisk = withDescriptorRetry(clock, this.#diskWatchdog.disk, onNotice, stopError);
     this.#ports = { ...ports, disk: retryingDisk, network: this.#metrics.instrumentNetwork(network) };
+
     const { tls } = settings;
-    this.#certificates = tls && tlsNetwork && new Certificates(clock, tlsNetwork, tls, events.onNotice);
-    const state = () => this.#driver?.state ?? null;
+    this.#tlsSource = config.tls;
+    this.#certificates = tls && tlsNetwork && new Certificates(clock, tlsNetwork, tls, onNotice);
+
     this.#requests = new RequestRunner({
       clock,
       driver: () => this.#driverForRequest(),
-      state,
+      state: () => this.#driver?.state ?? null,
       exclusion: () => this.#exclusion,
       connectionProblems: () => this.#transport?.connectionProblems ?? [],
     });
   }
 
-  async start(loadStoredPosition: () => StoredPosition): Promise<void> {
+  async start(): Promise<void> {
     if (this.#starting !== null || this.#stopped) {
       throw alreadyStartedError();
     }
-    this.#starting = this.#start(loadStoredPosition);
+    this.#starting = this.#start();
     try {
       await this.#starting;
     } catch (error) {
@@ -117,41 +119,50 @@ export class LocalMember {
     }
   }
 
-  async #start(loadStoredPosition: () => StoredPosition): Promise<void> {
+  async #start(): Promise<void> {
     const { clock } = this.#ports;
-    const positionCheck = new StoredPositionCheck(clock, loadStoredPosition());
+    const positionCheck = new StoredPositionCheck(clock, this.#application.loadStoredPosition());
     this.#positionCheck = positionCheck;
-    const { driver, boot, initialMembers, transport } = await assembleMember(
-      this.#settings,
-      this.#directory,
-      this.#ports,
-      positionCheck.guard(this.#application),
-      (boot) => this.#driverEvents(this.#ports.trace?.(boot)),
-    );
+    const tlsSource = this.#tlsSource;
+    if (tlsSource !== undefined) {
+      this.#certificates?.startReloading(() => loadTls(tlsSource));
+    }
+
+    const { driver, boot, initialMembers, transport } = await assembleMember(this.#settings, {
+      directory: this.#directory,
+      ports: this.#ports,
+      application: positionCheck.guard(this.#application),
+      createEvents: (boot) => this.#driverEvents(this.#ports.trace?.(boot)),
+    });
     this.#driver = driver;
     this.#transport = transport;
     this.#boot = boot;
-    if (!this.#stopped) {
-      await toPromise<void>(clock, (done) => driver.start(done));
-      const { state } = driver;
-      const difference =
-        state === null
-          ? null
-          : describePeersMismatch(configuredMembers(this.#settings), initialMembers, latestConfiguration(state));
-      if (difference !== null) {
-        this.#events.onNotice(difference, 'peers-mismatch', 1);
-      }
-      // Issue a read now, so that the node stops if the application's database is ahead of the
-      // cluster, even if the application never reads.
-      if (!positionCheck.hasPassed) {
-        void readWithRetries(clock, () => this.read(this.#settings.requestTimeoutMs));
-      }
-      return;
+
+    // If `stop` was called meanwhile, it found no driver, so the directory is unlocked here.
+    if (this.#stopped) {
+      await toPromise<void>(clock, (done) => driver.stop(done));
+      throw stoppedError(null, true);
     }
-    await toPromise<void>(clock, (done) => driver.stop(done));
-    throw stoppedError(null, true);
+    await toPromise<void>(clock, (done) => driver.start(done));
+    if (driver.state !== null) {
+      this.#reportPeersMismatch(initialMembers, latestConfiguration(driver.state));
+    }
+
+    // Issue a read now, so that the node stops if the application's database is ahead of the
+    // cluster, even if the application never reads.
+    if (!positionCheck.hasPassed) {
+      void readWithRetries(clock, () => this.read(this.#settings.requestTimeoutMs));
+    }
   }
 
+  #reportPeersMismatch(initialMembers: Configuration, currentMembers: Configuration): void {
+    const difference = describePeersMismatch(configuredMembers(this.#settings), initialMembers, currentMembers);
+    if (difference !== null) {
+      this.#callbacks.onNotice(difference, 'peers-mismatch', 1);
+    }
+  }
+
+  /** Sends a request to the leader, and resolves once it is committed. */
   submit(request: Request, options: RequestOptions): Promise<LogPosition> {
     const positionCheck = this.#positionCheck;
     const mustWait = request.type === 'broadcast' && positionCheck?.hasPassed === false;
@@ -178,6 +189,7 @@ export class LocalMember {
     return await this.#requests.submit(request, { ...options, timeoutMs: Math.max(0, deadlineMs - nowMs(clock)) });
   }
 
+  /** Resolves once the application has every message that was committed before this call. */
   read(timeoutMs: number): Promise<LogPosition> {
     return this.#requests.read(timeoutMs);
   }
@@ -190,51 +202,41 @@ export class LocalMember {
     });
   }
 
-  async transferLeadership(to: NodeId, timeoutMs: number): Promise<void> {
+  /** Requests a leadership transfer or a membership change, and waits until `condition` holds. */
+  async changeCluster(request: Request, condition: ClusterCondition, timeoutMs: number): Promise<void> {
     this.#driverForRequest();
-    const condition = leaderCondition(to);
-    const request = { type: 'transfer-leadership', to } as const;
-    // Do not retry: that would start another leadership transfer, and each one blocks writes for up
-    // to an election timeout.
+    // Do not resend a request that may have taken effect. That could start another leadership
+    // transfer, and each one blocks writes for up to an election timeout.
     const submit = () => this.#requests.submitChange(condition, request, { timeoutMs, isIdempotent: false });
     await this.#requests.submitAndAwait(condition, timeoutMs, submit);
   }
 
-  async changeMembership(members: Configuration, timeoutMs: number): Promise<void> {
-    this.#driverForRequest();
-    const condition = membershipCondition(members);
-    const request = { type: 'change-membership', members } as const;
-    const submit = () => this.#requests.submitChange(condition, request, { timeoutMs, isIdempotent: false });
-    await this.#requests.submitAndAwait(condition, timeoutMs, submit);
-  }
-
-  status(): Omit<RaftStatus, 'position'> {
+  status(): RaftStatus {
     return statusOf(this.#state(), {
       boot: this.#boot,
       logId: this.#transport?.logId ?? null,
       isRemoved: this.#exclusion === 'removed',
       stalledDiskCall: this.#diskWatchdog.stalledCall,
+      position: this.#application.position,
       clientAddressOf: (member) => this.#transport?.clientAddressOf(member) ?? null,
     });
   }
 
-  metrics(): MemberMetrics {
+  metrics(pending: RequestLimiter): RaftMetrics {
     const driver = this.#driver;
     const state = driver?.state ?? null;
     return this.#metrics.collect({
-      isUp: state !== null && !this.#stopped,
+      isUp: this.#isRunning(),
       state,
       disk: this.#diskWatchdog,
       snapshots: driver?.snapshotTimes ?? null,
+      position: this.#application.position,
+      pending,
     });
   }
 
-  reloadCertificates(loaded: Outcome<TlsOptions>): void {
-    this.#certificates?.reload(loaded);
-  }
-
-  async stop(graceful: boolean): Promise<void> {
-    if (graceful && !this.#stopped && (this.#driver?.state ?? null) !== null) {
+  async stop({ graceful }: Required<StopOptions>): Promise<void> {
+    if (graceful && this.#isRunning()) {
       this.#draining ??= this.#drain();
       await this.#draining;
     }
@@ -246,11 +248,9 @@ export class LocalMember {
     const driver = this.#driver;
     if (driver !== null) {
       await toPromise<void>(this.#ports.clock, (done) => driver.stop(done));
-    }
-    // There is no driver to stop yet, so wait for any `start` call in progress. That call sees that
-    // the node was stopped and unlocks the directory. Its error goes to its own caller, so ignore
-    // it here.
-    else {
+    } else {
+      // There is no driver to stop yet, so wait for any `start` call in progress. That call sees
+      // that the node was stopped and unlocks the directory. Its error goes to its own caller.
       await this.#starting?.catch(() => {});
     }
   }
@@ -258,25 +258,26 @@ export class LocalMember {
   async #drain(): Promise<void> {
     const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     await this.#requests.drain(maxElectionMs);
-    await this.stepDown();
+    await this.#stepDown();
   }
 
   /**
    * If this node is the leader, transfers leadership to the most up-to-date follower. Resolves when
    * the transfer has succeeded or failed.
    */
-  async stepDown(): Promise<void> {
+  async #stepDown(): Promise<void> {
     const driver = this.#driver;
     const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     // A node that has not started, or has stopped because of a failure, has no leadership to
     // transfer.
-    if ((driver?.state ?? null) === null || driver === null || this.#stopped) {
+    if (driver === null || !this.#isRunning()) {
       return;
     }
     const to = pickTransferTarget(this.status().followers ?? []);
     if (to === null) {
       return;
     }
+
     const request = { type: 'transfer-leadership', to } as const;
     const submit = () =>
       toPromise<LogPosition>(this.#ports.clock, (done) => driver.request(request, maxElectionMs, done));
@@ -294,11 +295,19 @@ export class LocalMember {
       this.#failure = failure;
     }
     this.#stopped = true;
-    this.#events.onStopped(stoppedError(this.#failure, true));
+
+    this.#certificates?.stopReloading();
+    this.#application.end(stoppedError(this.#failure, true));
+    this.#leaderTasks.end();
     // The error is not marked as `definite`, because a requested change may still happen.
     this.#requests.end(stoppedError(this.#failure, false));
   }
 
+  #isRunning(): boolean {
+    return !this.#stopped && this.#driver !== null && this.#driver.state !== null;
+  }
+
+  /** Throws `stopped` if the node has not been started, or has stopped. */
   assertRunning(): void {
     this.#runningDriver();
   }
@@ -340,26 +349,15 @@ export class LocalMember {
           // for a leader that will never respond.
           this.#requests.retryNow();
         }
-        this.#events.onNotice(message, code, count);
+        this.#callbacks.onNotice(message, code, count);
       },
       onFailure: (error) => {
         this.#markStopped(error);
-        this.#events.onFailure(error);
+        this.#callbacks.onFailure(error);
       },
       trace: {
         onStep: (before, after, events, effects) => {
-          if (before.logStart !== after.logStart) {
-            this.#events.onCompacted(after.logStart.index);
-          }
-          this.#metrics.onStep(before, after);
-          // A message from a leader proves that this node is a member.
-          if (after.lastContactMs !== null && after.lastContactMs !== before.lastContactMs) {
-            this.#exclusion = null;
-          }
-          this.#requests.onStep(before, after);
-          if (hasLeaderChanged(before, after)) {
-            this.#events.onLeaderChange({ term: after.term, leader: leaderOf(after) });
-          }
+          this.#onStep(before, after);
           trace?.onStep(before, after, events, effects);
           this.#positionCheck?.onStep(after, events, effects, this.#transport?.logId ?? null);
         },
@@ -370,15 +368,40 @@ export class LocalMember {
       },
     };
   }
+
+  #onStep(before: State, after: State): void {
+    if (before.logStart !== after.logStart) {
+      this.#application.deliveries.dropUpTo(after.logStart.index);
+    }
+    this.#metrics.onStep(before, after);
+
+    // A message from a leader proves that this node is a member.
+    if (after.lastContactMs !== null && after.lastContactMs !== before.lastContactMs) {
+      this.#exclusion = null;
+    }
+    this.#requests.onStep(before, after);
+    if (hasLeaderChanged(before, after)) {
+      this.#onLeaderChange({ term: after.term, leader: leaderOf(after) });
+    }
+  }
+
+  #onLeaderChange(change: LeaderChange): void {
+    this.#callbacks.onLeaderChange(change);
+    // A leader change may abort the `whileLeading` signal, which runs the user's abort listeners.
+    // User code must not run inside a protocol step, so defer this to a microtask. The signal is
+    // still aborted before any request fails because of the leader change.
+    const microtask = this.#ports.clock.promise<null>((resolve) => resolve(null));
+    void microtask.then(() => this.#leaderTasks.onLeaderChange(change));
+  }
 }
 
-export function alreadyStartedError(): ChaosError {
+function alreadyStartedError(): ChaosError {
   return new ChaosError('bad-config', 'a Raft object can be started only once', {
     remedy: 'Create a new instance to restart the node.',
   });
 }
 
-export function notStartedError(): RaftError {
+function notStartedError(): RaftError {
   return new RaftError('stopped', 'the node has not started yet: await `start` first', true);
 }
 

@@ -1,3 +1,6 @@
+// Builds a node from its parts: storage, transport and driver, on the ports for clock, disk and
+// network. The user's configuration is translated into the settings of each part here.
+
 import { type Clock, nowMs, toPromise } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
 import type { Network } from '../base/ports/network.ts';
@@ -64,12 +67,12 @@ export interface RaftPorts {
   readonly disk: Disk;
   readonly network: Network;
   /** Overrides the random number generator derived from the configuration's `seed`. */
-  readonly random?: Random;
+  readonly random?: Random | undefined;
   /**
    * Creates an observer for all steps and messages. Called once. `boot` is the node's boot number,
    * starting at 1.
    */
-  readonly trace?: (boot: number) => DriverTrace;
+  readonly trace?: ((boot: number) => DriverTrace) | undefined;
   /**
    * Observes the user's broadcasts and reads on this node. Called when each one starts, with the
    * message for a broadcast or null for a read.
@@ -77,15 +80,14 @@ export interface RaftPorts {
    * It returns a callback, which is called when that request completes. The callback receives the
    * outcome and the position of the last message applied on this node.
    */
-  readonly onRequest?: (message: BroadcastInfo | null) => (result: RequestResult, applied: number) => void;
+  readonly onRequest?:
+    | ((message: BroadcastInfo | null) => (result: RequestResult, applied: number) => void)
+    | undefined;
   /** Overrides the protocol's step function. Tests use this to plant a bug. */
-  readonly step?: Step;
+  readonly step?: Step | undefined;
   /** Overrides the node's default limits. Tests lower them so that a light load can reach them. */
-  readonly limits?: Partial<NodeLimits>;
+  readonly limits?: Partial<NodeLimits> | undefined;
 }
-
-/** The hooks that observe or alter the protocol without replacing the clock, disk or network. */
-export type ProtocolHooks = Pick<RaftPorts, 'trace' | 'step' | 'limits'>;
 
 export type BroadcastInfo = Pick<Request & { readonly type: 'broadcast' }, 'payload' | 'stamp'>;
 
@@ -94,20 +96,26 @@ export type RequestResult =
   | { readonly ok: true; readonly position: number }
   | { readonly ok: false; readonly definite: boolean };
 
+interface MemberWiring {
+  readonly directory: string;
+  readonly ports: RaftPorts;
+  readonly application: Application;
+  /** Called once the boot count has been read from the directory. */
+  readonly createEvents: (boot: number) => DriverEvents;
+}
+
 /**
  * Locks the node's directory and wires the storage and transport to a driver. Stopping the driver
  * unlocks the directory.
  */
 export async function assembleMember(
   config: ResolvedRaftConfig,
-  directory: string,
-  ports: RaftPorts,
-  application: Application,
-  events: (boot: number) => DriverEvents,
+  { directory, ports, application, createEvents }: MemberWiring,
 ) {
   const { self: id, clusterId, listen, address, addresses, clientAddress, timing, compaction } = config;
   const { clock, disk, network, step } = ports;
   const random = ports.random ?? seededRandom(config.seed ?? Math.floor(nowMs(clock) * 1000) % 0x1_0000_0000);
+
   const { segmentBytes, ...limits } = { ...defaultLimits, ...ports.limits };
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
   const storage = new FileStorage(clock, disk, directory, { segmentBytes, snapshotChunkBytes });
@@ -118,6 +126,7 @@ export async function assembleMember(
     storage.claim({ id, clusterId }, configuredMembers(config), directoryRandom, done),
   );
   const { count: boot, initialMembers, directoryId, incarnationIds, cluster } = bootInfo;
+
   const others = Object.entries(addresses).filter(([name]) => name !== id);
   const transport = new PeerTransport(
     clock,
@@ -134,6 +143,7 @@ export async function assembleMember(
     },
     { directoryId, incarnationIds, ...cluster, saveCluster: (updated, done) => storage.saveCluster(updated, done) },
   );
+
   const driver = new RaftDriver(
     {
       config: protocolConfig(config, initialMembers, cluster.logId === null ? newId(directoryRandom) : null, limits),
@@ -151,10 +161,10 @@ export async function assembleMember(
       random: random.fork(`${id} ${boot}`),
       storage,
       transport,
-      ...(step === undefined ? {} : { step }),
+      step,
     },
     application,
-    events(boot),
+    createEvents(boot),
   );
   return { driver, boot, initialMembers, transport };
 }

@@ -50,15 +50,14 @@ export interface RaftMetrics {
   readonly diskWaitSeconds: number;
 }
 
-/** The metrics that do not depend on the application. */
-export type MemberMetrics = Omit<RaftMetrics, 'position' | 'pendingRequests' | 'pendingBytes'>;
-
 /** The state that `MetricsCollector` needs from other parts of the node to compute the metrics. */
 export interface MetricsInput {
   readonly isUp: boolean;
   readonly state: State | null;
   readonly disk: Pick<DiskWatchdog, 'writes' | 'writesMs' | 'oldestCallAgeMs'>;
   readonly snapshots: SnapshotStats | null;
+  readonly position: number;
+  readonly pending: { readonly requests: number; readonly bytes: number };
 }
 
 /** Counts elections, messages and bytes for a node's metrics. */
@@ -92,7 +91,7 @@ export class MetricsCollector {
     this.#messages[event]++;
   }
 
-  collect({ isUp, state, disk, snapshots }: MetricsInput): MemberMetrics {
+  collect({ isUp, state, disk, snapshots, position, pending }: MetricsInput): RaftMetrics {
     return {
       up: Number(isUp),
       isLeader: Number(isUp && state?.role.name === 'leader'),
@@ -113,6 +112,9 @@ export class MetricsCollector {
       diskWritesTotal: disk.writes,
       diskWriteSecondsTotal: disk.writesMs / 1000,
       diskWaitSeconds: disk.oldestCallAgeMs / 1000,
+      position,
+      pendingRequests: pending.requests,
+      pendingBytes: pending.bytes,
     };
   }
 }

@@ -1,8 +1,17 @@
-import { asChaosError, failure, type Outcome, success } from '../base/errors.ts';
-import type { Clock, Timer } from '../base/ports/clock.ts';
-import type { TlsOptions } from '../base/ports/network.ts';
-import { wrapCallbacks } from './callbacks.ts';
-import { certificateReloadIntervalMs } from './certificates.ts';
+// The library's public class. It validates arguments, limits the memory of pending requests, and
+// builds sessions, `apply` and `whileLeading` from plain broadcasts and reads. A request passes
+// through these layers:
+//
+//   Raft            this file
+//   LocalMember     whether the node is starting, running or stopped (local-member.ts)
+//   RequestRunner   retries until there is a leader (requests/)
+//   RaftDriver      feeds events to the protocol, and performs its effects (driver/)
+//   step            the Raft protocol, a pure function (protocol/)
+//
+// Committed messages come back through `LocalApplication`. An *index* counts all log entries; a
+// *position* counts only the messages that are delivered to the application.
+
+import type { Clock } from '../base/ports/clock.ts';
 import type { Membership, RaftConfig, StopOptions } from './config.ts';
 import {
   checkKeys,
@@ -13,7 +22,6 @@ import {
   checkStamp,
   checkStopOptions,
   checkTimeout,
-  loadTls,
   type ResolvedRaftConfig,
   resolveConfig,
 } from './config-validation.ts';
@@ -23,12 +31,13 @@ import type { LogPosition } from './driver/pending-calls.ts';
 import { RequestLimiter } from './driver/request-limiter.ts';
 import { RaftError } from './errors.ts';
 import { type AppliedMessage, LocalApplication } from './local-application.ts';
-import { LocalMember, type MemberEvents } from './local-member.ts';
+import { LocalMember } from './local-member.ts';
 import { type BroadcastInfo, defaultMemoryLimitBytes, type RaftPorts, toVoters } from './member.ts';
 import type { RaftMetrics } from './metrics.ts';
 import type { NodeId, Request, SessionStamp } from './protocol/messages.ts';
-import { realEnvironment } from './real-environment.ts';
+import { createEnvironment } from './real-environment.ts';
 import type { Recovery } from './recovery.ts';
+import { leaderCondition, membershipCondition } from './requests/goals.ts';
 import { copyPayload } from './requests/message-bytes.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { Session } from './requests/session.ts';
@@ -48,43 +57,25 @@ export class Raft<Result = unknown> {
   readonly #onRequest: RaftPorts['onRequest'];
   readonly #limiter = new RequestLimiter(defaultMemoryLimitBytes);
   readonly #leaderTasks: LeaderTaskRunner;
-  readonly #readTls: (() => TlsOptions) | null;
-  #reloadTimer: Timer | null = null;
+
   /** Resolves a user-supplied path to a path on the node's disk. */
   readonly #resolvePath: (path: string) => string;
 
   /** Throws `bad-config` if the configuration is invalid. `ports` lets tests replace the I/O. */
   constructor(config: RaftConfig<Result>, ports: RaftPorts | null = null) {
     this.#settings = resolveConfig(config);
-    const { tls, path } = this.#settings;
-    const identity = (path: string): string => path;
-    const environment =
-      ports === null ? realEnvironment(tls, path) : { ports, directory: path, tlsNetwork: null, resolvePath: identity };
+    const environment = createEnvironment(ports, this.#settings.tls);
     this.#resolvePath = environment.resolvePath;
     this.#clock = environment.ports.clock;
     this.#onRequest = ports?.onRequest;
     this.#application = new LocalApplication(this.#clock, config.stateMachine ?? null);
     this.#leaderTasks = new LeaderTaskRunner(this.#clock, this.#settings.self);
-    const callbacks = wrapCallbacks(config, this.#clock);
-    const events: MemberEvents = {
-      ...callbacks,
-      onLeaderChange: (change) => {
-        callbacks.onLeaderChange(change);
-        // A leader change may abort the `whileLeading` signal, which runs the user's abort
-        // listeners. User code must not run inside a protocol step, so defer this to a microtask.
-        // The signal is still aborted before any request fails because of the leader change.
-        void this.#clock.promise<null>((resolve) => resolve(null)).then(() => this.#leaderTasks.onLeaderChange(change));
-      },
-      onCompacted: (index) => this.#application.deliveries.dropUpTo(index),
-      onStopped: (error) => {
-        this.#reloadTimer?.cancel();
-        this.#application.end(error);
-        this.#leaderTasks.end();
-      },
-    };
-    const source = config.tls;
-    this.#readTls = environment.tlsNetwork === null || source === undefined ? null : () => loadTls(source);
-    this.#member = new LocalMember(this.#settings, environment, this.#application, events);
+    this.#member = new LocalMember(config, {
+      settings: this.#settings,
+      environment,
+      application: this.#application,
+      leaderTasks: this.#leaderTasks,
+    });
   }
 
   /**
@@ -92,24 +83,7 @@ export class Raft<Result = unknown> {
    * ChaosError if the node cannot start.
    */
   async start(): Promise<void> {
-    await this.#member.start(() => {
-      const stored = this.#application.loadStoredPosition();
-      if (this.#readTls !== null) {
-        this.#reloadCertificates(this.#readTls);
-      }
-      return stored;
-    });
-  }
-
-  #reloadCertificates(read: () => TlsOptions): void {
-    let outcome: Outcome<TlsOptions>;
-    try {
-      outcome = success(read());
-    } catch (error) {
-      outcome = failure(asChaosError(error, 'tls'));
-    }
-    this.#member.reloadCertificates(outcome);
-    this.#reloadTimer = this.#clock.setTimer(certificateReloadIntervalMs, () => this.#reloadCertificates(read));
+    await this.#member.start();
   }
 
   /**
@@ -128,9 +102,9 @@ export class Raft<Result = unknown> {
     if (stamp !== null) {
       checkStamp(stamp);
     }
-    return (
-      await this.#request({ type: 'broadcast', payload: copy, stamp }, timeoutMs, { isIdempotent: stamp !== null })
-    ).position;
+    const request = { type: 'broadcast', payload: copy, stamp } as const;
+    const { position } = await this.#request(request, timeoutMs, { isIdempotent: stamp !== null });
+    return position;
   }
 
   /**
@@ -180,9 +154,11 @@ export class Raft<Result = unknown> {
       clock: this.#clock,
       defaultTimeoutMs: this.#settings.requestTimeoutMs,
       trackPending: (bytes, wait) => this.#limiter.track(bytes, wait),
-      send: async (payload, stamp, remainingMs) =>
-        (await this.#submit({ type: 'broadcast', payload, stamp }, { timeoutMs: remainingMs, isIdempotent: true }))
-          .position,
+      send: async (payload, stamp, remainingMs) => {
+        const request = { type: 'broadcast', payload, stamp } as const;
+        const { position } = await this.#submit(request, { timeoutMs: remainingMs, isIdempotent: true });
+        return position;
+      },
       broadcastAndApply: (broadcast, remainingMs) => this.#application.broadcastAndApply(broadcast, remainingMs),
     });
   }
@@ -202,6 +178,9 @@ export class Raft<Result = unknown> {
     if (from <= this.#application.position + 1) {
       return this.#application.deliveries.iterateFrom(from, signal);
     }
+
+    // The caller has more messages than this node. If it has more than the whole cluster, its
+    // database belongs to another log, so end the iteration with an error.
     const positionCheck = new AbortController();
     void readWithRetries(this.#clock, () => this.#member.read(this.#settings.requestTimeoutMs)).then((read) => {
       const error = read === null ? null : aheadOfLogError(from - 1, read);
@@ -231,7 +210,9 @@ export class Raft<Result = unknown> {
    */
   async read(timeoutMs: number = this.#settings.requestTimeoutMs): Promise<number> {
     checkTimeout('timeoutMs', timeoutMs);
-    return (await this.#observe(null, () => this.#limiter.track(0, () => this.#member.read(timeoutMs)))).position;
+    const read = () => this.#limiter.track(0, () => this.#member.read(timeoutMs));
+    const { position } = await this.#observe(null, read);
+    return position;
   }
 
   /**
@@ -275,7 +256,7 @@ export class Raft<Result = unknown> {
 
   /** Returns the node's current status. Throws `stopped` if the node is not running. */
   status(): RaftStatus {
-    return { ...this.#member.status(), position: this.#application.position };
+    return this.#member.status();
   }
 
   /**
@@ -283,9 +264,7 @@ export class Raft<Result = unknown> {
    * Available even when the node is not running.
    */
   metrics(): RaftMetrics {
-    const { requests, bytes } = this.#limiter;
-    const { position } = this.#application;
-    return { ...this.#member.metrics(), position, pendingRequests: requests, pendingBytes: bytes };
+    return this.#member.metrics(this.#limiter);
   }
 
   /**
@@ -298,7 +277,7 @@ export class Raft<Result = unknown> {
   async transferLeadership(to: NodeId, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     checkName('to', to);
     checkTimeout('timeoutMs', timeoutMs);
-    await this.#member.transferLeadership(to, timeoutMs);
+    await this.#member.changeCluster({ type: 'transfer-leadership', to }, leaderCondition(to), timeoutMs);
   }
 
   /**
@@ -315,7 +294,12 @@ export class Raft<Result = unknown> {
     const { voters, learners = {} } = checkMembership(members);
     checkTimeout('timeoutMs', timeoutMs);
     const learnerMembers = toVoters(learners).map((member) => ({ ...member, role: 'learner' as const }));
-    await this.#member.changeMembership([...toVoters(voters), ...learnerMembers], timeoutMs);
+    const target = [...toVoters(voters), ...learnerMembers];
+    await this.#member.changeCluster(
+      { type: 'change-membership', members: target },
+      membershipCondition(target),
+      timeoutMs,
+    );
   }
 
   /**
@@ -341,7 +325,7 @@ export class Raft<Result = unknown> {
     if (work !== null) {
       await work;
     }
-    await this.#member.stop(graceful);
+    await this.#member.stop({ graceful });
   }
 
   async #request(

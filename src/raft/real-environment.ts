@@ -1,19 +1,29 @@
 import { resolve } from 'node:path';
-import type { TlsOptions } from '../base/ports/network.ts';
+import type { TlsNetwork, TlsOptions } from '../base/ports/network.ts';
 import { realClock } from '../base/real/clock.ts';
 import { realDisk } from '../base/real/disk.ts';
 import { tcpNetwork } from '../base/real/network.ts';
 import { tlsNetwork } from '../base/real/tls-network.ts';
+import type { RaftPorts } from './member.ts';
 
-/**
- * Returns the I/O interfaces for a node on this machine: the real clock, disk and network. The
- * result also includes:
- * - `directory`: `path` as an absolute path.
- * - `tlsNetwork`: the TLS network, or null without TLS.
- * - `resolvePath`: a function that makes any other path absolute.
- */
-export function realEnvironment(tls: TlsOptions | null, path: string) {
+/** Where a node runs: on this machine, or on the ports of a test or a simulation. */
+export interface Environment {
+  readonly ports: RaftPorts;
+  /** The network of `ports` if it uses the configured certificates, otherwise null. */
+  readonly tlsNetwork: TlsNetwork | null;
+  /** Turns a user's path into a path on the disk of `ports`. */
+  readonly resolvePath: (path: string) => string;
+}
+
+/** Uses `ports` as they are, or this machine's clock, disk and network if `ports` is null. */
+export function createEnvironment(ports: RaftPorts | null, tls: TlsOptions | null): Environment {
+  if (ports !== null) {
+    return { ports, tlsNetwork: null, resolvePath: (path) => path };
+  }
   const secureNetwork = tls === null ? null : tlsNetwork(tls);
-  const ports = { clock: realClock(), disk: realDisk('/'), network: secureNetwork ?? tcpNetwork() };
-  return { ports, directory: resolve(path), tlsNetwork: secureNetwork, resolvePath: (other: string) => resolve(other) };
+  return {
+    ports: { clock: realClock(), disk: realDisk('/'), network: secureNetwork ?? tcpNetwork() },
+    tlsNetwork: secureNetwork,
+    resolvePath: resolve,
+  };
 }

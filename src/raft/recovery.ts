@@ -1,15 +1,17 @@
+import { resolve } from 'node:path';
 import { assert } from '../base/assert.ts';
 import { type Callback, ChaosError, failure, success } from '../base/errors.ts';
 import { type Clock, sleep, toPromise } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
 import { seededRandom } from '../base/random.ts';
+import { realClock } from '../base/real/clock.ts';
+import { realDisk } from '../base/real/disk.ts';
 import { checkKeys, checkName, parseAddressOption } from './config-validation.ts';
 import { toVoters } from './member.ts';
 import type { Write } from './protocol/events.ts';
 import type { Configuration, Entry, NodeId, SnapshotMeta } from './protocol/messages.ts';
 import type { State } from './protocol/state.ts';
 import { configurationsIn } from './protocol/step-context.ts';
-import { realEnvironment } from './real-environment.ts';
 import { type BootRecord, backupOwner, type DirectoryOwner, readBoot, storeBoot } from './storage/boot-record.ts';
 import { createDirectoryHandle, type Directory, isLockName } from './storage/directory.ts';
 import { markFileName } from './storage/durable-mark.ts';
@@ -202,9 +204,8 @@ interface CopiedState {
 }
 
 function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryDeps | null) {
-  const environmentFor = (path: string) => (ports === null ? realEnvironment(null, path) : { ports, directory: path });
-  const { clock, disk } = environmentFor(path).ports;
-  const directory = (path: string) => createDirectoryHandle(clock, disk, environmentFor(path).directory);
+  const { clock, disk } = ports ?? { clock: realClock(), disk: realDisk('/') };
+  const directory = (name: string) => createDirectoryHandle(clock, disk, ports === null ? resolve(name) : name);
   return { clock, disk, from: directory(from), to: directory(path) };
 }
 

@@ -109,12 +109,17 @@ export interface FollowerStatus {
 }
 
 /** The fields of `RaftStatus` that are not part of the protocol's state. */
-type StatusContext = Pick<RaftStatus, 'boot' | 'logId' | 'isRemoved' | 'stalledDiskCall'> & {
+type StatusContext = Pick<RaftStatus, 'boot' | 'logId' | 'isRemoved' | 'stalledDiskCall' | 'position'> & {
   readonly clientAddressOf: (member: NodeId) => string | null;
 };
 
-export function statusOf(state: State, { clientAddressOf, ...context }: StatusContext): Omit<RaftStatus, 'position'> {
+export function statusOf(state: State, { clientAddressOf, ...context }: StatusContext): RaftStatus {
   const { config, role, term, log, commitIndex, snapshot, configurations } = state;
+  const clientAddresses = latestConfiguration(state).flatMap(({ id }) => {
+    const address = clientAddressOf(id);
+    return address === null ? [] : [[id, address]];
+  });
+
   return {
     self: config.id,
     role: role.name,
@@ -125,12 +130,7 @@ export function statusOf(state: State, { clientAddressOf, ...context }: StatusCo
     commitIndex,
     snapshotIndex: snapshot?.index ?? 0,
     members: latestConfiguration(state),
-    clientAddresses: Object.fromEntries(
-      latestConfiguration(state).flatMap(({ id }) => {
-        const address = clientAddressOf(id);
-        return address === null ? [] : [[id, address]];
-      }),
-    ),
+    clientAddresses: Object.fromEntries(clientAddresses),
     membersAreCommitted: configurations.length === 1,
     change: changeStatus(state),
     transferringTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,

@@ -42,12 +42,7 @@ describe('bad usage exits with 254, and prints the problem and a remedy', () => 
     [['run', '--option', 'heartbeat=400ms'], 'followers would time out', 'election-timeout=300ms..600ms'],
     [['run', '--option', 'election-timeout=2s..1s'], 'not a range of durations', '50us..2ms'],
     [['run', '--backend', 'docker', '--latency', 'link=1ms'], '--latency requires', '--backend sim'],
-    [
-      ['run', '--backend', 'sim', '--option', 'thread=true'],
-      'thread=true requires --backend docker',
-      'Omit the option',
-    ],
-    [['run', '--option', 'thread=yes'], '--option thread with the value "yes"', 'true'],
+    [['run', '--option', 'thread=true'], '"thread"', 'heartbeat'],
     [['run', '--nemesis', 'network:percent=200'], 'percent=200 is not a number from 1 to 100', 'list nemeses'],
     [['run', '--nemesis', 'disk:fault=moths'], 'no fault "moths"', 'flip'],
     [['run', '--nemesis', 'partition:shape=ring', '--nodes', '3'], 'at least 4 nodes', '--nodes 5'],

@@ -11,16 +11,6 @@ it('accepts a test with the Raft-specific faults', async () => {
   expect(planned).toMatchObject({ backend: 'sim', nemesis: raftStressNemesis, workload: null });
 });
 
-it('runs the built-in node with a thread by default, in Docker only', async () => {
-  const threaded = async (isDocker: boolean, overrides: RunOptions = {}) => {
-    const all = await expandTests(undefined, { defaults: {}, overrides }, isDocker);
-    return all.filter(({ name }) => name.includes('thread=true')).map(({ backend }) => backend);
-  };
-  expect(await threaded(true)).toEqual(Array(4).fill('docker'));
-  expect(await threaded(false)).toEqual([]);
-  expect(await threaded(true, { bug: 'stale-snapshot' })).toEqual([]);
-});
-
 describe('a budget too short for a single run', () => {
   it('is rejected before a folder is created', async () => {
     const { status, stderr } = await runInProcess([

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { success } from '../../src/base/errors.ts';
 import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { Connection, Listener, Network, TlsOptions } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
@@ -27,7 +26,7 @@ function nodeWith(initial: TlsOptions) {
     initial,
     (description, code) => void node.notices.push(`${code}: ${description}`),
   );
-  const timer = setInterval(() => certificates.reload(success(node.tls)), 10);
+  const timer = setInterval(() => certificates.reload(() => node.tls), 10);
   endings.push(() => clearInterval(timer));
   return Object.assign(node, { network });
 }

@@ -25,8 +25,7 @@ describe('transferLeadership', () => {
 
 describe('status', () => {
   it('shows a change in progress, and learners', async () => {
-    // The leader gives up on n2 after a few election timeouts, and a node with a thread takes a
-    // while to start.
+    // The leader gives up on n2 after a few election timeouts, so n2 must start before then.
     const params = { electionTimeoutMs: [500, 1000] as const };
     const all = await configs(2, (index) => ({ join: index === 1, params }));
     const { n1, n2 } = (all[0] as { peers: Record<string, string> }).peers as { n1: string; n2: string };

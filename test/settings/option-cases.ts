@@ -236,11 +236,6 @@ export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> =
   padding: nodeOptionCase(`--option padding=100000 ${catchingUp}`, async (outcome, { raft }) =>
     expect(Math.max(...batchSizes(outcome))).toBeLessThan(Math.max(...batchSizes(await raft(catchingUp))) / 2),
   ),
-  thread: {
-    sim: ({ raft }) => expectUsageError(raft('--option thread=true'), 'thread=true'),
-    docker: async ({ raft }) =>
-      expect((await raft('--option thread=true')).file('nodes/n1/stdout.log')).toContain('with a thread'),
-  },
   bug: nodeOptionCase(`--option bug=lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
 };
 

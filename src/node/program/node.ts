@@ -1,3 +1,7 @@
+// The built-in node: a `Raft`, an application on top of it, and an HTTP API for clients. The same
+// code runs in a container (main.ts) and in a simulation; only the ports differ. A planted bug
+// replaces one of the parts that are put together here.
+
 import { concatBytes } from '../../base/bytes.ts';
 import { type Clock, toPromise } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
@@ -5,12 +9,13 @@ import { formatAddress, type Network, type RequestClient, type RequestServer } f
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { RaftConfig } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
-import type { ProtocolHooks, RaftPorts } from '../../raft/member.ts';
+import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
+import type { Step } from '../../raft/protocol/events.ts';
 import { step } from '../../raft/protocol/step.ts';
 import { Raft } from '../../raft/raft.ts';
 import { applicationFactories, randomBytesUpTo, type StateAccess } from './applications.ts';
-import { plantedBug } from './bugs.ts';
+import { type PlantedBug, plantedBug } from './bugs.ts';
 import { clientApi, executeProcedure } from './client-api.ts';
 import { type ChangeResult, formatCommand } from './commands.ts';
 import { type NodeObserver, observeStateMachine } from './node-observer.ts';
@@ -44,6 +49,7 @@ export interface NodeDeps {
 
 /** The wildcard address, which makes a server listen on all interfaces. */
 const wildcardAddress = '0.0.0.0';
+const maxTracedCommandChars = 120;
 
 /**
  * Starts a cluster member and its client API. Resolves to a function that shuts the member down
@@ -61,24 +67,28 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
     ports.log(`stopped: ${error.message}${stackFrames}`);
     ports.exit(error);
   };
+
   const machine = bug?.target === 'snapshots' ? bug.plant(state) : state;
   const createApplication = applicationFactories[settings.application];
   const application = await createApplication({ settings, ports, state, machine, onFatalError });
-  const { stateMachine } = application;
+
+  let stateMachine = application.stateMachine ?? undefined;
+  if (stateMachine !== undefined && observer !== null) {
+    stateMachine = observeStateMachine(stateMachine, observer);
+  }
   const members = bug?.target === 'addresses' ? bug.plant(settings) : settings.members;
   const config = {
     ...raftConfig({ ...settings, members }),
-    ...(stateMachine === null
-      ? {}
-      : { stateMachine: observer === null ? stateMachine : observeStateMachine(stateMachine, observer) }),
+    stateMachine,
     onFailure: onFatalError,
     onNotice: (message: string, { code }: { readonly code: NoticeCode }) => {
       ports.log(message);
       observer?.onNotice(code);
     },
   };
-  const raft = new Raft<ChangeResult>(config, raftPorts(settings, ports));
+  const raft = new Raft<ChangeResult>(config, raftPorts(settings, ports, bug));
   await raft.start();
+
   const messages = withPadding(application.started(raft), settings, raft.status().boot);
   const planTransaction = bug?.target === 'transactions' ? bug.plan : planAtomically;
   const execute = bug?.target === 'procedures' ? bug.executeProcedure : executeProcedure;
@@ -88,6 +98,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
     observer,
   );
   await toPromise(clock, (done) => ports.server.serve({ host: wildcardAddress, port: clientPort }, api, done));
+
   const { self, boot } = raft.status();
   ports.log(`${self} is ready, boot ${boot}, peers on ${peerPort}, clients on ${clientPort}`);
   return async () => {
@@ -132,38 +143,37 @@ function raftConfig({ node, members, dataDirectory, timing, ...rest }: NodeSetti
   };
 }
 
-function raftPorts(settings: NodeSettings, ports: NodeDeps): RaftPorts {
-  const { clock, disk, network, random, observer } = ports;
+function raftPorts(settings: NodeSettings, ports: NodeDeps, bug: PlantedBug | null): RaftPorts {
+  const { clock, disk, network, random, trace, observer } = ports;
+  const isObserved = trace !== null || observer !== null;
   return {
     clock,
     disk,
     network,
-    ...protocolHooks(settings, ports),
-    ...(random === undefined ? {} : { random }),
-    ...(observer === null ? {} : { onRequest: observer.onRequest }),
-  };
-}
-
-type ObserverDeps = Pick<NodeDeps, 'clock' | 'trace' | 'observer'>;
-
-/** Returns the node's limits, its tracer and its planted protocol bug, if any. */
-export function protocolHooks(settings: NodeSettings, ports: ObserverDeps): ProtocolHooks {
-  const { clock, trace, observer } = ports;
-  const bug = settings.bug === null ? null : plantedBug(settings.bug);
-  return {
+    random,
     limits: settings.limits,
-    ...(bug?.target === 'protocol' ? { step: bug.plant(step) } : {}),
-    ...(bug?.target === 'clocks' ? { step: bug.plant(step, clock) } : {}),
-    ...(trace === null && observer === null ? {} : { trace: (boot) => createDriverTrace(settings, ports, boot) }),
+    step: plantedStep(bug, clock),
+    trace: isObserved ? (boot) => createDriverTrace(settings, ports, boot) : undefined,
+    onRequest: observer?.onRequest,
   };
 }
 
+/** Returns the protocol's step function with the bug in it, unless the bug is in another part. */
+function plantedStep(bug: PlantedBug | null, clock: Clock): Step | undefined {
+  if (bug?.target === 'protocol') {
+    return bug.plant(step);
+  }
+  return bug?.target === 'clocks' ? bug.plant(step, clock) : undefined;
+}
+
+/** Reports each step and message to the observer and to the trace. */
 function createDriverTrace(
   { node, members }: NodeSettings,
-  { clock, trace, observer }: ObserverDeps,
+  { clock, trace, observer }: NodeDeps,
   boot: number,
 ): DriverTrace {
-  const tracer = trace === null ? null : new Tracer(trace, node, boot, (payload) => formatCommand(payload, 120));
+  const tracer =
+    trace === null ? null : new Tracer(trace, node, boot, (payload) => formatCommand(payload, maxTracedCommandChars));
   tracer?.started(
     members.map(({ name }) => name),
     clock.wallMs(),

@@ -35,13 +35,14 @@ export interface DriverSettings {
   readonly maxChunkBytes: number;
 }
 
+/** The ports through which the driver reaches the outside world. */
 export interface DriverDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly storage: Storage;
   readonly transport: Transport;
   /** Overrides the protocol's step function. Tests use this to plant a bug. */
-  readonly step?: Step;
+  readonly step?: Step | undefined;
 }
 
 export interface DriverEvents {
