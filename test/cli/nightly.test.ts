@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { RunOptions } from '../../src/controller/spec/run-options.ts';
-import { createTestCase, expandTests } from '../../src/nightly/plan.ts';
+import { createTestCase } from '../../src/nightly/plan.ts';
 import { raftStressNemesis } from '../../src/node/tuning.ts';
 import { runInProcess } from './command-line.ts';
 
