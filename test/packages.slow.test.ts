@@ -82,14 +82,6 @@ describe('the installed packages', () => {
     expect(runNode(project, 'full-disk.mjs')).toBe('true ENOSPC\n');
   });
 
-  it('the Raft package includes its worker thread module', async () => {
-    const project = mkdtempSync(join(folder, 'thread-'));
-    writeFileSync(join(project, 'package.json'), '{}');
-    install(project, 'raft');
-    writeFileSync(join(project, 'thread.mjs'), await withFreePorts(inWorkerThread));
-    expect(runNode(project, 'thread.mjs')).toBe('1\n');
-  });
-
   it('the example of the pure core needs only the Raft package', () => {
     const project = mkdtempSync(join(folder, 'core-'));
     writeFileSync(join(project, 'package.json'), '{}');
@@ -150,15 +142,6 @@ const failed = toPromise(world.clock, async (done) => {
 });
 const error = await world.clock.drive(failed);
 console.log(error instanceof ChaosError, error.code);
-`;
-
-const inWorkerThread = `
-import { Raft } from '@raft-chaos/raft';
-
-const raft = new Raft({ peers: { n1: '127.0.0.1:7000' }, self: 'n1', path: 'data', thread: true });
-await raft.start();
-console.log(await raft.broadcast(new Uint8Array(1)));
-await raft.stop();
 `;
 
 /** Compiler flags that omit Node's types and check the package's own declarations. */
