@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../src/base/ports/clock.ts';
-import { applications } from '../../src/node/program/settings.ts';
-import { type Nodes, withNodes } from './nodes.ts';
+import { sleep } from '../../../src/base/ports/clock.ts';
+import { applications } from '../../../src/node/program/settings.ts';
+import { type Nodes, withNodes } from '../nodes.ts';
 
 const compaction = { snapshotEvery: 5, keptEntries: 0 };
 

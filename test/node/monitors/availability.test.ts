@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { simulateRun } from '../../src/controller/simulation.ts';
-import { specOf, type TestRequest } from '../support/spec.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { specOf, type TestRequest } from '../../support/spec.ts';
 import { bugs, removals, setUp, testBugs, transfers } from './availability.fixtures.ts';
 
 setUp();

@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { ProtocolRule, RuleViolation } from '../../src/checker/protocol.ts';
-import { ProtocolMonitor } from '../../src/node/monitors/protocol-monitor.ts';
-import type { Effect, Event, Step } from '../../src/raft/protocol/events.ts';
-import type { Message } from '../../src/raft/protocol/messages.ts';
-import type { DurableState, State } from '../../src/raft/protocol/state.ts';
-import { recover, step, stepBatch } from '../../src/raft/protocol/step.ts';
-import type { LogView } from '../../src/raft-rules/invariants.ts';
-import { mutants } from '../raft/protocol/mutants.ts';
-import { Player, schedules } from '../raft/protocol/schedules.ts';
-import { members, smallConfig } from '../raft/protocol/setup.ts';
-import { scaled } from '../support/scale.ts';
+import type { ProtocolRule, RuleViolation } from '../../../src/checker/protocol.ts';
+import { ProtocolMonitor } from '../../../src/node/monitors/protocol-monitor.ts';
+import type { Effect, Event, Step } from '../../../src/raft/protocol/events.ts';
+import type { Message } from '../../../src/raft/protocol/messages.ts';
+import type { DurableState, State } from '../../../src/raft/protocol/state.ts';
+import { recover, step, stepBatch } from '../../../src/raft/protocol/step.ts';
+import type { LogView } from '../../../src/raft-rules/invariants.ts';
+import { mutants } from '../../raft/protocol/mutants.ts';
+import { Player, schedules } from '../../raft/protocol/schedules.ts';
+import { members, smallConfig } from '../../raft/protocol/setup.ts';
+import { scaled } from '../../support/scale.ts';
 
 /**
  * Runs random schedules until the nodes violate a rule, and returns that rule. `step` replaces the

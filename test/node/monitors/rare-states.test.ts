@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { simulateRun } from '../../src/controller/simulation.ts';
-import { allRareStates } from '../../src/node/monitors/rare-states.ts';
-import { specOf, type TestRequest } from '../support/spec.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { allRareStates } from '../../../src/node/monitors/rare-states.ts';
+import { specOf, type TestRequest } from '../../support/spec.ts';
 
 const reachedBy = async (overrides: Partial<TestRequest>) => {
   const options = specOf({ backend: 'sim', nodeCount: 3, timeLimitMs: 3000, nemeses: [], ...overrides }, 1);

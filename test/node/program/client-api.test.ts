@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { errorOf, withNodes } from './nodes.ts';
+import { errorOf, withNodes } from '../nodes.ts';
 
 it('a broadcast returns its position and is delivered on every node', () =>
   withNodes(3, {}, async (nodes) => {

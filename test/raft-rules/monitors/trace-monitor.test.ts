@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../src/base/random.ts';
-import type { ProtocolRule, RuleViolation } from '../../src/checker/protocol.ts';
-import { TraceMonitor } from '../../src/raft-rules/monitors/trace-monitor.ts';
-import type { TraceEvent } from '../../src/raft-rules/trace.ts';
-import { mutants } from '../raft/protocol/mutants.ts';
-import { schedules } from '../raft/protocol/schedules.ts';
-import { scaled } from '../support/scale.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import type { ProtocolRule, RuleViolation } from '../../../src/checker/protocol.ts';
+import { TraceMonitor } from '../../../src/raft-rules/monitors/trace-monitor.ts';
+import type { TraceEvent } from '../../../src/raft-rules/trace.ts';
+import { mutants } from '../../raft/protocol/mutants.ts';
+import { schedules } from '../../raft/protocol/schedules.ts';
+import { scaled } from '../../support/scale.ts';
 import { mutations, played, testMutations, violationsIn } from './trace-monitor.fixtures.ts';
 
 it('accepts the traces of correct nodes, despite faults, wrong clocks and missing last lines', () => {

@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type Random, seededRandom } from '../../src/base/random.ts';
-import type { ProtocolRule, RuleViolation } from '../../src/checker/protocol.ts';
-import { Tracer } from '../../src/node/program/tracer.ts';
-import type { Step } from '../../src/raft/protocol/events.ts';
-import type { NodeId } from '../../src/raft/protocol/messages.ts';
-import { TraceMonitor } from '../../src/raft-rules/monitors/trace-monitor.ts';
-import { parseTraceLine } from '../../src/raft-rules/parse-trace.ts';
-import type { TraceEvent } from '../../src/raft-rules/trace.ts';
-import { mutants } from '../raft/protocol/mutants.ts';
-import { Player, type Schedule, schedules } from '../raft/protocol/schedules.ts';
-import { scaled } from '../support/scale.ts';
+import { type Random, seededRandom } from '../../../src/base/random.ts';
+import type { ProtocolRule, RuleViolation } from '../../../src/checker/protocol.ts';
+import { Tracer } from '../../../src/node/program/tracer.ts';
+import type { Step } from '../../../src/raft/protocol/events.ts';
+import type { NodeId } from '../../../src/raft/protocol/messages.ts';
+import { TraceMonitor } from '../../../src/raft-rules/monitors/trace-monitor.ts';
+import { parseTraceLine } from '../../../src/raft-rules/parse-trace.ts';
+import type { TraceEvent } from '../../../src/raft-rules/trace.ts';
+import { mutants } from '../../raft/protocol/mutants.ts';
+import { Player, type Schedule, schedules } from '../../raft/protocol/schedules.ts';
+import { scaled } from '../../support/scale.ts';
 
 interface Found {
   /** The violations found by the simulation's monitor, which sees the nodes' states. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../src/base/ports/clock.ts';
-import { errorOf, type Nodes, withNodes } from './nodes.ts';
+import { sleep } from '../../../src/base/ports/clock.ts';
+import { errorOf, type Nodes, withNodes } from '../nodes.ts';
 
 async function transact(nodes: Nodes, ...operations: unknown[]): Promise<unknown> {
   return ((await nodes.post('n1', '/txn', { operations })).body as { operations: unknown }).operations;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { errorOf, withNodes } from './nodes.ts';
+import { errorOf, withNodes } from '../nodes.ts';
 
 type Call = readonly [node: string, procedure: string, key: string, argument: unknown, value: unknown];
 

@@ -8,7 +8,7 @@ interface Mutation {
   readonly name: string;
 }
 
-const root = join(import.meta.dirname, '../..');
+const root = join(import.meta.dirname, '../../..');
 
 const { mistakes, plant } = (await import(join(root, 'scripts/mutants/planted.mjs'))) as {
   readonly mistakes: readonly Mutation[];
