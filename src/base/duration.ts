@@ -14,10 +14,9 @@ export function parseDurationMs(text: string, label: string): number {
 
 /** Like `parseDurationMs`, but returns microseconds. */
 function parseDurationUs(text: string, label: string): number {
-  const match = /^(\d+(?:\.\d+)?)(us|ms|s|m|h)?$/.exec(text.trim());
-  const unit = unitsUs[match?.[2] ?? 's'];
-  const durationUs = Math.round(Number(match?.[1]) * (unit ?? Number.NaN));
-  if (!(durationUs <= maxDurationUs)) {
+  const [, amount, unit = 's'] = /^(\d+(?:\.\d+)?)(us|ms|s|m|h)?$/.exec(text.trim()) ?? [];
+  const durationUs = Math.round(Number(amount) * unitsUs[unit]!);
+  if (amount === undefined || durationUs > maxDurationUs) {
     throw new UsageError('bad-duration', `${label}: ${JSON.stringify(text)} is not a duration`, {
       remedy: 'Use seconds (5), or a number with a unit: 50us, 500ms, 5s, 2m, 1h; at most 1000h.',
     });

@@ -1,3 +1,6 @@
+// The errors that users see, and `Outcome`, which passes an error to a callback. A bug in this
+// project is an AssertionError instead (assert.ts).
+
 /**
  * Makes `instanceof` recognize errors created by another copy of the same class. Each of the
  * project's npm packages bundles its own copy, and errors can cross package boundaries.
@@ -145,24 +148,28 @@ export function closestMatch(word: string, known: readonly string[]): string | n
   let minDistance = Number.POSITIVE_INFINITY;
   for (const other of known) {
     const distance = editDistance(word.toLowerCase(), other.toLowerCase());
-    if (distance >= minDistance || distance > Math.max(word.length, other.length) / 3) {
-      continue;
+    const isSimilar = distance <= Math.max(word.length, other.length) / 3;
+    if (isSimilar && distance < minDistance) {
+      nearest = other;
+      minDistance = distance;
     }
-    [nearest, minDistance] = [other, distance];
   }
   return nearest;
 }
 
 /** The Levenshtein distance: the minimum number of insertions, deletions and substitutions. */
 function editDistance(from: string, to: string): number {
+  // `row[n]` is the distance from the letters of `from` read so far to the first n letters of `to`.
   let row = Array.from({ length: to.length + 1 }, (_, column) => column);
   for (let line = 1; line <= from.length; line++) {
     const next = [line];
     for (let column = 1; column <= to.length; column++) {
-      const replaced = (row[column - 1] ?? 0) + (from[line - 1] === to[column - 1] ? 0 : 1);
-      next.push(Math.min(replaced, (row[column] ?? 0) + 1, (next[column - 1] ?? 0) + 1));
+      const bySubstitution = row[column - 1]! + (from[line - 1] === to[column - 1] ? 0 : 1);
+      const byDeletion = row[column]! + 1;
+      const byInsertion = next[column - 1]! + 1;
+      next.push(Math.min(bySubstitution, byDeletion, byInsertion));
     }
     row = next;
   }
-  return row[to.length] ?? 0;
+  return row[to.length]!;
 }

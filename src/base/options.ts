@@ -1,3 +1,13 @@
+// Options as data. A command declares its options in a table, from which its flags, its help, the
+// types of its API and their validation all follow. One option goes by several names:
+//
+//   name      timeLimit               in the API and the configuration file, with an input: '2m'
+//   flag      --time-limit            on the command line
+//   variable  RAFT_CHAOS_TIME_LIMIT   in the environment
+//   key       timeLimitMs             in the table, and after parsing, with a value: 120000
+//
+// The functions on tables come first, and the common types of options follow.
+
 import * as v from 'valibot';
 import { parseDurationMs, parseDurationRangeUs, type Range } from './duration.ts';
 import { UsageError, unknownNameError } from './errors.ts';
@@ -117,8 +127,11 @@ export function argsOf<Table extends OptionTable>(table: Table, values: NoInfer<
   return Object.entries(table).flatMap(([key, { name, type }]) => {
     const flag = flagOf(name);
     const value = values[key];
-    if (type.placeholder === null || value === undefined) {
-      return value === true ? flag : [];
+    if (value === undefined) {
+      return [];
+    }
+    if (type.placeholder === null) {
+      return value === true ? [flag] : [];
     }
     const args =
       type.isRepeatable && isRecord(value) ? formatPairs(value as Record<string, string>) : [type.format(value)];
@@ -178,7 +191,7 @@ export function parsePairs(flag: string, pairs: readonly string[]): Record<strin
     if (name === undefined || value === undefined) {
       throw badOption(flag, pair, 'NAME=VALUE');
     }
-    if ((values.get(name) ?? value) !== value) {
+    if (values.has(name) && values.get(name) !== value) {
       throw givenTwice(`${flag} ${name}`, values.get(name), value);
     }
     values.set(name, value);
@@ -263,7 +276,10 @@ export const listType: OptionType<string | readonly string[], readonly string[]>
   expected: 'a list of strings',
   input: v.union([v.string(), v.array(v.string())]),
   value: v.array(v.string()),
-  parse: (input) => [input].flat().flatMap((items) => items.split(',').flatMap((item) => item.trim() || [])),
+  parse: (input) => {
+    const items = [input].flat().flatMap((list) => list.split(','));
+    return items.map((item) => item.trim()).filter((item) => item !== '');
+  },
   format: (items) => items.join(','),
 };
 

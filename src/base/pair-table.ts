@@ -1,6 +1,12 @@
-/** A fast map from pairs of 32-bit integers to nonzero numbers, with no per-entry allocation. */
+/**
+ * A fast map from pairs of 32-bit integers to nonzero ones, with no per-entry allocation.
+ *
+ * It is a hash table with linear probing. Each slot is three words, `first`, `second` and `value`,
+ * and a value of 0 marks an empty slot.
+ */
 export class PairTable {
   #table: Int32Array;
+  /** The number of slots minus one, which turns a hash into a slot. */
   #mask: number;
   #size = 0;
 
@@ -38,7 +44,8 @@ export class PairTable {
 
   /** Adds a pair, which must not be in the table yet. */
   add(first: number, second: number, value: number): void {
-    if (2 * ++this.#size > this.#mask) {
+    this.#size++;
+    if (2 * this.#size > this.#mask) {
       this.#grow();
     }
     this.#insert(first, second, value);

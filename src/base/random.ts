@@ -1,3 +1,6 @@
+// Seeded randomness. Each part of a run forks a stream of its own from the run's seed, so an extra
+// draw in one part does not change the numbers of another.
+
 import { uniformInt } from 'pure-rand/distribution/uniformInt';
 import { xoroshiro128plus, xoroshiro128plusFromState } from 'pure-rand/generator/xoroshiro128plus';
 import type { RandomGenerator } from 'pure-rand/types/RandomGenerator';
@@ -90,6 +93,7 @@ function createStream(
     Number.isInteger(seed) && seed >= 0 && seed <= 0xffffffff,
     `seed must be a 32-bit unsigned integer, got ${seed}`,
   );
+
   const createGenerator = (): RandomGenerator =>
     nowNs === null ? xoroshiro128plus(seed | 0) : timeSeededGenerator(seed, nowNs);
   let generator = createGenerator();
@@ -97,20 +101,21 @@ function createStream(
     seed = hashLabel(seed, label);
     generator = createGenerator();
   });
+
   const integer = (low: number, high: number): number => uniformInt(generator, low, high);
   return {
     integer,
     fraction: () => integer(0, 0xffffffff) / 0x1_0000_0000,
     pick: (items) => {
       assert(items.length > 0, 'pick needs at least one item');
-      return items[integer(0, items.length - 1)] as (typeof items)[number];
+      return items[integer(0, items.length - 1)]!;
     },
     shuffle: (items) => {
       const shuffled = [...items];
       for (let i = shuffled.length - 1; i > 0; i--) {
         const j = integer(0, i);
-        const swapped = shuffled[i] as (typeof shuffled)[number];
-        shuffled[i] = shuffled[j] as (typeof shuffled)[number];
+        const swapped = shuffled[i]!;
+        shuffled[i] = shuffled[j]!;
         shuffled[j] = swapped;
       }
       return shuffled;
@@ -145,6 +150,7 @@ function timeSeededGenerator(seed: number, nowNs: () => number): RandomGenerator
         interval = now;
         state = mixBits(key ^ mixBits(now));
       }
+      // As in SplitMix: advance by the golden ratio, and scramble the result.
       state = (state + 0x9e3779b9) | 0;
       return mixBits(state);
     },

@@ -43,6 +43,9 @@ const startTimeoutMs = 30_000;
  */
 const exitTimeoutMs = 1000;
 
+/**
+ * The process of one client. It handles one operation at a time, and fails for good once it exits.
+ */
 class ClientProcess {
   readonly #name: string;
   readonly #process: ChildProcessByStdio<Writable, Readable, Readable>;
@@ -59,6 +62,7 @@ class ClientProcess {
     this.#process.on('close', (status, signal) => this.#fail(`exited with ${signal ?? `status ${status}`}`));
     // Ignore a broken pipe, because the program's exit status says more about the cause.
     this.#process.stdin.on('error', () => undefined);
+
     this.#process.stderr.setEncoding('utf8').on('data', (chunk: string) => {
       this.#stderr = (this.#stderr + chunk).slice(-maxStderrChars);
     });
@@ -85,6 +89,7 @@ class ClientProcess {
   async call(operation: string, args: readonly unknown[]): Promise<unknown> {
     const response = this.#readResponse();
     this.#process.stdin.write(`${JSON.stringify({ operation, arguments: args })}\n`);
+
     const { value, notLeader, refused, error, code } = await response;
     const errorCode = typeof code === 'string' ? code : undefined;
     if (notLeader !== undefined && notLeader !== false) {
@@ -118,6 +123,7 @@ class ClientProcess {
       }
       this.#pendingRead = { resolve, reject };
     });
+
     const response = tryParseJson(line);
     if (typeof response === 'object' && response !== null) {
       return response as Readonly<Record<string, unknown>>;

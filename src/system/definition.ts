@@ -1,3 +1,12 @@
+// What users write to describe a system under test, and the queries that the harness makes on it.
+// The comments on the types are the API reference. A system consists of these programs:
+//
+// - Nodes all run the same program, and serve clients.
+// - Dependencies, such as a database, serve only other programs. Each has a machine of its own.
+// - A worker is a dependency that is itself under test, and a cron job a worker that runs
+//   repeatedly.
+// - A stub is a dependency that stands in for an outside host, such as api.stripe.com.
+
 import type { GenericContainer } from 'testcontainers';
 import type { Clock } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
@@ -427,7 +436,8 @@ function instancesOf([name, dependency]: [string, Dependency]): readonly (readon
     return [[name, dependency]];
   }
   const { instances = 1, survives = workerFaults, port, ready } = dependency;
-  const readiness = port === undefined && { ready: { node: async () => {}, ...ready } };
+  // Without a port there is nothing to wait for, unless the user says what.
+  const readiness = port === undefined ? { ready: { node: async () => {}, ...ready } } : {};
   const instance = { ...dependency, ...readiness, survives, instances: 1 };
   return Array.from({ length: instances }, (_, index) => [instances === 1 ? name : `${name}-${index + 1}`, instance]);
 }
@@ -461,6 +471,8 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
   if (dependency === undefined) {
     return system;
   }
+
+  // A dependency's program shares the nodes' environment, except for their port.
   const environment: Dependency['environment'] = (...args) => {
     const { PORT: _, ...shared } = system.environment?.(...args) ?? {};
     return { ...shared, ...dependency.environment?.(...args) };

@@ -35,13 +35,16 @@ export function withDriverErrors(
     process.on('uncaughtException', onUncaughtException);
   }
   isListening = true;
+
   const runForNode: NodeScopedRunner = (node, call) =>
     context.run({ node, onError: (error) => onError({ node, ...codeAndMessage(error) }) }, call);
-  const clients = Object.entries(system.clients).map(([workload, open]) => [
-    workload,
-    async (...[node, cluster]: Parameters<NonNullable<typeof open>>) =>
-      wrapClient(await runForNode(node.name, async () => open?.(node, cluster) ?? {}), node.name, runForNode),
-  ]);
+  const clients = Object.entries(system.clients).map(([workload, open]) => {
+    const openWrapped: typeof open = async (node, cluster) => {
+      const client = await runForNode(node.name, async () => open?.(node, cluster) ?? {});
+      return wrapClient(client, node.name, runForNode);
+    };
+    return [workload, openWrapped];
+  });
   return { ...wrapFunctions(system, runForNode), clients: Object.fromEntries(clients) };
 }
 
@@ -62,9 +65,8 @@ function onUncaughtException(error: unknown): void {
   const onError = context.getStore()?.onError;
   if (onError !== undefined) {
     onError(error);
-  }
-  // Terminate the process, as Node.js would without this listener.
-  else if (process.listenerCount('uncaughtException') === 1) {
+  } else if (process.listenerCount('uncaughtException') === 1) {
+    // Terminate the process, as Node.js would without this listener.
     throw error;
   }
 }
@@ -77,11 +79,11 @@ function onUncaughtException(error: unknown): void {
 function wrapFunctions<T extends object>(object: T, runForNode: NodeScopedRunner): T {
   const entries = Object.entries(object).map(([name, value]: [string, unknown]) => {
     if (typeof value === 'function') {
-      return [
-        name,
-        (...args: readonly unknown[]) =>
-          runForNode((args[0] as { readonly name?: string } | undefined)?.name ?? '', () => value(...args)),
-      ];
+      const wrapped = (...args: readonly unknown[]): unknown => {
+        const node = args[0] as { readonly name?: string } | undefined;
+        return runForNode(node?.name ?? '', () => value(...args));
+      };
+      return [name, wrapped];
     }
     const isPlain = typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
     return [name, isPlain ? wrapFunctions(value, runForNode) : value];
@@ -89,6 +91,7 @@ function wrapFunctions<T extends object>(object: T, runForNode: NodeScopedRunner
   return Object.fromEntries(entries) as T;
 }
 
+/** Makes each method of a client attribute its uncaught driver errors to `node`. */
 function wrapClient<Client extends object>(client: Client, node: string, runForNode: NodeScopedRunner): Client {
   return new Proxy(client, {
     get: (target, name) => {

@@ -1,3 +1,8 @@
+// A system's module may read environment variables, which then determine a simulated run as much as
+// its options do. So the variables that user code reads are recorded and stored with the run,
+// except for likely secrets, and a replay shows the module the stored values. The state is global,
+// like `process.env` itself.
+
 import process from 'node:process';
 import { UsageError } from '../base/errors.ts';
 import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
@@ -9,6 +14,7 @@ import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
 export type StoredEnvironment = Readonly<Record<string, string | null | true>>;
 
 const realEnv = process.env;
+/** The variables that user code has read, each with the first value that it saw. */
 const accessed = new Map<string, string | undefined>();
 /** The variables that each module read when this process evaluated it, by file. */
 const readAtLoad = new Map<string, typeof accessed>();
@@ -27,6 +33,7 @@ const secretNamePattern =
  */
 const nonSecretPattern = /^(?!.*\w{16})[\w .,:/=+-]{0,48}$/;
 
+/** The value that user code sees: the restored one if there is one, or else the real one. */
 function variableValue(name: string): string | undefined {
   const stored = Object.hasOwn(restored, name) && !hostVariablePattern.test(name) ? restored[name] : true;
   return stored === true ? realEnv[name] : (stored ?? undefined);
@@ -40,17 +47,24 @@ function readVariable(name: string): string | undefined {
   return value;
 }
 
+/** A handler of the proxy. On the stack, the code that reads a variable is right below it. */
+type Trap = (...args: never[]) => unknown;
+
 /**
  * Creates a `process.env` that records what user code reads, and shows it the variables of a
  * restored run. The harness and Node.js see the real ones. Assignments go to `target`.
  */
 export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
-  const lookUp = (name: string | symbol, trap: (...args: never[]) => unknown): unknown => {
-    const isVariable = typeof name === 'string' && !(name in (target === realEnv ? Object.prototype : target));
-    return isVariable && (target !== realEnv || isUserCode(callStack(trap, 3)[0]))
-      ? readVariable(name)
-      : Reflect.get(target, name);
+  const isUserVariable = (name: string, trap: Trap): boolean => {
+    if (target !== realEnv) {
+      return !(name in target);
+    }
+    // All code shares the real `process.env`, so only the stack shows who is reading.
+    return !(name in Object.prototype) && isUserCode(callStack(trap, 3)[0]);
   };
+  const lookUp = (name: string | symbol, trap: Trap): unknown =>
+    typeof name === 'string' && isUserVariable(name, trap) ? readVariable(name) : Reflect.get(target, name);
+
   const get = (_: unknown, name: string | symbol): unknown => lookUp(name, get);
   const has = (_: unknown, name: string | symbol): boolean => lookUp(name, has) !== undefined;
   return new Proxy<NodeJS.ProcessEnv>(target, {
@@ -76,6 +90,7 @@ export async function recordEnvironment<Module>(file: string, load: () => Promis
   if (process.env === realEnv) {
     process.env = moduleEnvironment(realEnv);
   }
+
   for (const [name, value] of readAtLoad.get(file) ?? []) {
     if (readVariable(name) === value) {
       continue;
@@ -84,6 +99,7 @@ export async function recordEnvironment<Module>(file: string, load: () => Promis
       remedy: 'Pass all definitions as paths, so that each call has its own process, or use an option of the system.',
     });
   }
+
   const module = await load();
   if (!readAtLoad.has(file)) {
     readAtLoad.set(file, new Map(accessed));
@@ -100,7 +116,8 @@ export function recordedEnvironment(): StoredEnvironment {
     if (value === undefined) {
       return [name, null] as const;
     }
-    return [name, secretNamePattern.test(name) || !nonSecretPattern.test(value) ? true : value] as const;
+    const mayBeSecret = secretNamePattern.test(name) || !nonSecretPattern.test(value);
+    return [name, mayBeSecret ? true : value] as const;
   });
   return Object.fromEntries(entries);
 }

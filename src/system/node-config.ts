@@ -25,30 +25,31 @@ export function resolveNodeField<Field extends keyof NodeConfig>(
       remedy: `Fix ${field}() in the system's module.`,
       cause,
     });
+
   let result: NodeConfig[Field] | undefined;
   try {
     result = system[field]?.(node, cluster) as NodeConfig[Field] | undefined;
   } catch (error) {
     throw badSystem(error instanceof Error ? error.message : String(error), error);
   }
-  const [expected, isValid] = validators[field];
+
+  const { expected, isValid } = validators[field];
   if (result === undefined || isValid(result)) {
     return result;
   }
   // JSON omits undefined values, such as that of an environment variable that is not set.
   const [unsetKey] = Object.entries(result ?? {}).find(([, value]) => value === undefined) ?? [];
-  throw badSystem(
-    `expected ${expected}, found ${unsetKey === undefined ? JSON.stringify(result) : `undefined for ${unsetKey}`}`,
-  );
+  const found = unsetKey === undefined ? JSON.stringify(result) : `undefined for ${unsetKey}`;
+  throw badSystem(`expected ${expected}, found ${found}`);
 }
 
 const validators: {
-  readonly [Field in keyof NodeConfig]: readonly [expected: string, is: (result: NodeConfig[Field]) => boolean];
+  readonly [Field in keyof NodeConfig]: { readonly expected: string; isValid(result: NodeConfig[Field]): boolean };
 } = {
-  command: ['an array of strings', isTexts],
-  environment: ['an object of strings', (record) => Object.values(record).every(isText)],
-  files: [
-    'an object of strings keyed by absolute path',
-    (record) => Object.entries(record).every(([path, content]) => path.startsWith('/') && isText(content)),
-  ],
+  command: { expected: 'an array of strings', isValid: isTexts },
+  environment: { expected: 'an object of strings', isValid: (record) => Object.values(record).every(isText) },
+  files: {
+    expected: 'an object of strings keyed by absolute path',
+    isValid: (record) => Object.entries(record).every(([path, content]) => path.startsWith('/') && isText(content)),
+  },
 };

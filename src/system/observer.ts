@@ -104,7 +104,7 @@ export interface ClusterMonitor {
   onFaultsChanged?(faults: ActiveFaults): void;
   /**
    * Called with a node's clock and disk when the node starts. The return value is passed to the
-   * node's program as `SimulatedMachine.createMonitor`.
+   * node's program as `SimulatedMachine.nodeObserver`.
    */
   onNodeStart(node: string, clock: Clock, disk: StoredFiles): unknown;
   /** Returns the leader among these nodes, or null if there is none. */

@@ -39,6 +39,8 @@ export async function prepareProgram(
   if (prepare === undefined) {
     return programOf(system, name);
   }
+
+  // `prepare` may cache its result, so it must see the same environment in every run.
   const byName = (node: NodeDescriptor): NodeDescriptor => ({ name: node.name, host: node.name });
   const nodes = cluster.nodes.map(byName);
   const dependencies = cluster.dependencies.map(byName);

@@ -1,3 +1,6 @@
+// What a system's clients work with: `TestedNode`, their handle on a node, and the errors by which
+// they say what is known about a failed operation (`Refused`, `NotLeader`).
+
 import { type Callback, ChaosError, type Outcome } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
@@ -116,6 +119,10 @@ export class TestedNode {
     return this.#access.clock.promise(executor);
   }
 
+  /**
+   * Sends a request, and logs what is known about its effect. `read` makes a result of the
+   * response.
+   */
   async #send<Result>(
     request: ApiRequest,
     read: (response: ApiResponse, request: string, logged: LoggedRequest) => Result,
@@ -125,6 +132,7 @@ export class TestedNode {
     const outcome = await this.promise<Outcome<ApiResponse>>((resolve) =>
       this.#access.call(this.name, request, this.#timeoutMs, resolve),
     );
+
     if (!outcome.ok) {
       const { code, message } = outcome.error;
       if (code !== 'connection-refused') {
@@ -133,6 +141,7 @@ export class TestedNode {
       logged.outcome = 'not-sent';
       throw new Refused(message, code);
     }
+
     const { status } = outcome.value;
     // A form that was accepted redirects with 302 or 303.
     if (status < 500) {
@@ -149,10 +158,13 @@ export class TestedNode {
     if (!isRaw || this.#requests === undefined) {
       return body as Body;
     }
+
+    // A text other than a plain confirmation may be a login page, which confirms nothing.
     const claimsJson = /json/i.test(headers?.['content-type'] ?? '');
     if (!claimsJson && /^(ok|created|accepted)?\s*$/i.test(String(body))) {
       return body as Body;
     }
+
     logged.outcome = 'unknown';
     const start = JSON.stringify(String(body).slice(0, 60));
     throw new ChaosError(

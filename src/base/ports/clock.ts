@@ -71,12 +71,14 @@ export interface CancellableSleep {
 }
 
 export function cancellableSleep(clock: Clock): CancellableSleep {
-  const wakeAll = new Set<() => void>();
+  const sleepers = new Set<() => void>();
   let isCancelled = false;
+
   return {
     get isCancelled() {
       return isCancelled;
     },
+
     sleep: async (durationMs) => {
       if (isCancelled) {
         return;
@@ -84,16 +86,17 @@ export function cancellableSleep(clock: Clock): CancellableSleep {
       await clock.promise<void>((resolve) => {
         const wake = (): void => {
           timer.cancel();
-          wakeAll.delete(wake);
+          sleepers.delete(wake);
           resolve();
         };
         const timer = clock.setTimer(durationMs, wake);
-        wakeAll.add(wake);
+        sleepers.add(wake);
       });
     },
+
     cancel: () => {
       isCancelled = true;
-      for (const wake of [...wakeAll]) {
+      for (const wake of [...sleepers]) {
         wake();
       }
     },

@@ -1,3 +1,7 @@
+// The ports for the network: byte streams between nodes (`Network`), and requests from clients to
+// nodes (`RequestClient`, `RequestServer`). base/real implements them with TCP, TLS and HTTP, and
+// the simulator in memory.
+
 import { type Callback, ChaosError } from '../errors.ts';
 
 /** The address of a listener: a host name or IP address, and a port. */

@@ -48,11 +48,13 @@ async function acquire(directory: string): Promise<HeldLock> {
     if (highest > 0 && (await isAlive(directory, `lock-${highest}`))) {
       throw directoryInUse(directory);
     }
+
     const file = join(directory, `lock-${highest + 1}`);
     const server = await claim(directory, highest + 1);
     if (server === null) {
       continue;
     }
+
     try {
       if (await isHolder(directory, highest + 1)) {
         return { server, file, inode: await inodeOf(file) };
@@ -77,6 +79,7 @@ async function isHolder(directory: string, generation: number): Promise<boolean>
     await removeFile(join(directory, name));
     return false;
   }
+
   const names = await fs.promises.readdir(directory);
   for (const other of names) {
     if (other.startsWith('lock-') && other !== name) {

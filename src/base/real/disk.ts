@@ -20,6 +20,7 @@ export function realDisk(root: string): Disk {
       setImmediate(done, names);
     }
   };
+
   return {
     open: (path, done, access) =>
       withPath(path, done, (file) => (access === 'read' ? openReadOnly(file, done) : openFile(file, done))),
@@ -41,6 +42,7 @@ export function realDisk(root: string): Disk {
   };
 }
 
+/** Opens a file twice: once for ordinary calls, and once with O_DSYNC for `writeDurably`. */
 function openFile(file: string, done: Callback<DiskFile>): void {
   const { O_RDWR, O_CREAT, O_WRONLY, O_DSYNC } = fs.constants;
   const failed = (error: Error): void => done(failure(asChaosError(error, `open ${file}`)));
@@ -108,6 +110,8 @@ function createDiskFile(file: string, descriptor: number, durable = descriptor):
   let pendingCalls = 0;
   let closed = false;
   let onIdle = (): void => {};
+
+  /** Makes a call unless the file is closed, and counts it while it is pending. */
   const run = <T>(operation: string, done: Callback<T>, start: (finish: SystemCallback<T>) => void): void => {
     if (closed) {
       setImmediate(done, failure(new ChaosError('EBADF', `${operation} ${file}: the file is closed`)));
@@ -122,6 +126,7 @@ function createDiskFile(file: string, descriptor: number, durable = descriptor):
       done(error == null ? success(value as T) : failure(asChaosError(error, `${operation} ${file}`)));
     });
   };
+
   return {
     read: (position, length, done) =>
       run('read', done, (finish) => readAll(descriptor, position, new Uint8Array(length), finish)),
@@ -136,6 +141,7 @@ function createDiskFile(file: string, descriptor: number, durable = descriptor):
         setImmediate(finish, new ChaosError('EBADF', `close ${file}: the file is closed`));
         return;
       }
+
       closed = true;
       onIdle = () =>
         fs.close(descriptor, (error) => {

@@ -22,31 +22,40 @@ export function cachingLookup(): LookupFunction {
   const cache = new Map<string, LookupResult>();
   const pending = new Map<string, Set<LookupCallback>>();
 
+  /** Updates the cache with the result of a lookup, and returns the result for its callers. */
+  const reconcile = (key: string, result: LookupResult): LookupResult => {
+    const [error] = result;
+    // EAI_AGAIN means that no name server responded. Any other error is a definite answer.
+    if (error?.code === 'EAI_AGAIN') {
+      return cache.get(key) ?? result;
+    }
+    if (error === null) {
+      cache.set(key, result);
+    } else {
+      cache.delete(key);
+    }
+    return result;
+  };
+
   return (host, options, done) => {
     const key = JSON.stringify([host, options]);
     const callers = pending.get(key) ?? new Set();
     callers.add(done);
+
     if (!pending.has(key)) {
       pending.set(key, callers);
       dns.lookup(host, options, (...result) => {
         pending.delete(key);
-        const [error] = result;
-        // Fall back to the cached address only on EAI_AGAIN, which means that no name server
-        // responded. Any other error, such as an unknown host, is passed on to the caller.
-        const isDefinitive = error?.code !== 'EAI_AGAIN';
-        if (error === null) {
-          cache.set(key, result);
-        } else if (isDefinitive) {
-          cache.delete(key);
-        }
-        const best = isDefinitive ? result : (cache.get(key) ?? result);
-        const all = [...callers];
+        const answer = reconcile(key, result);
+        const waiting = [...callers];
         callers.clear();
-        for (const caller of all) {
-          caller(...best);
+        for (const caller of waiting) {
+          caller(...answer);
         }
       });
     }
+
+    // The lookup and this timer race. Whichever removes the caller from the set responds to it.
     const cached = cache.get(key);
     if (cached === undefined) {
       return;

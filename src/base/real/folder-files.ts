@@ -1,3 +1,8 @@
+// Safe access to the files of a stored run. The folder is untrusted, because it may have come with
+// a bug report. Reads must stay inside the folder and must terminate, and writes must not affect
+// anything outside it. Therefore symbolic links are not followed, and pipes and devices are not
+// opened. The folder itself may be a link, because the user named it.
+
 import { randomUUID } from 'node:crypto';
 import {
   closeSync,
@@ -13,13 +18,6 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { asChaosError, UsageError } from '../errors.ts';
-
-/*
- * Safe access to the files of a stored run. The folder is untrusted, because it may have come with
- * a bug report. Reads must stay inside the folder and must terminate, and writes must not affect
- * anything outside it. Therefore symbolic links are not followed, and pipes and devices are not
- * opened. The folder itself may be a link, because the user named it.
- */
 
 /**
  * Returns the path of a regular file under `folder`, or null if it does not exist. `path` is
@@ -155,11 +153,13 @@ function createTempFile(path: string): { readonly file: number; readonly tempora
   return { file: openSync(temporary, O_WRONLY | O_CREAT | O_EXCL | noFollow, 0o666), temporary };
 }
 
+/** Walks down `path` one name at a time, so that no symbolic link on the way is followed. */
 function find(folder: string, path: string): { readonly path: string; readonly stats: Stats } | null {
   const names = path.split('/');
   if (names.some((name) => name === '' || name === '.' || name === '..' || /[\\\0]/.test(name))) {
     throw unsafeFileError(folder, `cannot contain ${JSON.stringify(path)}: the path could escape the folder`);
   }
+
   let current = folder;
   let stats: Stats | undefined;
   for (const name of names) {

@@ -42,11 +42,11 @@ export function serveOnLoopback(
   handler: (target: string) => LoopbackResponse | Promise<LoopbackResponse>,
 ): Promise<LoopbackServer> {
   const server = createServer({ maxHeaderSize: maxHeaderBytes }, async (request, response) => {
-    send(
-      response,
-      validateRequest(request) ?? (await handler(present(request.url, 'an incoming request must have a URL'))),
-    );
+    const target = present(request.url, 'an incoming request must have a URL');
+    const rejection = validateRequest(request);
+    send(response, rejection ?? (await handler(target)));
   });
+
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => reject(listenError(error, port)));
     server.listen({ host, port }, () => {
@@ -103,12 +103,13 @@ function send(response: ServerResponse, { status, type, body, policy }: Loopback
     'x-content-type-options': 'nosniff',
     'x-frame-options': 'DENY',
   });
-  if (typeof body === 'string' || body.bytes === 0) {
-    response.end(typeof body === 'string' ? body : '');
-  }
-  // If the file is shorter than expected, the connection is aborted so that the browser notices the
-  // error.
-  else {
+
+  if (typeof body === 'string') {
+    response.end(body);
+  } else if (body.bytes === 0) {
+    response.end('');
+  } else {
+    // If the file is shorter than expected, the connection is aborted, so the browser notices.
     pipeline(createReadStream(body.path, { end: body.bytes - 1 }), response, () => undefined);
   }
 }

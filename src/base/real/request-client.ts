@@ -24,13 +24,14 @@ export function httpRequestClient(clock: Clock, module: object = http): RequestC
   const agent = new Agent({ keepAlive: true, noDelay: true });
   const pendingAborts = new Set<() => void>();
   let closed = false;
+
   return {
     call: (address, request, timeoutMs, done) => {
       if (closed) {
         setImmediate(done, failure(new ChaosError('connection-refused', 'the client is closed')));
         return;
       }
-      const abort = startCall(clock, { agent, send }, address, request, timeoutMs, (outcome) => {
+      const abort = startCall({ clock, agent, send }, { address, request, timeoutMs }, (outcome) => {
         pendingAborts.delete(abort);
         done(outcome);
       });
@@ -46,22 +47,32 @@ export function httpRequestClient(clock: Clock, module: object = http): RequestC
   };
 }
 
+/** What all calls of a client share. */
+interface Transport {
+  readonly clock: Clock;
+  readonly agent: Agent;
+  readonly send: HttpClient['request'];
+}
+
+interface Call {
+  readonly address: Address;
+  readonly request: ApiRequest;
+  readonly timeoutMs: number;
+}
+
 /**
  * Starts a call. `done` is called exactly once, and never before this function returns. Returns a
  * function that aborts the call with an error.
  */
 function startCall(
-  clock: Clock,
-  { agent, send }: { readonly agent: Agent; readonly send: HttpClient['request'] },
-  address: Address,
-  request: ApiRequest,
-  timeoutMs: number,
+  { clock, agent, send }: Transport,
+  { address, request, timeoutMs }: Call,
   done: Callback<ApiResponse>,
 ): () => void {
   const context = `${request.method} ${request.path} at ${formatAddress(address)}`;
   const body = encodeBody(request);
+
   let settled = false;
-  let connected = false;
   const settle = (outcome: Outcome<ApiResponse>): void => {
     if (settled) {
       return;
@@ -79,17 +90,18 @@ function startCall(
     // `destroy` stops the request from being sent, and its connection from being reused.
     httpRequest.destroy();
   };
+
+  const bodyHeaders =
+    body === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
   const httpRequest = send({
     agent,
     host: address.host,
     port: address.port,
     method: request.method,
     path: request.path,
-    headers: {
-      ...(body === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }),
-      ...request.headers,
-    },
+    headers: { ...bodyHeaders, ...request.headers },
   });
+
   // On timeout, let Node process pending I/O once before failing the call. If this process was
   // busy, the response may have arrived in time and just not been read yet.
   const timer = clock.setTimer(timeoutMs, () =>
@@ -99,6 +111,9 @@ function startCall(
       }
     }),
   );
+
+  // Only an error before the connection is established proves that the request was not sent.
+  let connected = false;
   httpRequest.on('socket', (socket: Socket) => {
     // Wait for `connect` only on a new connection. A reused one never emits it again, so the
     // listener would leak.
@@ -120,6 +135,7 @@ function startCall(
       }
     });
   });
+
   httpRequest.end(body);
   return () => abort('connection-lost', 'the client was closed');
 }
@@ -145,9 +161,11 @@ function readBody(method: string, response: IncomingMessage, done: Callback<ApiR
     const headers = Object.fromEntries(
       Object.entries(response.headers).map(([name, value]) => [name, [value].flat().join('\n')]),
     );
+
     const hasBody = method !== 'HEAD' && status !== 204 && status !== 304;
     const content = hasBody ? parseBody(Buffer.concat(chunks)) : { body: null };
-    if (content.isRaw && content.body !== '' && status < 300 && isJsonType(headers['content-type'] ?? '')) {
+    const mustBeJson = status < 300 && isJsonType(headers['content-type'] ?? '');
+    if (mustBeJson && content.isRaw && content.body !== '') {
       done(failure(new ChaosError('bad-response', 'the response is not valid JSON')));
     } else {
       done(success({ status, headers, ...content }));

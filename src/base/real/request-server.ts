@@ -34,6 +34,7 @@ function receive(request: IncomingMessage, response: ServerResponse, handler: Ap
     reject(response, rejectionResponse(405, 'bad-method', `method ${method} is not allowed; use GET or POST`));
     return;
   }
+
   const chunks: Buffer[] = [];
   let length = 0;
   request.on('data', (chunk: Buffer) => {
@@ -44,9 +45,11 @@ function receive(request: IncomingMessage, response: ServerResponse, handler: Ap
       reject(response, tooLargeResponse());
     }
   });
+
   // Ignore the error: it means that the client disconnected before its request was complete. The
   // request had no effect and needs no response.
   request.on('error', () => {});
+
   request.on('end', () => {
     if (response.headersSent) {
       return;

@@ -52,7 +52,7 @@ export function socketNetwork(adapter: SocketAdapter): Network {
         process.nextTick(() => events.onLookup?.(true));
         socket.once('lookup', () => events.onLookup?.(false));
       }
-      connection.listen();
+      connection.forwardEvents();
       return connection;
     },
   };
@@ -71,6 +71,7 @@ function listen(
 ): void {
   const accepted = new Map<Socket, SocketConnection>();
   const authenticate = adapter.acceptor((socket, dataSocket) => accepted.get(socket)?.onAuthenticated(dataSocket));
+
   const server = createServer((socket) => {
     const from = `connection from ${socket.remoteAddress}:${socket.remotePort}`;
     const connection = new SocketConnection(adapter, socket, from);
@@ -83,6 +84,7 @@ function listen(
     accept(connection);
     authenticate(socket);
   });
+
   const closeAll = (): void => {
     for (const socket of accepted.keys()) {
       socket.destroy();
@@ -118,6 +120,10 @@ export function listenAt(
   });
 }
 
+/**
+ * A `Connection` on a socket. It is open once the handshake has succeeded, and reports `closed`
+ * exactly once: after `#closing` is set, the socket's own events are ignored.
+ */
 class SocketConnection implements Connection {
   peerNames: readonly string[] | null = null;
   readonly remoteHost: string | undefined;
@@ -160,9 +166,11 @@ class SocketConnection implements Connection {
       this.#socket = socket;
       this.#recordErrors();
     }
+
     this.#open = true;
     this.peerNames = this.#adapter.peerNames(socket);
-    this.listen();
+    this.forwardEvents();
+
     const pendingWrites = this.#pendingWrites ?? [];
     this.#pendingWrites = null;
     if (pendingWrites.length > 0) {
@@ -189,7 +197,7 @@ class SocketConnection implements Connection {
   }
 
   /** Forwards the socket's events to the connection's event handlers. */
-  listen(): void {
+  forwardEvents(): void {
     this.#socket.on(this.#adapter.readyEvent, () => {
       if (this.#open || this.#closing) {
         return;
@@ -198,11 +206,13 @@ class SocketConnection implements Connection {
       this.peerNames = this.#adapter.peerNames(this.#socket);
       this.#events?.opened();
     });
+
     this.#socket.on('data', (chunk: Buffer) => {
       if (!this.#closing) {
         this.#events?.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
       }
     });
+
     // The peer has closed its side and would not receive any further writes. Report `closed` now
     // rather than when our side has finished closing.
     this.#socket.on('end', () => {
@@ -212,6 +222,7 @@ class SocketConnection implements Connection {
       this.#finish();
       this.#events?.closed(null);
     });
+
     this.#socket.on('close', () => {
       if (!this.#closing) {
         this.#events?.closed(this.#error);
@@ -222,10 +233,12 @@ class SocketConnection implements Connection {
   write(...parts: readonly Uint8Array[]): void {
     if (this.#pendingWrites !== null) {
       this.#pendingWrites.push(...parts);
-    }
-    if (this.#pendingWrites !== null || this.#closing || !this.#socket.writable) {
       return;
     }
+    if (this.#closing || !this.#socket.writable) {
+      return;
+    }
+
     // Corking combines all writes from one event loop turn into a single system call.
     if (this.#socket.writableCorked === 0) {
       this.#socket.cork();

@@ -18,6 +18,7 @@ export function stubCertificate(host: string): StubCertificate {
   return getOrCreate(certificates, host, () => createCertificate(host));
 }
 
+/** The tags of ASN.1 types. */
 const tags = { integer: 2, bits: 3, octets: 4, oid: 6, utf8: 12, utcTime: 23, time: 24, sequence: 48, set: 49 };
 const fieldTags = { version: 0xa0, extensions: 0xa3, dnsName: 0x82 };
 const oids = { ed25519: [43, 101, 112], commonName: [85, 4, 3], subjectAltName: [85, 29, 17] };
@@ -28,16 +29,14 @@ function createCertificate(host: string): StubCertificate {
   const algorithm = sequence(der(tags.oid, oids.ed25519));
   const name = sequence(der(tags.set, sequence(der(tags.oid, oids.commonName), der(tags.utf8, host))));
   const altName = der(tags.octets, sequence(der(fieldTags.dnsName, host)));
-  const content = sequence(
-    der(fieldTags.version, der(tags.integer, [2])),
-    der(tags.integer, [1]),
-    algorithm,
-    name,
-    sequence(der(tags.utcTime, '700101000000Z'), der(tags.time, '99991231235959Z')),
-    name,
-    publicKey.export({ type: 'spki', format: 'der' }),
-    der(fieldTags.extensions, sequence(sequence(der(tags.oid, oids.subjectAltName), altName))),
-  );
+  const version3 = der(fieldTags.version, der(tags.integer, [2]));
+  const serialNumber = der(tags.integer, [1]);
+  const validity = sequence(der(tags.utcTime, '700101000000Z'), der(tags.time, '99991231235959Z'));
+  const keyInfo = publicKey.export({ type: 'spki', format: 'der' });
+  const extensions = der(fieldTags.extensions, sequence(sequence(der(tags.oid, oids.subjectAltName), altName)));
+
+  // The certificate is self-signed, so the host is both its issuer and its subject.
+  const content = sequence(version3, serialNumber, algorithm, name, validity, name, keyInfo, extensions);
   const signature = der(tags.bits, [0, ...sign(null, content, privateKey)]);
   return {
     cert: new X509Certificate(sequence(content, algorithm, signature)).toString(),
@@ -49,9 +48,11 @@ function sequence(...items: readonly Buffer[]): Buffer {
   return der(tags.sequence, Buffer.concat(items));
 }
 
+/** Encodes a value in DER: its tag, its length and its content. */
 function der(tag: number, content: string | Buffer | readonly number[]): Buffer {
   const bytes = Buffer.from(content);
   const { length } = bytes;
+  // A length of 128 or more is preceded by 0x80 plus the number of its bytes.
   const longLength = length < 256 ? [0x81, length] : [0x82, length >> 8, length & 255];
   return Buffer.of(tag, ...(length < 128 ? [length] : longLength), ...bytes);
 }

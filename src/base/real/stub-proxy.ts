@@ -11,6 +11,7 @@ interface StubProxyOptions {
   readonly certificate: StubCertificate;
   /** The port on this machine at which the stub serves plain HTTP. */
   readonly stubPort: number;
+  /** Returns the error status to inject at this point of a request, or null to let it pass. */
   readonly nextStatus: (when: HttpError['when'], callerAddress: string | undefined) => number | null;
 }
 
@@ -32,6 +33,7 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
     if (refusal !== null) {
       return respondWithError(response, refusal, 'before');
     }
+
     // A reused connection could be closed by the stub just as a request is sent, which would be a
     // fault that nobody injected.
     const upstream = http.request({ host: '127.0.0.1', port: stubPort, method, path, headers, agent: false });
@@ -46,6 +48,7 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
         stubResponse.pipe(response.writeHead(stubResponse.statusCode ?? 502, stubResponse.headers));
       }
     });
+
     // Like a real service's load balancer, pass on only whole requests. Stubs rarely handle aborted
     // ones.
     const chunks: Buffer[] = [];
@@ -53,6 +56,7 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
     request.on('end', () => upstream.end(Buffer.concat(chunks)));
     request.on('error', () => upstream.destroy());
   };
+
   return {
     plain: http.createServer(forward),
     secure: https.createServer({ ...certificate, ...sessionOptions }, forward),

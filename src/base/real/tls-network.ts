@@ -38,9 +38,12 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
    * number of connections and how long each peer may take to authenticate.
    */
   const acceptor = (opened: (accepted: Socket, dataSocket: Socket) => void): ((accepted: Socket) => void) => {
+    // The TLS server does not say which TCP socket a TLS socket wraps, so the two are matched by
+    // the peer's address and port.
     const handshakes = new Map<string, { readonly accepted: Socket; readonly credentials: Credentials }>();
     const server = createServer({ ...serverOptions(current), requestCert: true, rejectUnauthorized: true });
     servers.push(server);
+
     server.on('secureConnection', (socket) => {
       const handshake = handshakes.get(remoteEndpoint(socket));
       if (handshake === undefined) {
@@ -53,6 +56,7 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
       opened(handshake.accepted, socket);
     });
     server.on('tlsClientError', (_error, socket) => socket.destroy());
+
     return (accepted) => {
       const endpoint = remoteEndpoint(accepted);
       handshakes.set(endpoint, { accepted, credentials: current });
@@ -78,6 +82,8 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
       return new ChaosError(systemCode.test(code) ? code : 'untrusted', message, { cause: error });
     },
   });
+
+  // Outgoing connections are tracked here, and accepted ones by the acceptor.
   const connect: Network['connect'] = (address, events) => {
     const closed = (error: ChaosError | null): void => {
       if (connections.delete(entry)) {
@@ -95,6 +101,7 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
     connections.add(entry);
     return connection;
   };
+
   return {
     ...network,
     connect,
@@ -172,9 +179,9 @@ function certificateNames(certificate: X509Certificate | undefined): readonly st
     return [];
   }
   const alternatives = certificate.subjectAltName?.split(', ') ?? [];
-  const names = alternatives.filter((name) => name.startsWith(dns)).map((name) => name.slice(dns.length));
+  const names = alternatives.filter((name) => name.startsWith(dnsPrefix)).map((name) => name.slice(dnsPrefix.length));
   const commonName: unknown = certificate.toLegacyObject().subject.CN;
   return names.length === 0 && typeof commonName === 'string' ? [commonName] : names;
 }
 
-const dns = 'DNS:';
+const dnsPrefix = 'DNS:';

@@ -1,6 +1,9 @@
+// The entry point of a `Subprocess`. It runs each task that its parent sends, under the watchdog,
+// and responds with the task's events and its result.
+
 import { asChaosError } from '../errors.ts';
 import { Interrupt } from '../interrupt.ts';
-import type { SubprocessRequest, SubprocessResponse, TaskContext } from './subprocess.ts';
+import { type SubprocessRequest, type SubprocessResponse, type TaskContext, watchdogFd } from './subprocess.ts';
 import { startWatchdog } from './watchdog.ts';
 
 type Handler = (task: unknown, context: TaskContext<unknown>) => Promise<unknown>;
@@ -17,21 +20,26 @@ function fail(thrown: unknown): void {
   respond({ kind: 'error', name, code, message, remedy });
 }
 
+// Report an error that is about to end the process.
 process.on('uncaughtExceptionMonitor', (error) => {
   if (process.listenerCount('uncaughtException') === 0) {
     fail(error);
   }
 });
+
+// The parent has ended this process, or has died.
 process.on('disconnect', () => process.exit());
+
 process.on('message', async (request: SubprocessRequest) => {
   if (request.kind !== 'call') {
     return request.kind === 'stop' ? context.interrupt.request() : context.interrupt.force();
   }
+
   // The IPC channel must not keep the process alive. Otherwise a task that awaits a promise that
   // can never settle would hang forever.
   process.channel?.unref();
   try {
-    startWatchdog(4);
+    startWatchdog(watchdogFd);
     const { default: handle } = (await import(request.module)) as { readonly default: Handler };
     respond({ kind: 'result', value: await handle(request.task, context) });
   } catch (thrown) {

@@ -24,6 +24,9 @@ export type SubprocessResponse =
   | { readonly kind: 'progress'; readonly event: unknown }
   | ({ readonly kind: 'error'; readonly name: string } & ErrorFields);
 
+/** The child's descriptor for the socket between its watchdog thread and the parent. */
+export const watchdogFd = 4;
+
 const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError, UsageError };
 
 /**
@@ -43,11 +46,15 @@ export class Subprocess {
       serialization: 'advanced',
       stdio: [stdio, stdio, stdio, 'ipc', 'pipe'],
     });
+
+    // The watchdog has a socket of its own, because the IPC channel needs the child's event loop.
     let report = '';
-    this.#watchdog = (this.child.stdio[4] as Duplex).setEncoding('utf8').on('error', () => undefined);
+    this.#watchdog = (this.child.stdio[watchdogFd] as Duplex).setEncoding('utf8').on('error', () => undefined);
     this.#watchdog.on('data', (chunk: string) => {
       report += chunk;
     });
+
+    // The report of why the child ended is complete only once that socket has closed.
     const closed = new Promise((resolve) => this.#watchdog.once('close', resolve));
     const exited = new Promise<string>((resolve) => {
       this.child.on('error', ({ message }) => resolve(message));
@@ -68,17 +75,17 @@ export class Subprocess {
       this.abortIfBlocked();
     };
     const unsubscribe = [context?.interrupt.onRequest(stop('stop')), context?.interrupt.onForce(stop('force'))];
+
     return new Promise<Result>((resolve, reject) => {
       this.#rejectCall = reject;
       this.child.removeAllListeners('message').on('message', (response: SubprocessResponse) => {
         if (response.kind === 'progress') {
           context?.emit(response.event as Event);
-        }
-        if (response.kind === 'result') {
+        } else if (response.kind === 'result') {
           resolve(response.value as Result);
-        }
-        if (response.kind === 'error') {
-          reject(new (errorClasses[response.name] ?? ChaosError)(response.code, response.message, response));
+        } else if (response.kind === 'error') {
+          const ErrorClass = errorClasses[response.name] ?? ChaosError;
+          reject(new ErrorClass(response.code, response.message, response));
         }
       });
       send({ kind: 'call', module: module.href, task });

@@ -1,3 +1,6 @@
+// The watchdog's own thread (see watchdog.ts). Ten times a second it looks at the watched thread's
+// heartbeat and at the memory in use, and kills the process if user code spins or leaks.
+
 import { Session } from 'node:inspector/promises';
 import { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -5,10 +8,12 @@ import { getHeapStatistics } from 'node:v8';
 import { workerData } from 'node:worker_threads';
 import { AbortedError } from '../errors.ts';
 import { loadFactor } from '../real/load-scaling.ts';
-import { type Activity, reportAbort, type WatchdogData, yieldRemedy } from './watchdog.ts';
+import { type Activity, reportAbort, slots, type WatchdogData, yieldRemedy } from './watchdog.ts';
 
 const { counters, timeoutMs, parentFd, canInspect } = workerData as WatchdogData;
 const tickMs = 100;
+/** While the watched thread is blocked, every fifth tick asks whether it is only compiling. */
+const ticksPerInspection = 5;
 /** The maximum factor by which the watchdog's timeout is extended on an overloaded machine. */
 const maxSlowdown = 3;
 /** How long the watched thread may stay blocked after the user has asked to stop. */
@@ -69,26 +74,32 @@ let heartbeats = -1;
  */
 let sinceHeartbeat = { ticks: 0, scaledMs: 0, rss: 0 };
 let idleRss = process.memoryUsage.rss();
+
 for (;;) {
   await sleep(tickMs);
   const rss = process.memoryUsage.rss();
-  const currentHeartbeats = Atomics.load(counters, 0);
+  const currentHeartbeats = Atomics.load(counters, slots.heartbeats);
+
   // Do not watch while the inspector is open, because a debugger's breakpoint also blocks the
   // thread.
-  const isWatching = Atomics.load(counters, 1) > 0 && Atomics.load(counters, 2) === 0;
-  const isCompiling = isWatching && sinceHeartbeat.ticks % 5 === 4 && (await inspect()).isCompiling;
-  sinceHeartbeat =
-    currentHeartbeats !== heartbeats || isCompiling
-      ? { ticks: 0, scaledMs: 0, rss }
-      : {
-          ticks: sinceHeartbeat.ticks + 1,
-          scaledMs: sinceHeartbeat.scaledMs + tickMs / Math.min(maxSlowdown, loadFactor()),
-          rss: sinceHeartbeat.rss,
-        };
+  const isWatching =
+    Atomics.load(counters, slots.watchedCalls) > 0 && Atomics.load(counters, slots.openInspectors) === 0;
+  const isInspectionDue = isWatching && (sinceHeartbeat.ticks + 1) % ticksPerInspection === 0;
+  const isCompiling = isInspectionDue && (await inspect()).isCompiling;
+  if (currentHeartbeats !== heartbeats || isCompiling) {
+    sinceHeartbeat = { ticks: 0, scaledMs: 0, rss };
+  } else {
+    sinceHeartbeat.ticks++;
+    sinceHeartbeat.scaledMs += tickMs / Math.min(maxSlowdown, loadFactor());
+  }
   heartbeats = currentHeartbeats;
-  if (stopRequests > (isWatching ? 0 : 1) && sinceHeartbeat.ticks * tickMs >= graceMs) {
+
+  // One request to stop aborts blocked user code. Any other code takes two.
+  const mustStop = stopRequests >= (isWatching ? 1 : 2);
+  if (mustStop && sinceHeartbeat.ticks * tickMs >= graceMs) {
     await abort('interrupted', 'was interrupted while it blocked the event loop', yieldRemedy);
   }
+
   if (!isWatching) {
     idleRss = rss;
   } else if (rss - sinceHeartbeat.rss > maxBurstBytes || rss - idleRss > maxGrowthBytes) {
@@ -97,7 +108,7 @@ for (;;) {
       `was running when the process ran out of memory (${Math.round(rss / 2 ** 20)} MiB)`,
       'Look for a collection that grows without bound.',
     );
-  } else if (sinceHeartbeat.scaledMs >= timeoutMs && Atomics.load(counters, 0) === currentHeartbeats) {
+  } else if (sinceHeartbeat.scaledMs >= timeoutMs && Atomics.load(counters, slots.heartbeats) === currentHeartbeats) {
     await abort('did-not-yield', `did not yield for ${timeoutMs / 1000} s`, yieldRemedy);
   }
 }

@@ -1,3 +1,8 @@
+// User code shares the harness's thread, so no timer or signal handler runs while it spins. A
+// second thread (watchdog-thread.ts) notices that, asks this one for its stack through the
+// inspector, and kills the process. Unwinding the stack instead would skip Node's own `finally`
+// blocks.
+
 import { writeSync } from 'node:fs';
 import { url as debuggerUrl } from 'node:inspector';
 import { isAbsolute } from 'node:path';
@@ -8,18 +13,13 @@ import { AbortedError } from '../errors.ts';
 import { builtModule } from '../real/built-module.ts';
 import { callStack, isUserCode } from './call-stack.ts';
 
-/*
- * User code shares the harness's thread, so no timer or signal handler runs while it spins. A
- * second thread (watchdog-thread.ts) notices that, asks this one for its stack through the
- * inspector, and kills the process. Unwinding the stack instead would skip Node's own `finally`
- * blocks.
- */
+/** The index of each shared counter. `watchedCalls` counts the pending calls of `withWatchdog`. */
+export const slots = { heartbeats: 0, watchedCalls: 1, openInspectors: 2 } as const;
+
+const heartbeatIntervalMs = 50;
 
 export interface WatchdogData {
-  /**
-   * Counters shared with the watchdog thread: `[0]` counts heartbeats, `[1]` the pending calls of
-   * `withWatchdog`, and `[2]` open inspectors.
-   */
+  /** Counters that both threads share, indexed by `slots`. */
   readonly counters: Int32Array;
   readonly timeoutMs: number;
   /** The socket to the parent process (subprocess.ts), or null if this is not a subprocess. */
@@ -40,13 +40,13 @@ export interface Activity {
   readonly isCompiling: boolean;
 }
 
-const counters = new Int32Array(new SharedArrayBuffer(12));
+const counters = new Int32Array(new SharedArrayBuffer(Object.keys(slots).length * Int32Array.BYTES_PER_ELEMENT));
 const nodeLocators: (() => string | undefined)[] = [];
 let config: WatchdogData | null = null;
 
 /** Tells the watchdog that this thread makes progress. */
 export function heartbeat(): void {
-  Atomics.add(counters, 0, 1);
+  Atomics.add(counters, slots.heartbeats, 1);
 }
 
 /**
@@ -74,13 +74,15 @@ export function startWatchdog(parentFd: number | null): void {
   }
   config = { counters, timeoutMs: yieldTimeoutMs(), parentFd, canInspect: isMainThread };
   Reflect.set(globalThis, Symbol.for('raft-chaos.activity'), activity);
+
   const tick = (): void => {
     heartbeat();
     // Only this thread can tell whether its inspector is open.
-    Atomics.store(counters, 2, debuggerUrl() === undefined ? 0 : 1);
+    Atomics.store(counters, slots.openInspectors, debuggerUrl() === undefined ? 0 : 1);
   };
   tick();
-  setInterval(tick, 50).unref();
+  setInterval(tick, heartbeatIntervalMs).unref();
+
   const module = new URL('./watchdog-thread.js', builtModule(import.meta.url));
   new Worker(module, { workerData: config, execArgv: [], trackUnmanagedFds: false }).unref();
 }
@@ -93,11 +95,11 @@ export async function withWatchdog<Value>(work: () => Promise<Value>): Promise<V
   startWatchdog(null);
   const allowExit = guardExit();
   heartbeat();
-  Atomics.add(counters, 1, 1);
+  Atomics.add(counters, slots.watchedCalls, 1);
   try {
     return await work();
   } finally {
-    Atomics.sub(counters, 1, 1);
+    Atomics.sub(counters, slots.watchedCalls, 1);
     allowExit();
   }
 }
@@ -107,12 +109,12 @@ export async function withWatchdog<Value>(work: () => Promise<Value>): Promise<V
  * `execFileSync`.
  */
 export function withoutWatchdog<Value>(work: () => Value): Value {
-  const pendingCalls = Atomics.exchange(counters, 1, 0);
+  const pendingCalls = Atomics.exchange(counters, slots.watchedCalls, 0);
   try {
     return work();
   } finally {
     heartbeat();
-    Atomics.add(counters, 1, pendingCalls);
+    Atomics.add(counters, slots.watchedCalls, pendingCalls);
   }
 }
 

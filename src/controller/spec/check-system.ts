@@ -32,9 +32,10 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
         throw error;
       }
       const { message, remedy } = error;
-      throw new UsageError('bad-system', `${name} of ${run.module}: ${message}`, { ...(remedy && { remedy }) });
+      throw new UsageError('bad-system', `${name} of ${run.module}: ${message}`, { remedy });
     }
   };
+
   const known = [...workloads, run.workload];
   checkField('survives', () => {
     for (const spec of system.survives ?? []) {
@@ -44,6 +45,7 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
   for (const [name, { survives = [] }] of dependenciesOf(system)) {
     checkField(`dependencies.${name}.survives`, () => survives.map((nemesis) => getNemesisKind(nemesis)));
   }
+
   checkField('clients', () => {
     const names = known.map(({ name, client = name }) => client);
     for (const name of Object.keys(system.clients)) {
@@ -51,6 +53,7 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
     }
   });
   checkField('guarantees', () => checkGuarantees(system.guarantees?.(run.options) ?? {}, known, system.clients));
+
   checkField('nodes', () => {
     if (run.backend !== 'docker' || existingNodesOf(system) === null || system.nodes === undefined) {
       return;
@@ -64,8 +67,10 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
 
 function checkSurvives(spec: NemesisSpec, system: SystemDefinition, nodes: readonly string[]): void {
   if (fitsClusterSize(spec, nodes.length)) {
+    // Creating the nemesis validates its options.
     createNemesis(spec, { random: seededRandom(0), nodes, hosts: [nodes, []] });
   }
+
   const { name, requiredAdminAction } = getNemesisKind(spec.name);
   if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) {
     return;
@@ -92,6 +97,7 @@ function checkGuarantees(guarantees: unknown, known: readonly Workload[], client
   }
 }
 
+/** Checks what a system claims for a workload: at most one model, and any optional guarantees. */
 function checkClaims(
   { name, guarantees: models = [], optionalGuarantees = [] }: Workload,
   claims: readonly unknown[],
@@ -99,6 +105,7 @@ function checkClaims(
   const [model, other] = claims.filter((claim) => !optionalGuarantees.some((optional) => optional === claim));
   const optional = optionalGuarantees.length === 0 ? '' : ` Optional guarantees: ${optionalGuarantees.join(', ')}.`;
   const available = `Available models: ${models.join(', ')}.${optional}`;
+
   if (other !== undefined) {
     throw badSystem(`the workload ${name} takes one model, not ${model} and ${other}`, available);
   }

@@ -1,3 +1,5 @@
+// Converts a run's spec back to the options and the command line that reproduce it.
+
 import { inspect } from 'node:util';
 import { unknownNameError } from '../../base/errors.ts';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
@@ -7,6 +9,7 @@ import type { RunSpec } from './run-spec.ts';
 
 /** Converts a run spec back to parsed option values that would produce the same spec. */
 export function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec): ValuesOf<typeof runOptions> {
+  // A planted bug has a flag of its own, and is not repeated among the system's options.
   const isSet = (name: string): boolean => system.overridden.includes(name) && (name !== 'bug' || bug === null);
   return {
     ...others,
@@ -33,7 +36,7 @@ const noConfig = ' --config none';
  * The command that repeats a run, by default with all its options. If a test has defined some of
  * the run's code inline, this is a call for that test.
  */
-export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), ignoresConfig = false): string {
+export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), { ignoresConfig = false } = {}): string {
   if (hasInlineCode(spec)) {
     return `runChaos(${inspect(optionsOfSpec(spec, values), { breakLength: Infinity, compact: true })})`;
   }
@@ -49,14 +52,16 @@ export function restoreCommand(spec: RunSpec, stored: string): string {
   const words = shellSplit(stored);
   const all = valuesOfSpec(spec);
   const items = [...words, ...words.flatMap((word) => word.split(','))];
-  const mentioned = (pairs: object = {}) =>
-    Object.fromEntries(Object.entries(pairs).filter(([name]) => items.some((item) => item.startsWith(`${name}=`))));
-  const selected = Object.entries({
-    ...all,
-    systemOptions: mentioned(all.systemOptions),
-    latencyUs: mentioned(all.latencyUs),
-  }).filter(([key]) => words.includes(flagOf((runOptions as OptionTable)[key]?.name ?? key)));
-  const command = commandOf(spec, Object.fromEntries(selected), stored.endsWith(noConfig));
+
+  // Of an option that takes NAME=VALUE pairs, keep the pairs that the stored command names.
+  const isNamed = (name: string): boolean => items.some((item) => item.startsWith(`${name}=`));
+  const namedPairs = (pairs: object = {}) =>
+    Object.fromEntries(Object.entries(pairs).filter(([name]) => isNamed(name)));
+  const values = { ...all, systemOptions: namedPairs(all.systemOptions), latencyUs: namedPairs(all.latencyUs) };
+
+  const table: OptionTable = runOptions;
+  const selected = Object.entries(values).filter(([key]) => words.includes(flagOf(table[key]?.name ?? key)));
+  const command = commandOf(spec, Object.fromEntries(selected), { ignoresConfig: stored.endsWith(noConfig) });
   return command === stored ? command : commandOf(spec);
 }
 
@@ -66,13 +71,12 @@ export function hasInlineCode({ system, workload, nemeses }: RunSpec): boolean {
 
 /** The inverse of `commandOf`. Throws a UsageError for an unknown flag. */
 export function optionsOfCommand(command: string): RunOptions {
+  // The first two words are `raft-chaos run`. After them, flags and their values alternate.
   const args = shellSplit(command.endsWith(noConfig) ? command.slice(0, -noConfig.length) : command).slice(2);
   const names = optionNames(runOptions);
   const options: Record<string, string | string[]> = {};
-  for (const [index, flag] of args.entries()) {
-    if (index % 2 === 1) {
-      continue;
-    }
+  for (let index = 0; index < args.length; index += 2) {
+    const flag = args[index]!;
     const name = names.find((candidate) => flagOf(candidate) === flag);
     if (name === undefined) {
       throw unknownNameError('bad-option', 'option', flag, names.map(flagOf));

@@ -1,3 +1,6 @@
+// A RunSpec is plain data, and only names its system and workload. These functions find the code
+// behind those names: among the built-in ones, or in what the user has loaded.
+
 import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import type { UserNemeses } from '../../nemesis/nemesis.ts';

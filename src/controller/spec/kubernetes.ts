@@ -12,15 +12,16 @@ export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = fals
   if (!onKubernetes) {
     return name !== deletePod.name;
   }
-  return (
-    !['power', 'disk', 'clock', 'upgrade'].includes(name) && !(name === 'pause' && options['method'] === 'freezer')
-  );
+  const needsOwnProcess = ['power', 'disk', 'clock', 'upgrade'].includes(name);
+  const needsFreezer = name === 'pause' && options['method'] === 'freezer';
+  return !needsOwnProcess && !needsFreezer;
 }
 
 /** Throws a UsageError unless `--kubernetes`, or its absence, suits the system and the nemeses. */
 export function validateKubernetes(spec: RunSpec, system: SystemDefinition): void {
   const { backend, kubernetes, nemeses } = spec;
   const { name, image } = system;
+
   if (backend === 'sim' && kubernetes !== undefined) {
     throw new UsageError('wrong-backend', 'simulated runs use --kubernetes only with --shards', {
       remedy: 'Add --shards and --runner-image, or omit it.',
@@ -36,6 +37,7 @@ export function validateKubernetes(spec: RunSpec, system: SystemDefinition): voi
       remedy: "Deploy it yourself, and name its pods: image: { kubernetes: 'NAMESPACE', pods: [...] }.",
     });
   }
+
   const unfit = nemeses.find((nemesis) => !fitsPlatform(nemesis, kubernetes !== undefined));
   if (unfit === undefined) {
     return;

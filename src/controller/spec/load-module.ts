@@ -31,12 +31,14 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   if (file.endsWith('.json')) {
     return readJson(option, path);
   }
+
   const { createJiti } = await import('jiti');
   const { codeCacheFolder } = await import('../../simulator/nodejs/code-cache.ts');
   // The loader's default cache folder may be shared with other users on this machine. With a cache,
   // the compiler need not even be loaded.
   const fsCache = codeCacheFolder() ?? false;
   const virtualModules = Object.fromEntries(await harnessModules());
+
   let loaded: object;
   try {
     const tsconfigPaths = /\.[cm]?tsx?$/.test(file) && !isInPackage(file);
@@ -50,6 +52,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
     const remedy = 'Fix the module, or run `npm install` if it imports a missing package.';
     throw new UsageError('bad-module', message, { remedy, cause: thrown });
   }
+
   // Look for an own `default` property. If the module has no default export, the loader makes
   // `.default` fall back to the module object itself, which would hide the mistake.
   const isCommonJs = /\.c[jt]s$/.test(file) && !('__esModule' in loaded);
@@ -61,6 +64,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   });
 }
 
+/** The function that an error suggests for the module of each option. */
 const defineFunctions: Readonly<Record<string, string>> = {
   '--config': 'defineConfig',
   '--model': 'plainModel',

@@ -1,3 +1,9 @@
+// Turns what the user asked for (a `RunRequest`) into everything that determines a run (a
+// `RunSpec`). An option that the user omitted comes from the planted bug's preset or the seed's
+// profile, then from the system's tuning, and last from the harness's defaults.
+//
+// A spec must equal its copy in `test.json`, so an optional field is absent, never undefined.
+
 import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
@@ -7,6 +13,7 @@ import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-w
 import { createNemesis, getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
+  type Administration,
   canBeSimulated,
   canRunInDocker,
   type Dependency,
@@ -30,7 +37,14 @@ import { survivesFullRestart } from './default-faults.ts';
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { defaultFailoverMs, defaultNemeses, profileCount, profileOptions } from './profiles.ts';
-import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
+import {
+  type ClientCount,
+  defaultLatencyUs,
+  type derivedOptions,
+  maxClients,
+  plainOptions,
+  runOptions,
+} from './run-options.ts';
 import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
 import { chooseServers } from './servers.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
@@ -53,6 +67,7 @@ const defaultOpTimeoutMs = 2000;
  * With fewer clients, operations would rarely conflict, so transaction isolation would go untested.
  */
 const minDefaultClients = 10;
+const defaultNodeCount = 5;
 
 /** Returns a random seed among those that select the first profile (preset of faults and load). */
 export function randomSeed(): number {
@@ -64,6 +79,8 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   const { backend, system: loaded } = request;
   const system = loaded.definition;
   requireBackend(backend, system, runOptions, request);
+
+  // What is tested: the system with its options, on these nodes, under this workload.
   const { bug, overrides } = systemOverrides(request);
   const options = resolveSystemOptions(loaded, overrides);
   const nodes = nodesOf(request);
@@ -71,26 +88,24 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   const workload = request.workload?.definition ?? (bug ? getWorkload(bug.workload) : defaultWorkload(system));
   const machines = [...nodes, ...dependenciesOf(system).keys()];
   checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
+
+  // How it is tested: the faults and the load.
   const profile = usesProfile(request)
     ? profileOptions(config, { workload: workload.name, seed, timeLimitMs: request.timeLimitMs })
     : undefined;
   const values = { ...profile, ...request };
   const plain = withDefaults(plainOptions, values);
   const { defaults } = system.tuning ?? {};
-  const countOf = (clients: ClientCount) => ('count' in clients ? clients.count : clients.perNode * nodes.length);
-  const clients = defaults ? defaults.clientsPerNode * nodes.length : Math.max(minDefaultClients, 2 * nodes.length);
-  const concurrency = countOf(values.concurrency ?? { count: clients });
   const opTimeoutMs = defaults?.opTimeoutMs ?? defaultOpTimeoutMs;
-  const nemeses =
-    values.nemeses ?? bug?.nemeses.map(parseNemesis) ?? defaultNemeses(config, backend, plain.timeLimitMs);
+  const bugNemeses = bug?.nemeses.map(parseNemesis);
+  const nemeses = values.nemeses ?? bugNemeses ?? defaultNemeses(config, backend, plain.timeLimitMs);
+
   const spec: RunSpec = {
     backend,
     system: {
       ...systemSpec(loaded, options, workload),
       ...(backend === 'sim' && chooseServers(system, nemeses)),
-      overridden: Object.keys(options).filter(
-        (name) => options[name] !== system.options?.[name]?.default || name in (bug?.options ?? {}),
-      ),
+      overridden: overriddenOptions(system, options, bug),
     },
     nodes,
     workload: {
@@ -100,10 +115,9 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
     },
     nemeses,
     ...(profile && { profile: profile.profile }),
-    ...(survivesFullRestart(config, request.nemeses ?? bug?.nemeses.map(parseNemesis)) && { finalRestart: 'all' }),
+    ...(survivesFullRestart(config, request.nemeses ?? bugNemeses) && { finalRestart: 'all' }),
     ...plain,
-    concurrency,
-    readers: countOf(values.readers ?? { perNode: concurrency < nodes.length ? 0 : 1 }),
+    ...clientCounts(values, nodes.length),
     opTimeoutMs: values.opTimeoutMs ?? [opTimeoutMs, opTimeoutMs],
     recoveryTimeoutMs: values.recoveryTimeoutMs ?? defaults?.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(request),
     seed,
@@ -116,13 +130,29 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   return spec;
 }
 
+/** The names of the options that differ from their defaults, or that the planted bug presets. */
+function overriddenOptions(system: SystemDefinition, options: SystemOptions, bug: BugPreset | undefined): string[] {
+  const preset = bug?.options ?? {};
+  return Object.keys(options).filter((name) => options[name] !== system.options?.[name]?.default || name in preset);
+}
+
+function clientCounts(request: RunRequest, nodeCount: number): Pick<RunSpec, 'concurrency' | 'readers'> {
+  const total = (clients: ClientCount) => ('count' in clients ? clients.count : clients.perNode * nodeCount);
+  const tuned = request.system.definition.tuning?.defaults;
+  const defaultCount = tuned ? tuned.clientsPerNode * nodeCount : Math.max(minDefaultClients, 2 * nodeCount);
+
+  const concurrency = total(request.concurrency ?? { count: defaultCount });
+  const readers = total(request.readers ?? { perNode: concurrency < nodeCount ? 0 : 1 });
+  return { concurrency, readers };
+}
+
 /**
  * Whether the seed selects a profile (a preset of faults and load). True only in Docker, if neither
  * the user nor the system has chosen the faults.
  */
 export function usesProfile(request: RunRequest): boolean {
-  const isChosen = request.nemeses ?? request.system.definition.tuning?.defaults ?? systemOverrides(request).bug;
-  return request.backend === 'docker' && isChosen === undefined;
+  const chosenFaults = request.nemeses ?? request.system.definition.tuning?.defaults ?? systemOverrides(request).bug;
+  return request.backend === 'docker' && chosenFaults === undefined;
 }
 
 /**
@@ -133,6 +163,7 @@ export function systemOverrides(request: RunRequest): { bug: BugPreset | undefin
   const { system, systemOptions = {}, bug: name = systemOptions['bug'] } = request;
   const bugs = system.definition.tuning?.bugs ?? [];
   const bug = bugs.find((candidate) => candidate.name === name);
+
   if (request.bug !== undefined && bugs.length === 0) {
     throw new UsageError('bad-option', `--bug: ${labelOf(system)} has no planted bugs`, { remedy: 'Omit --bug.' });
   }
@@ -183,6 +214,7 @@ export function requireBackend(
   const other = backend === 'sim' ? 'docker' : 'sim';
   const usageError = (message: string, remedy: string) =>
     new UsageError('wrong-backend', message, { remedy: `${remedy}${suggestBackend(other, system)}` });
+
   if (backend === 'docker' && !canRunInDocker(system)) {
     const message = `the system ${system.name} cannot run in Docker: ${describeMissing(system, 'image', 'program')}`;
     throw usageError(message, 'Add it, as docs/tutorials/your-own-system.md describes.');
@@ -191,6 +223,7 @@ export function requireBackend(
     const message = `the system ${system.name} cannot be simulated: ${describeMissing(system, 'program', 'simulate')}`;
     throw usageError(message, 'docs/tutorials/node-service.md says which programs can be simulated.');
   }
+
   for (const [key, value] of Object.entries(values)) {
     const option = table[key];
     if (option?.backend === other && value !== false && value !== 'auto') {
@@ -227,9 +260,11 @@ function systemSpec(
     known.filter((guarantee) => [guarantees[workload]].flat().includes(guarantee));
   const optionalGuarantees = claimed(name, optional);
   const timing = definition.tuning?.timing?.(options) ?? null;
+
   // Many Node.js services rely on a single instance or database, and cannot serve clients while
   // that is down.
   const { program, failoverMs = program === undefined && timing === null ? defaultFailoverMs : null } = definition;
+
   return {
     name: definition.name,
     module,
@@ -250,8 +285,9 @@ function systemSpec(
 function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequest): readonly string[] {
   const existing = existingNodesOf(system);
   if (backend === 'sim' || existing === null) {
-    return nodeNames(nodeCount ?? system.nodes ?? 5);
+    return nodeNames(nodeCount ?? system.nodes ?? defaultNodeCount);
   }
+
   const { kind, group, names } = existing;
   const serving = names.filter((name) => !dependenciesOf(system).has(name));
   if (serving.length === 0) {
@@ -271,11 +307,11 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
  * or does not support it.
  */
 export function validateSpec(spec: RunSpec, definitions: Definitions): void {
-  const { backend, concurrency, kubernetes, latencyUs, recoveryTimeoutMs } = spec;
+  const { backend, concurrency, latencyUs, recoveryTimeoutMs } = spec;
   const system = systemOf(spec, definitions);
   const workload = workloadOf(spec, definitions);
-  const label = `--system ${spec.system.module ?? system.name}`;
-  const usageError = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
+  const label = systemFlag(spec);
+
   validateWorkloadOptions(workload, spec.workload.options);
   if (clientOpener(workload, system) === undefined) {
     const names = supportedWorkloads(system).map(({ name }) => name);
@@ -284,21 +320,33 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
       `It has one for ${names.join(' and ')}.`,
     );
   }
-  if (concurrency > 10_000) {
-    throw usageError(`--concurrency: ${concurrency} clients are too many`, 'Use at most 10000.');
+  if (concurrency > maxClients) {
+    throw usageError(`--concurrency: ${concurrency} clients are too many`, `Use at most ${maxClients}.`);
   }
   validateKubernetes(spec, system);
+  validateNemeses(spec, system, definitions);
+
+  const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
+  const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
+  system.tuning?.validate?.(spec.system.options, { ...conditions, workload: workload.name });
+}
+
+function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses }: Definitions): void {
+  const { backend, kubernetes } = spec;
+  const label = systemFlag(spec);
   const nodes = machinesOf(spec);
-  const { userNemeses } = definitions;
   // The machines of pods are known only after the start, which checks the nemeses again.
   const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
   const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
+
   for (const nemesis of spec.nemeses) {
     // Create the nemesis only to validate its options. Skip this for a scripted run, whose faults
     // have fixed targets and times.
     if (spec.script === null) {
       createNemesis(nemesis, context, spec.timeLimitMs);
     }
+
+    // Some nemeses need something of the system.
     const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
     if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined) {
       throw usageError(`${label} has no \`status\`, by which shape=diverge finds the leader`, 'Use another shape.');
@@ -316,26 +364,38 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
       const remedy = `Omit it.${suggestBackend('sim', system)}`;
       throw new UsageError('wrong-backend', `--nemesis ${name} requires --backend sim`, { remedy });
     }
-    // An upgrade to the same image is a rolling restart, which can be simulated.
-    if (
-      requiredAdminAction === 'upgradeTo' &&
-      backend === 'sim' &&
-      system.administration?.upgradeTo !== (system.image ?? null)
-    ) {
-      const message = `${label} cannot be simulated with the nemesis upgrade: administration.upgradeTo is an image`;
-      throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
+    if (requiredAdminAction !== undefined) {
+      requireAdminAction(spec, system, name, requiredAdminAction);
     }
-    if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) {
-      continue;
-    }
+  }
+}
+
+function requireAdminAction(
+  spec: RunSpec,
+  system: SystemDefinition,
+  nemesis: string,
+  action: keyof Administration,
+): void {
+  // An upgrade to the same image is a rolling restart, which can be simulated.
+  const keepsImage = system.image !== undefined && system.administration?.upgradeTo === system.image;
+  if (action === 'upgradeTo' && spec.backend === 'sim' && !keepsImage) {
+    const message = `${systemFlag(spec)} cannot be simulated with the nemesis upgrade: administration.upgradeTo is an image`;
+    throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
+  }
+  if (system.administration?.[action] === undefined) {
     throw usageError(
-      `${label} has no administration.${requiredAdminAction}, which --nemesis ${name} calls`,
+      `${systemFlag(spec)} has no administration.${action}, which --nemesis ${nemesis} calls`,
       "Add that function to the system's module, or omit the nemesis.",
     );
   }
-  const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
-  const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
-  system.tuning?.validate?.(spec.system.options, { ...conditions, workload: workload.name });
+}
+
+function systemFlag({ system }: RunSpec): string {
+  return `--system ${system.module ?? system.name}`;
+}
+
+function usageError(message: string, remedy: string): UsageError {
+  return new UsageError('bad-option', message, { remedy });
 }
 
 /**

@@ -1,3 +1,7 @@
+// The options of a run. The flags, the API's and the configuration's types, `test.json` and
+// docs/reference/options.md all follow from the tables at the end. Before them are the types of the
+// options that have a syntax of their own (see base/options.ts).
+
 import * as v from 'valibot';
 import { parseDurationRangeUs, type Range } from '../../base/duration.ts';
 import { unknownNameError } from '../../base/errors.ts';
@@ -24,12 +28,8 @@ import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
 
-/*
- * The options of a run. The flags, the API's and the configuration's types, `test.json` and
- * docs/reference/options.md all follow from the tables at the end.
- */
-
 export const maxNodes = 100;
+export const maxClients = 10_000;
 
 function nameOrDefinition<Definition>() {
   return v.custom<string | Definition>((input) => typeof input === 'string' || isRecord(input));
@@ -82,6 +82,7 @@ interface InlineFault {
 export type NemesisChoice = NemesisSpec & { readonly definition?: NemesisDefinition };
 
 function parseNemesisObject(item: Exclude<NemesisInput, string>, label: string): NemesisChoice {
+  // A bare definition is short for `{ nemesis: definition }`.
   const fault: Fields = 'inject' in item ? { nemesis: item } : item;
   if (!isRecord(fault['nemesis'])) {
     return parseFault(fault, label);
@@ -128,7 +129,7 @@ export const systemOptionsType: OptionType<SystemOptionsInput, SystemOptions> = 
 export type ClientCount = { readonly count: number } | { readonly perNode: number };
 
 function clientCountType(min: number): OptionType<number | string, ClientCount> {
-  const integer = integerType(min, 10_000);
+  const integer = integerType(min, maxClients);
   return {
     placeholder: 'count',
     expected: `${integer.expected}, or a multiple of the nodes such as 2n`,
@@ -297,7 +298,7 @@ export const plainOptions = {
   burst: {
     name: 'burst',
     group: 'Load',
-    type: integerType(2, 10_000),
+    type: integerType(2, maxClients),
     description: 'start 2 to this many operations in the same instant and on one key, as far as clients are idle',
     defaultDescription: 'one at a time',
   },

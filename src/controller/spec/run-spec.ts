@@ -5,7 +5,7 @@ import type { NemesisSpec } from '../../nemesis/spec.ts';
 import type { ElectionTiming, SystemOptions } from '../../system/tuning.ts';
 import type { WorkloadOptions } from '../../workload/workload.ts';
 import { type Script, scriptSchema } from '../script.ts';
-import { derivedOptions, type Latencies, maxNodes, plainOptions } from './run-options.ts';
+import { derivedOptions, type Latencies, maxClients, maxNodes, plainOptions } from './run-options.ts';
 
 /**
  * Everything that determines a run, as plain data: its options with all defaults resolved. It is
@@ -108,6 +108,7 @@ const strings = v.record(v.string(), v.string());
  */
 const safeName = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
 
+/** The schemas of the plain options. Those that have a default are always stored. */
 const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, option]) => [
   key,
   option.default === undefined ? v.exactOptional(option.type.value) : option.type.value,
@@ -136,7 +137,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
     workload: v.object({ name: v.string(), module: v.nullable(v.string()), options: v.record(v.string(), positive) }),
     nemeses: v.array(v.object({ name: v.string(), options: strings })),
     profile: v.exactOptional(v.string()),
-    concurrency: v.pipe(count, v.minValue(1), v.maxValue(10_000)),
+    concurrency: v.pipe(count, v.minValue(1), v.maxValue(maxClients)),
     readers: count,
     opTimeoutMs: derivedOptions.opTimeoutMs.type.value,
     recoveryTimeoutMs: derivedOptions.recoveryTimeoutMs.type.value,
@@ -146,6 +147,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
     watched: v.boolean(),
     script: v.nullable(scriptSchema),
   }),
+  // Only a simulation has latencies or a script, and its nodes have the default names.
   v.forward(
     v.check(({ backend, nodes }) => backend === 'docker' || nodes.join() === nodeNames(nodes.length).join()),
     ['nodes'],

@@ -25,6 +25,7 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
       values = fewer;
     }
   };
+
   // The nemeses come first, because a run has a profile only if they are omitted.
   for (const [key, { name }] of [['nemeses', runOptions.nemeses] as const, ...Object.entries(runOptions)]) {
     // A flag must stay if an environment variable would take its place.
@@ -32,6 +33,8 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
       tryValues(omit(values, key));
     }
   }
+
+  // These options are lists of pairs, of which some may be omitted.
   for (const key of ['systemOptions', 'latencyUs'] as const) {
     if (process.env[envNameOf(runOptions[key].name)]) {
       continue;
@@ -40,14 +43,17 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
       tryValues({ ...values, [key]: omit(values[key] ?? {}, name) });
     }
   }
+
   const hasConfig = Boolean(process.env[envNameOf('config')]) || configFiles.some((file) => existsSync(file));
-  return commandOf(spec, values, hasConfig && (configured === undefined || changesRun(configured, spec, values)));
+  const ignoresConfig = hasConfig && (configured === undefined || changesRun(configured, spec, values));
+  return commandOf(spec, values, { ignoresConfig });
 }
 
 function omit<Value extends object>(value: Value, key: string): Partial<Value> {
   return Object.fromEntries(Object.entries(value).filter(([name]) => name !== key)) as Partial<Value>;
 }
 
+/** Whether a command with only these options would have the same spec. */
 function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, definitions: Definitions): boolean {
   // The default backend depends on the machine, and the default seed is random.
   if (values.backend === undefined || values.seed === undefined) {
@@ -61,8 +67,8 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
         system === undefined
           ? { module: null, definition: builtInSystems[0] }
           : { module: spec.system.module, definition: systemOf(spec, definitions) },
-      ...(workload && { workload: { ...spec.workload, definition: workloadOf(spec, definitions) } }),
-      ...(definitions.userNemeses && { userNemeses: definitions.userNemeses }),
+      workload: workload && { ...spec.workload, definition: workloadOf(spec, definitions) },
+      userNemeses: definitions.userNemeses,
     };
     return isDeepStrictEqual(resolveSpec(request, spec.seed), spec);
   } catch (error) {
@@ -75,7 +81,8 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
 
 /** Whether a configured option that the command does not override may lead to another run. */
 function changesRun(configured: Fields, spec: RunSpec, values: Values): boolean {
-  const [given, resolved]: Fields[] = [values, valuesOfSpec(spec)].map((some) => formatOptions(runOptions, some));
+  const given: Fields = formatOptions(runOptions, values);
+  const resolved: Fields = formatOptions(runOptions, valuesOfSpec(spec));
   return Object.entries(configured).some(([name, value]) => {
     if (value === undefined) {
       return false;
@@ -91,9 +98,12 @@ function changesRun(configured: Fields, spec: RunSpec, values: Values): boolean 
     if (name === 'option' && isRecord(value)) {
       return Object.keys(value).some((key) => !values.systemOptions?.[key]);
     }
-    if (given?.[name] !== undefined || !optionNames(runOptions).includes(name)) {
+    if (given[name] !== undefined || !optionNames(runOptions).includes(name)) {
       return false;
     }
-    return isRecord(value) || String(value) !== resolved?.[name] || (name === 'nemesis' && spec.profile !== undefined);
+
+    // Naming the nemeses turns the profile off, even if they are the profile's own.
+    const dropsProfile = name === 'nemesis' && spec.profile !== undefined;
+    return dropsProfile || isRecord(value) || String(value) !== resolved[name];
   });
 }

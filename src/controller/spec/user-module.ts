@@ -1,3 +1,7 @@
+// Loads the code that a run's options name: its system, workload and nemeses. Each may be the name
+// of a built-in one, the path of a user's module, or a definition that a test passes inline. What
+// comes out is validated, and the paths in it are absolute.
+
 import { statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { UsageError } from '../../base/errors.ts';
@@ -34,9 +38,9 @@ export interface LoadedWorkload {
 /** The loaded system, workload and nemeses that a run's options refer to. */
 export interface LoadedCode {
   readonly system: LoadedSystem;
-  readonly workload?: LoadedWorkload;
+  readonly workload?: LoadedWorkload | undefined;
   readonly nemeses?: readonly NemesisSpec[];
-  readonly userNemeses?: UserNemeses;
+  readonly userNemeses?: UserNemeses | undefined;
 }
 
 /**
@@ -90,21 +94,19 @@ export async function loadSystem(system: string | SystemDefinition = builtInSyst
 export async function prepareSystem(input: SystemDefinition, name: string, file: string | null): Promise<LoadedSystem> {
   const definition = defineSystem(input);
   const folder = file === null ? process.cwd() : dirname(file);
-  const { administration = {} } = definition;
-  const { upgradeTo } = administration;
-  const upgrade =
-    upgradeTo === undefined
-      ? {}
-      : { administration: { ...administration, upgradeTo: resolveImagePaths(upgradeTo, folder) } };
+  const resolved = { ...definition, ...resolveFiles(definition, folder, name) };
+
+  const { administration } = definition;
+  if (administration?.upgradeTo !== undefined) {
+    resolved.administration = { ...administration, upgradeTo: resolveImagePaths(administration.upgradeTo, folder) };
+  }
   const dependencies = [...dependenciesOf(definition)].map(
     ([dependency, config]) => [dependency, { ...config, ...resolveFiles(config, folder, name) }] as const,
   );
-  const resolved = {
-    ...definition,
-    ...resolveFiles(definition, folder, name),
-    ...upgrade,
-    ...(dependencies.length === 0 ? {} : { dependencies: Object.fromEntries(dependencies) }),
-  };
+  if (dependencies.length > 0) {
+    resolved.dependencies = Object.fromEntries(dependencies);
+  }
+
   if (!canBeSimulated(resolved)) {
     return { module: name, definition: resolved };
   }
@@ -142,13 +144,14 @@ function requireProgram(file: string, module: string): string {
 async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<LoadedCode, 'nemeses' | 'userNemeses'>> {
   const nemeses: NemesisSpec[] = [];
   const userNemeses = new Map<string, NemesisKind>();
-  const inline = new Set<NemesisDefinition>();
+  const seenInline = new Set<NemesisDefinition>();
   for (const { definition, ...choice } of choices) {
     const spec = definition === undefined ? choice : { ...choice, name: inlineModule(definition) };
     if (!isModule(spec.name)) {
       nemeses.push(spec);
       continue;
     }
+
     const loaded = definition ?? (await loadModule('--nemesis', spec.name));
     if (Array.isArray(loaded)) {
       if (Object.keys(spec.options).length > 0) {
@@ -158,12 +161,13 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
       nemeses.push(...parseScheduleFile(loaded, spec.name));
       continue;
     }
+
     const kind = toNemesisKind(defineNemesis(loaded as NemesisDefinition));
     // One nemesis may be listed several times, with different options.
-    if (definition === undefined || inline.has(definition)) {
+    if (definition === undefined || seenInline.has(definition)) {
       userNemeses.delete(spec.name);
     } else {
-      inline.add(definition);
+      seenInline.add(definition);
     }
     if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
       const remedy = 'Rename the nemesis.';
@@ -187,6 +191,7 @@ export async function loadWorkload(choice: WorkloadChoice, system?: SystemDefini
   if (isPath && !isModule(workload)) {
     return { module: null, definition: getWorkload(workload), options };
   }
+
   const definition = defineWorkload(isPath ? ((await loadModule('--workload', workload)) as Workload) : workload);
   if (workloads.some(({ name }) => name === definition.name)) {
     const remedy = 'Rename your workload.';
@@ -195,6 +200,7 @@ export async function loadWorkload(choice: WorkloadChoice, system?: SystemDefini
   return { module: isPath ? workload : inlineModule(definition), definition, options };
 }
 
+/** Makes the local paths of an image absolute, also in what an `image` function returns. */
 function resolveImagePaths<Image extends NonNullable<SystemDefinition['image']>>(image: Image, folder: string): Image;
 function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder: string): typeof image {
   if (typeof image === 'function') {
@@ -208,11 +214,13 @@ function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder
   if (typeof image === 'string') {
     return image;
   }
-  const resolved = (sources: Readonly<Record<string, string>>) =>
+
+  const resolveSources = (sources: Readonly<Record<string, string>>) =>
     Object.fromEntries(Object.entries(sources).map(([destination, source]) => [destination, resolve(folder, source)]));
   if (!('dockerfile' in image)) {
-    return 'files' in image ? { ...image, files: resolved(image.files ?? {}) } : image;
+    return 'files' in image ? { ...image, files: resolveSources(image.files ?? {}) } : image;
   }
+
   const { dockerfile, context } = image;
   const absolute = { ...image, dockerfile: resolve(folder, dockerfile) };
   if (context === undefined) {
@@ -221,5 +229,5 @@ function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder
   if (typeof context === 'string') {
     return { ...absolute, context: resolve(folder, context) };
   }
-  return { ...absolute, context: resolved(context) };
+  return { ...absolute, context: resolveSources(context) };
 }

@@ -37,9 +37,12 @@ export class MergedTraces {
   constructor(source: TraceSource, { options, traceOffsetsNs }: TracedRun, { parse }: TraceObserver) {
     this.#readers = machinesOf(options).flatMap((node) => {
       const trace = source(node);
-      const lines = typeof trace === 'string' ? [trace.match(/.+/g) ?? []].values() : trace;
       const offsetNs = ownValue(traceOffsetsNs, node);
-      return lines === null || offsetNs === undefined ? [] : [new TraceReader(lines, node, offsetNs, parse)];
+      if (trace === null || offsetNs === undefined) {
+        return [];
+      }
+      const batches = typeof trace === 'string' ? asOneBatch(trace) : trace;
+      return [new TraceReader(batches, node, offsetNs, parse)];
     });
     this.nodes = this.#readers.map(({ node }) => node);
   }
@@ -57,6 +60,11 @@ export class MergedTraces {
     }
     return earliest?.take() ?? null;
   }
+}
+
+function asOneBatch(trace: string): LineBatches {
+  const lines = trace.match(/.+/g) ?? [];
+  return [lines].values();
 }
 
 /** Reads ahead in one node's trace, and converts its timestamps to the run's clock. */
@@ -83,6 +91,7 @@ class TraceReader {
     return this.#index === this.#events.length;
   }
 
+  /** Reads batches until one has a line, or the trace ends. */
   async fill(): Promise<void> {
     while (this.isEmpty) {
       const { value, done } = await this.#lines.next();

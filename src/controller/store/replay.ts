@@ -1,3 +1,7 @@
+// Reads what a replay needs from the original run's folder or report, and compares the replay with
+// the original. A simulation needs only its options. A Docker run also needs its faults, which come
+// from its history.
+
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,12 +35,14 @@ export function readOriginal(folder: string, { workload }: Definitions = {}): Or
     const reason = test.ending === undefined ? 'the run recorded no operations' : 'it was deleted after the run';
     throw new UsageError('no-replay', `${path} not found: ${reason}`, { remedy: remedyWithoutHistory(test) });
   }
+
   const historySha256 = createHash('sha256').update(readFileSync(path)).digest('hex');
   if (test.ending !== undefined && test.ending.historySha256 !== historySha256) {
     throw new UsageError('history-changed', `${path} does not match its recorded hash`, {
       remedy: `The file was modified or corrupted after the run. ${remedyWithoutHistory(test)}`,
     });
   }
+
   const { operations } = readRunHistory(folder);
   const results = readResults(folder) ?? checkRun(test.options, operations, { workload });
   return { test, results, historySha256, faults: extractFaultPlan(operations) };
@@ -87,6 +93,8 @@ export function readRunToReplay(path: string, definitions: Definitions): DockerO
   if (test.options.backend !== 'sim') {
     return readOriginal(path, definitions);
   }
+
+  // A simulation can be replayed even if its history is lost or damaged.
   try {
     return { ...readOriginal(path, definitions), history: 'readable' };
   } catch (error) {
@@ -142,9 +150,9 @@ export function summarizeReplays(original: OriginalResults, replayed: readonly R
 
 /** The one-based number of the first line at which two histories differ. */
 export function firstDifferingLine(originalFolder: string, { folder }: StoredRun): number {
-  const [original = [], replayed = []] = [originalFolder, folder].map((directory) =>
-    readFileSync(join(directory, runFiles.history), 'utf8').split('\n'),
-  );
+  const historyLines = (run: string) => readFileSync(join(run, runFiles.history), 'utf8').split('\n');
+  const original = historyLines(originalFolder);
+  const replayed = historyLines(folder);
   const index = original.findIndex((line, index) => line !== replayed[index]);
   return index < 0 ? original.length : index + 1;
 }

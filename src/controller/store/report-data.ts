@@ -52,6 +52,7 @@ export function readEmbeddedRun(path: string): EmbeddedRun {
         "Pass a run's folder or its report.html. The report of an imported history or of a nightly run cannot be replayed.",
     });
   }
+
   const json = page.slice(start + embeddedRunTag.length, page.indexOf('</script>', start));
   const run = parseDocument(`the run in ${path}`, json, embeddedRunSchema, 'Ask for a new copy.') as EmbeddedRun;
   return { ...run, test: withSafeCommand(run.test, path) };

@@ -1,3 +1,7 @@
+// Creates, writes and reads the folder of one run. A folder that is read may have come with a bug
+// report, so it is untrusted: links in it are not followed, its documents are validated, and the
+// command that reproduces the run is rebuilt from its options.
+
 import { randomUUID } from 'node:crypto';
 import {
   existsSync,
@@ -13,7 +17,7 @@ import {
 } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import type { GenericSchema } from 'valibot';
-import { ChaosError, UsageError, writeError } from '../../base/errors.ts';
+import { ChaosError, errorCode, UsageError, writeError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
@@ -82,6 +86,8 @@ interface RunEnding {
   readonly interrupted: boolean;
 }
 
+const maxFolderAttempts = 100;
+
 /** Creates the folder for a new run. Throws a ChaosError on failure. */
 export function createRunFolder(runsDirectory: string, testName: string, startedAt: Date): string {
   const time = startedAt.toISOString().replaceAll(/[-:]/g, '');
@@ -91,12 +97,13 @@ export function createRunFolder(runsDirectory: string, testName: string, started
     // This call is only a safety check: it throws if the test's folder is a symbolic link. The runs
     // directory may come from an untrusted source, and a link could redirect our writes anywhere.
     listDirectory(runsDirectory, testName);
+
     try {
       mkdirSync(folder);
     } catch (error) {
       // Retry with a different name. EEXIST means that another run started in the same millisecond.
       // ENOENT means that another run has just removed the parent folder because it was empty.
-      if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '') && attempt < 100) {
+      if (['EEXIST', 'ENOENT'].includes(errorCode(error) ?? '') && attempt < maxFolderAttempts) {
         continue;
       }
       throw writeError(error, folder);
@@ -114,12 +121,13 @@ export function makeDirectories(path: string, flag = '--runs-dir'): void {
   for (let current = path; !existsSync(current) && dirname(current) !== current; current = dirname(current)) {
     missing.unshift(current);
   }
+
   for (const directory of missing) {
     try {
       mkdirSync(directory);
     } catch (error) {
       // Another run may have created the directory concurrently.
-      const exists = (error as NodeJS.ErrnoException).code === 'EEXIST';
+      const exists = errorCode(error) === 'EEXIST';
       if (exists && statSync(directory, { throwIfNoEntry: false })?.isDirectory()) {
         continue;
       }
@@ -143,6 +151,7 @@ export function updateLatestLink(folder: string): void {
       const remedy = `Move ${latest}, or choose another directory with --runs-dir.`;
       throw new ChaosError('latest-taken', `${latest} exists, but is not a symbolic link`, { remedy });
     }
+    // A rename replaces the old link atomically.
     symlinkSync(relative(runsDirectory, folder), tempLink);
     try {
       renameSync(tempLink, latest);
@@ -222,6 +231,7 @@ export function modulesOf({ system, workload, nemeses }: RunSpec): Readonly<Reco
   };
 }
 
+/** The command that replays a run, or the API call if some of its code was defined inline. */
 export function replayCommandOf(folder: string, spec: RunSpec): string {
   const modules = modulesOf(spec);
   if (Object.values(modules).some(isInline)) {
@@ -287,6 +297,7 @@ export function parseDocument(source: string, json: string, schema: GenericSchem
   } catch (error) {
     throw invalid(`is not JSON: ${(error as Error).message}`);
   }
+
   const fields = invalidFields(schema, document);
   if (fields.length > 0) {
     throw invalid(`has missing or invalid fields: ${fields.join(', ')}`);

@@ -1,20 +1,22 @@
+// The schemas of stored JSON files. The files may be damaged, or come from another version of this
+// program or from another person.
+
 import * as v from 'valibot';
 import { isRecord } from '../../base/value-checks.ts';
 import { anomalySchema, checkerResultSchema } from '../../checker/result-shape.ts';
 import { faultPlanSchema } from '../script.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
 
-/*
- * Schemas of stored JSON files. The files may be damaged, or come from another version of this
- * program or from another person.
- */
+const maxListedFields = 10;
 
 /** Lists the paths of the missing or invalid fields of a document, down to the second level. */
 export function invalidFields(schema: v.GenericSchema, document: unknown): readonly string[] {
-  const paths = (v.safeParse(schema, document).issues ?? []).map(({ path = [] }) =>
-    path.slice(0, 2).map(({ key }) => key),
-  );
-  return [...new Set(paths.map((keys) => keys.join('.') || '(root)'))].slice(0, 10);
+  const { issues = [] } = v.safeParse(schema, document);
+  const fields = issues.map(({ path = [] }) => {
+    const keys = path.slice(0, 2).map(({ key }) => key);
+    return keys.join('.') || '(root)';
+  });
+  return [...new Set(fields)].slice(0, maxListedFields);
 }
 
 const number = v.pipe(v.number(), v.finite());

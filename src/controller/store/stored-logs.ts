@@ -53,11 +53,10 @@ export function* readLines(path: string): Generator<string> {
       const lines = (partialLine + decoder.write(chunk.subarray(0, bytesRead))).split('\n');
       partialLine = lines.pop() ?? '';
       yield* lines;
-      if (partialLine.length < maxLineChars) {
-        continue;
+      if (partialLine.length >= maxLineChars) {
+        yield partialLine;
+        partialLine = '';
       }
-      yield partialLine;
-      partialLine = '';
     }
     if (partialLine !== '') {
       yield partialLine;

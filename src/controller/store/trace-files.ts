@@ -27,6 +27,7 @@ export async function* readLineBatches(
   const decoder = new TextDecoder();
   let remainingBytes = maxBytes;
   let partialLine = '';
+
   try {
     for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
       const bytes = chunk.subarray(0, remainingBytes);
@@ -34,6 +35,8 @@ export async function* readLineBatches(
       const lines = (partialLine + decoder.decode(bytes, { stream: true })).split('\n');
       partialLine = lines.pop() ?? '';
       yield lines.filter((line) => line !== '');
+
+      // The file is larger than `maxBytes`.
       if (bytes.length < chunk.length) {
         yield null;
         return;
@@ -51,6 +54,7 @@ export async function* readLineBatches(
     // than none.
     yield null;
   }
+
   if (partialLine !== '') {
     yield [partialLine];
   }
