@@ -1,3 +1,11 @@
+// The port between the harness and the system under test: a cluster that takes faults. Start with
+// `Cluster`, near the end. The interfaces before it each inject one family of faults, and report
+// the evidence that a fault took effect.
+//
+// A parameter `fault` is the name of one injected fault. Faults may overlap, and healing one leaves
+// the others in place. sim/, docker/ and kubernetes/ implement the port, and
+// test/cluster/conformance.ts tests that they agree.
+
 import type { Callback } from '../base/errors.ts';
 import type { HttpError, HttpErrorCounts } from '../base/http-errors.ts';
 import type { Clock } from '../base/ports/clock.ts';

@@ -33,7 +33,8 @@ export class CutLinkTable {
 
   /** All cut links, without duplicates. */
   links(): readonly Link[] {
-    return [...new Map([...this.#byFault.values()].flatMap((cutLinks) => [...cutLinks])).values()];
+    const entries = [...this.#byFault.values()].flatMap((cutLinks) => [...cutLinks]);
+    return [...new Map(entries).values()];
   }
 }
 

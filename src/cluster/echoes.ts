@@ -33,65 +33,94 @@ export function measureEchoes(
   open: (events: EchoEvents) => EchoChannel,
 ): Promise<EchoStats> {
   return clock.promise((resolve) => {
-    const sentNs: number[] = [];
-    const roundTripsNs = new Map<number, number>();
-    const counts = { duplicated: 0, reordered: 0 };
-    let highestReceived = -1;
-    const recordEcho = (sequenceNumber: number): void => {
-      const startNs = present(sentNs[sequenceNumber], 'every echo reply must match a sent request');
-      if (roundTripsNs.has(sequenceNumber)) {
-        counts.duplicated++;
-        return;
-      }
-      roundTripsNs.set(sequenceNumber, clock.nowNs() - startNs);
-      if (sequenceNumber < highestReceived) {
-        counts.reordered++;
-      }
-      highestReceived = Math.max(highestReceived, sequenceNumber);
-    };
-    const stats = (): EchoStats => {
-      const medianNs = [...roundTripsNs.values()].sort((a, b) => a - b)[Math.floor(roundTripsNs.size / 2)];
-      const medianMs = medianNs === undefined ? null : medianNs / 1e6;
-      return { sent: sentNs.length, received: roundTripsNs.size, ...counts, medianMs };
-    };
+    const log = new EchoLog(clock);
+
     const finish = (): void => {
-      if (sentNs.length > 0 && sentNs.length < count) {
+      if (log.sent > 0 && log.sent < count) {
         // On a busy machine, some messages may not have been sent yet. In that case, keep
         // measuring.
         finishTimer = clock.setTimer(echoTimeoutMs, finish);
         return;
       }
       channel.close();
-      resolve(stats());
+      resolve(log.stats());
     };
     let finishTimer = clock.setTimer(count * sendIntervalMs + echoTimeoutMs, finish);
+
     const sendNext = (): void => {
-      if (sentNs.length === count) {
+      if (log.sent === count) {
         return;
       }
-      channel.send(sentNs.length);
-      sentNs.push(clock.nowNs());
+      channel.send(log.sent);
+      log.recordSend();
       clock.setTimer(sendIntervalMs, sendNext);
     };
+
     const channel = open({
       onOpen: sendNext,
       onEcho: (sequenceNumbers) => {
         for (const sequenceNumber of sequenceNumbers) {
-          recordEcho(sequenceNumber);
+          log.recordEcho(sequenceNumber);
         }
-        const shouldKeepWaiting = roundTripsNs.size < count && (counts.reordered === 0 || sentNs.length < count);
+        const shouldKeepWaiting = log.received < count && (log.reordered === 0 || log.sent < count);
         if (shouldKeepWaiting) {
           return;
         }
         finishTimer.cancel();
-        finishTimer = clock.setTimer(roundTripsNs.size < count ? reorderWaitMs : duplicateWaitMs, finish);
+        finishTimer = clock.setTimer(log.received < count ? reorderWaitMs : duplicateWaitMs, finish);
       },
       onClose: () => {
         finishTimer.cancel();
-        resolve(stats());
+        resolve(log.stats());
       },
     });
   });
+}
+
+/** The times at which messages were sent and echoed. Messages are numbered from 0. */
+class EchoLog {
+  reordered = 0;
+  readonly #clock: Clock;
+  readonly #sentNs: number[] = [];
+  readonly #roundTripsNs = new Map<number, number>();
+  #duplicated = 0;
+  #highestReceived = -1;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get sent(): number {
+    return this.#sentNs.length;
+  }
+
+  get received(): number {
+    return this.#roundTripsNs.size;
+  }
+
+  recordSend(): void {
+    this.#sentNs.push(this.#clock.nowNs());
+  }
+
+  recordEcho(sequenceNumber: number): void {
+    const startNs = present(this.#sentNs[sequenceNumber], 'every echo reply must match a sent request');
+    if (this.#roundTripsNs.has(sequenceNumber)) {
+      this.#duplicated++;
+      return;
+    }
+    this.#roundTripsNs.set(sequenceNumber, this.#clock.nowNs() - startNs);
+    if (sequenceNumber < this.#highestReceived) {
+      this.reordered++;
+    }
+    this.#highestReceived = Math.max(this.#highestReceived, sequenceNumber);
+  }
+
+  stats(): EchoStats {
+    const { sent, received, reordered } = this;
+    const sortedNs = [...this.#roundTripsNs.values()].sort((a, b) => a - b);
+    const medianMs = received === 0 ? null : sortedNs[Math.floor(received / 2)]! / 1e6;
+    return { sent, received, duplicated: this.#duplicated, reordered, medianMs };
+  }
 }
 
 export const emptyEchoStats: EchoStats = { sent: 0, received: 0, duplicated: 0, reordered: 0, medianMs: null };

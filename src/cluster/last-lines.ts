@@ -1,3 +1,11 @@
+// Picks the lines of a dead program's output that say why it died. Summaries quote only the last
+// line, so the cause of a crash is condensed into one line and put last. For example:
+//
+//   Error: cannot start                   Error: cannot start
+//       at main (server.js:3:9)      =>     [cause]: Error: ECONNREFUSED
+//     [cause]: Error: ECONNREFUSED        Error: cannot start; [cause]: Error: ECONNREFUSED
+//   Node.js v22.1.0
+
 import { truncateText } from '../base/format.ts';
 
 /**
@@ -9,14 +17,18 @@ export function lastLines(output: string): string {
   const lines = output
     .split(/\r?\n/)
     .filter((line) => line.trim() !== '' && !stackFrameLine.test(line) && !exitTrailerLine.test(line));
+
   const linesSinceError = lines.length - lines.findLastIndex((line) => errorLine.test(line));
-  const shown = lines.slice(linesSinceError <= maxLinesSinceError ? -Math.max(5, linesSinceError) : -5);
+  const shownCount = linesSinceError <= maxLinesSinceError ? Math.max(minLines, linesSinceError) : minLines;
+  const shown = lines.slice(-shownCount);
+
   const cause = crashCause(lines);
   return (cause === null || cause === shown.at(-1) ? shown : [...shown, cause]).join('\n');
 }
 
 /** An error that is followed by more lines than this did not end the program. */
 const maxLinesSinceError = 15;
+const minLines = 5;
 const maxMessageLines = 4;
 const maxLineLength = 200;
 
@@ -35,21 +47,26 @@ function crashCause(allLines: readonly string[]): string | null {
   if (last === undefined || lines.length - last > maxLinesSinceError) {
     return null;
   }
+  // The last error may be the end of a chain of causes. Go back to where the chain begins.
   const first = starts.findLast((at) => !nestedError.test(lineAt(at)) && !pythonLink.test(lineAt(at - 1))) ?? last;
+
   // A panic in Rust ends only its thread. Others panic later, when they miss that thread, so the
   // first panic is the cause.
   const panic = rustPanic.test(lineAt(last)) ? lines.findIndex((line) => rustPanic.test(line)) : last;
-  const isOfPanic = (index: number): boolean =>
+  const belongsToPanic = (index: number): boolean =>
     index === panic ||
     (index === panic + 1 && lineAt(panic).endsWith(':')) ||
     (index > panic && index < panic + maxMessageLines && /^\s/.test(lineAt(index)));
+
   // The very last line is always kept, because the program may have handled the error and exited
   // for another reason.
-  const isOfLast = (index: number): boolean =>
+  const belongsToLastChain = (index: number): boolean =>
     index >= first && (index < last + maxMessageLines || index === lines.length - 1);
+
   const parts = lines
-    .filter((_, index) => isOfPanic(index) || isOfLast(index))
+    .filter((_, index) => belongsToPanic(index) || belongsToLastChain(index))
     .filter((line) => !traceback.test(line) && !pythonLink.test(line))
+    // The id of a Rust thread differs from run to run, so it is dropped.
     .map((line) => truncateText(line.trim().replace(/^(thread '.*') \(\d+\)/, '$1'), maxLineLength));
   return [...new Set(parts)].join('; ').replaceAll(':; ', ': ') || null;
 }

@@ -1,3 +1,6 @@
+// Changes a cluster's membership through the system's `administration`, and reads from the nodes'
+// statuses whether a change has been committed.
+
 import { ChaosError, failure, type Outcome, success } from '../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../base/ports/clock.ts';
 import type { Administration, NodeDescriptor } from '../system/definition.ts';
@@ -30,8 +33,8 @@ export async function changeMembership(
   await pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), async () => {
     // Look up the members' addresses on every attempt, because nodes may move between attempts.
     const members = { voters: plannedNodes(cluster, voters), learners: plannedNodes(cluster, learners) };
-    const inTurn = voters[attempts++ % voters.length];
-    const viaNode = cluster.system.status === undefined ? inTurn : await findLeader(cluster, statusTimeoutMs);
+    const nextVoter = voters[attempts++ % voters.length];
+    const viaNode = cluster.system.status === undefined ? nextVoter : await findLeader(cluster, statusTimeoutMs);
     lastOutcome =
       viaNode == null
         ? adminFailure('no leader')
@@ -78,7 +81,7 @@ export function plannedNodes({ plan }: Cluster, names: readonly string[]): reado
 export async function membersReporting(
   cluster: Cluster,
   membership: MemberNames,
-  acceptUnknown = false,
+  { acceptUnknown = false } = {},
 ): Promise<readonly string[]> {
   const { voters, learners } = membership;
   const statuses = await Promise.all(
@@ -101,11 +104,11 @@ export async function awaitMembership(
   cluster: Cluster,
   membership: MemberNames,
   timeoutMs: number,
-  acceptUnknown = false,
+  { acceptUnknown = false } = {},
 ): Promise<readonly string[]> {
   let reporters: readonly string[] = [];
   await pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), async () => {
-    reporters = await membersReporting(cluster, membership, acceptUnknown);
+    reporters = await membersReporting(cluster, membership, { acceptUnknown });
     return isMajority(reporters, membership) ? reporters : null;
   });
   return reporters;
@@ -120,7 +123,9 @@ export async function restoreMembership(cluster: Cluster, timeoutMs: number): Pr
   if (!outcome.ok || cluster.system.status === undefined) {
     return outcome;
   }
-  const reporters = await awaitMembership(cluster, membership, (endNs - clock.nowNs()) / 1e6, true);
+
+  const remainingMs = (endNs - clock.nowNs()) / 1e6;
+  const reporters = await awaitMembership(cluster, membership, remainingMs, { acceptUnknown: true });
   return isMajority(reporters, membership) ? outcome : adminFailure('no majority reports the new membership');
 }
 

@@ -1,3 +1,5 @@
+// Asks the nodes for their status through the system's `status` function, and finds the leader.
+
 import { getOrCreate } from '../base/multimap.ts';
 import { deadlineAfter, pollUntil, withTimeout } from '../base/ports/clock.ts';
 import type { NodeStatus } from '../system/definition.ts';
@@ -24,6 +26,7 @@ export async function requestStatus(cluster: Cluster, node: string, timeoutMs: n
   if (status === undefined) {
     return null;
   }
+
   // Cache a real node's response even if it arrives after this caller's timeout.
   const isReal = cluster.backend !== 'sim';
   const response = status(
@@ -92,10 +95,12 @@ export async function findLeader(cluster: Cluster, timeoutMs: number): Promise<s
     : cluster.inspectLeader();
 }
 
+/** The status of the leader with the highest term or, without terms, the most recent claim. */
 export async function leaderStatus(cluster: Cluster, timeoutMs: number): Promise<ReportedStatus | null> {
   const nodes = servingNodes(cluster);
   const timelyStatuses = await Promise.all(nodes.map((node) => nodeStatus(cluster, node, timeoutMs)));
   const statuses = nodes.map((node, index) => timelyStatuses[index] ?? cachedSlowStatus(cluster, node, timeoutMs));
+
   const sinceNs = trackLeaderClaims(cluster, statuses);
   let leader: ReportedStatus | null = null;
   for (const status of statuses) {

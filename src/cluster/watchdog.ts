@@ -1,8 +1,7 @@
-/**
- * A cluster's watchdog: a separate process that cleans up after a dead controller. Its stdin closes
- * when the controller exits for any reason. If it received `done` first, there is nothing to clean
- * up. Its only argument is a JSON-encoded `GuardedCluster`.
- */
+// A cluster's watchdog: a separate process that cleans up after a dead controller. Its stdin closes
+// when the controller exits for any reason. If it received `done` first, there is nothing to clean
+// up. Its only argument is a JSON-encoded `GuardedCluster`.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { succeeds } from './agent/promises.ts';
 import type { GuardedCluster } from './containers/watchdog-link.ts';
@@ -63,7 +62,8 @@ async function prepareRemoval({
 
 async function removeLeftovers(): Promise<void> {
   setTimeout(() => process.exit(1), cleanupTimeoutMs);
-  for (let firstSuccessMs: number | null = null; ; await sleep(retryDelayMs)) {
+  let firstSuccessMs: number | null = null;
+  for (; ; await sleep(retryDelayMs)) {
     const removed = await remove().catch(() => null);
     if (removed === null) {
       continue;

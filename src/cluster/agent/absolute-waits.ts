@@ -12,6 +12,8 @@ export interface AbsoluteWait {
   readonly description: string;
 }
 
+/** TIMER_ABSTIME, a flag of `clock_nanosleep`. */
+const timerAbsoluteTime = 1;
 const futexLockPi = 6;
 const futexClockRealtime = 0x100;
 /** CLOCK_REALTIME, CLOCK_REALTIME_ALARM and CLOCK_TAI. */
@@ -22,22 +24,26 @@ const wallClockIds = [0, 8, 11];
  * in `/proc`, and `syscallNumbers` has the system calls by name.
  */
 export function readAbsoluteWait(thread: string, syscallNumbers: ReadonlyMap<string, number>): AbsoluteWait | null {
-  const [syscall, firstArg, secondArg = 0, , fourthArg] = readOrEmpty(`${thread}/syscall`).split(' ').map(Number);
+  const [syscall, ...args] = readOrEmpty(`${thread}/syscall`).split(' ').map(Number);
   const toWait = (call: string, isWallClock: boolean): AbsoluteWait => ({
     clock: isWallClock ? 'wall' : 'monotonic',
     description: `${call} of ${readOrEmpty(`${thread}/comm`).trim()}`,
   });
-  if (syscall === syscallNumbers.get('clock_nanosleep') && secondArg & 1) {
-    return toWait('clock_nanosleep', wallClockIds.includes(firstArg ?? 0));
+
+  if (syscall === syscallNumbers.get('clock_nanosleep')) {
+    const [clockId = 0, flags = 0] = args;
+    return flags & timerAbsoluteTime ? toWait('clock_nanosleep', wallClockIds.includes(clockId)) : null;
   }
+
   // A futex call that was interrupted by a pause resumes as `restart_syscall`, with the same
   // arguments.
   const isFutex =
     syscall === syscallNumbers.get('futex') ||
     (syscall === syscallNumbers.get('restart_syscall') && readOrEmpty(`${thread}/wchan`).includes('futex'));
-  const command = secondArg & futexCommandBits;
-  if (!isFutex || !absoluteFutexCommands.includes(command) || fourthArg === 0) {
+  const [, operation = 0, , timeoutPointer] = args;
+  const command = operation & futexCommandBits;
+  if (!isFutex || !absoluteFutexCommands.includes(command) || timeoutPointer === 0) {
     return null;
   }
-  return toWait('futex', command === futexLockPi || (secondArg & futexClockRealtime) !== 0);
+  return toWait('futex', command === futexLockPi || (operation & futexClockRealtime) !== 0);
 }

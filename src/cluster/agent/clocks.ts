@@ -1,3 +1,12 @@
+// Skews the clocks that the node's processes see, in any programming language. Programs read the
+// time through the vDSO, a set of functions that the kernel maps into every process. The agent
+// patches those functions with the code in `node-image/machine-code` (see vdso.ts). Programs that
+// make the system call directly, and 32-bit programs, still see the real time.
+//
+// If the node's system calls are intercepted, `node-image/lib/Agent/Clock.pm` patches new programs
+// and corrects absolute timeouts. Otherwise the agent polls for both: it patches new programs a
+// little late, and can only report waits with absolute timeouts.
+
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -23,24 +32,6 @@ import {
 } from './vdso.ts';
 
 /**
- * Skews the clocks seen by the node's processes, in any programming language. Programs read the
- * time through the vDSO, a set of functions that the kernel maps into every process. The agent
- * patches those functions with the code in `node-image/machine-code`. Programs that make the system
- * call directly and 32-bit programs still see the real time.
- *
- * If the node's system calls are intercepted, `node-image/lib/Agent/Clock.pm` patches new programs
- * and corrects absolute timeouts. Otherwise the agent polls for both: it patches new programs a
- * little late, and can only report waits with absolute timeouts.
- */
-export interface NodeClocks extends AgentHandlers<'checkClocks' | 'clocks' | 'time' | 'uncorrectedWait'> {
-  /**
-   * Restores the wall clocks. Monotonic clocks return to normal speed but keep their offset until
-   * the process exits, because they must never go backwards.
-   */
-  restoreClocks(): void;
-}
-
-/**
  * The interval in milliseconds between scans for new processes in a node whose system calls are not
  * intercepted.
  */
@@ -51,16 +42,73 @@ const pollIntervalMs = 20;
  */
 const scansPerWaitScan = 5;
 
-export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): NodeClocks {
-  const enqueue = serialQueue();
-  let shifts: ClockShifts | null = null;
-  let cachedVdso: Vdso | null = null;
-  let readTime: ClockReader | null = null;
-  let skewedWait: AbsoluteWait | undefined;
-  const vdso = (): Vdso => {
-    cachedVdso ??= readVdso();
-    return cachedVdso;
+export class NodeClocks {
+  /** The requests that `AgentCalls` describes. Those that touch a process's memory take turns. */
+  readonly handlers: AgentHandlers<'checkClocks' | 'clocks' | 'time' | 'uncorrectedWait'> = {
+    checkClocks: async () => this.#checkWriteAccess(),
+    clocks: ({ since, change }) => this.#enqueue(() => this.#change(since, change)),
+    time: () => this.#enqueue(() => this.#readTime()),
+    uncorrectedWait: ({ watchMs }) => this.#findUncorrectedWait(watchMs),
   };
+  readonly #processes: NodeProcesses;
+  readonly #launcher: LauncherHelper;
+  readonly #enqueue = serialQueue();
+  /** Null until the clocks are first changed. */
+  #shifts: ClockShifts | null = null;
+  #cachedVdso: Vdso | null = null;
+  #clockReader: ClockReader | null = null;
+  /** The first wait that a scan has found on a skewed clock. */
+  #skewedWait: AbsoluteWait | undefined;
+
+  constructor(processes: NodeProcesses, launcher: LauncherHelper) {
+    this.#processes = processes;
+    this.#launcher = launcher;
+  }
+
+  /**
+   * Restores the wall clocks. Monotonic clocks return to normal speed but keep their offset until
+   * the process exits, because they must never go backwards.
+   */
+  restore(): void {
+    if (this.#shifts === null) {
+      return;
+    }
+    const monotonic = withRate(this.#shifts.monotonic, realTimeNs().monotonic, 1);
+    // A fast clock keeps gaining time between the reading above and the write below. Add the most
+    // it can gain to the offset, so that no process sees time go backwards.
+    const maxGainNs = Math.max(0, this.#shifts.monotonic.drift) * maxDelayNs;
+    const padded = { ...monotonic, offsetNs: monotonic.offsetNs + maxGainNs };
+    const patch = buildPatch(this.#vdso, { wall: unshiftedClocks.wall, monotonic: padded });
+
+    const unpatched = this.#unpatchedPids();
+    for (const pid of this.#processes.pids()) {
+      if (!unpatched.includes(pid)) {
+        writePatch(pid, patch);
+      }
+    }
+  }
+
+  /** Read on first use, because that throws on a machine without support for clock faults. */
+  get #vdso(): Vdso {
+    this.#cachedVdso ??= readVdso();
+    return this.#cachedVdso;
+  }
+
+  /** Rewrites unused bytes of the agent's own vDSO with the same values. */
+  #checkWriteAccess(): void {
+    const { freeOffset, code } = this.#vdso;
+    const mapping = present(findVdsoMapping(process.pid), 'the agent must have a vDSO mapping');
+    writeMemory(mapping, freeOffset, readMemory(mapping, freeOffset, code.length));
+  }
+
+  async #change(since: ClockShifts, change: ClockChange): Promise<ClockShifts> {
+    const isFirst = this.#shifts === null;
+    await this.#installShifts(this.#processes.pids, () => applyChange(since, change));
+    if (isFirst && !this.#launcher.isStarted) {
+      void this.#scanForever();
+    }
+    return present(this.#shifts, 'clock offsets must be set after a clock change');
+  }
 
   /**
    * Stops the processes that `selectPids` returns, writes the clock shifts into their memory, and
@@ -68,122 +116,96 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
    * because that call would see a mix of old and new state, or if a new process has escaped the
    * stop. The agent cannot wait for the thread, because the engine may have frozen it.
    */
-  const installShifts = (selectPids: () => readonly number[], computeShifts: () => ClockShifts): Promise<void> => {
+  #installShifts(selectPids: () => readonly number[], computeShifts: () => ClockShifts): Promise<void> {
     const pids = selectPids();
-    return processes.whileStopped(pids, async () => {
+    return this.#processes.whileStopped(pids, async () => {
       if (selectPids().some((pid) => !pids.includes(pid))) {
         throw new ChaosError('clock-in-use', 'the node spawned a process during a clock change');
       }
-      if (pids.flatMap((pid) => findVdsoMapping(pid) ?? []).some((mapping) => isExecutingPatchArea(vdso(), mapping))) {
+      const mappings = pids.flatMap((pid) => findVdsoMapping(pid) ?? []);
+      if (mappings.some((mapping) => isExecutingPatchArea(this.#vdso, mapping))) {
         throw new ChaosError('clock-in-use', 'a thread was stopped in the middle of a clock function');
       }
-      shifts = computeShifts();
-      const patch = buildPatch(vdso(), shifts);
+
+      this.#shifts = computeShifts();
+      const patch = buildPatch(this.#vdso, this.#shifts);
       // Send the new vDSO patch to the Perl helper first, because it also patches processes and
       // could otherwise overwrite the new patch with the old one.
-      if (launcher.isStarted) {
-        await launcher.request(`clocks ${patch.map(formatPatchPart).join(' ')}`);
+      if (this.#launcher.isStarted) {
+        await this.#launcher.request(`clocks ${patch.map(formatPatchPart).join(' ')}`);
       }
       for (const pid of selectPids()) {
         writePatch(pid, patch);
       }
     });
-  };
+  }
 
-  const unpatchedPids = (): number[] =>
-    processes.pids().filter((pid) => {
+  #unpatchedPids(): number[] {
+    return this.#processes.pids().filter((pid) => {
       const mapping = findVdsoMapping(pid);
-      return mapping !== null && !isPatched(vdso(), mapping);
+      return mapping !== null && !isPatched(this.#vdso, mapping);
     });
+  }
 
-  const absoluteWaits = (): AbsoluteWait[] => {
-    const syscallNumbers = readSyscallNumbers('/app', vdso().processor);
-    const processFolders = processes.pids().map((pid) => `/proc/${pid}/`);
-    const threads = processes.threads().filter((thread) => processFolders.some((folder) => thread.startsWith(folder)));
+  #absoluteWaits(): AbsoluteWait[] {
+    const syscallNumbers = readSyscallNumbers('/app', this.#vdso.processor);
+    const processFolders = this.#processes.pids().map((pid) => `/proc/${pid}/`);
+    const threads = this.#processes
+      .threads()
+      .filter((thread) => processFolders.some((folder) => thread.startsWith(folder)));
     return threads.flatMap((thread) => readAbsoluteWait(thread, syscallNumbers) ?? []);
-  };
+  }
 
-  const scanProcesses = async (scan: number): Promise<void> => {
-    const current = present(shifts, 'clock offsets must be set before processes are scanned');
+  async #scan(scan: number): Promise<void> {
+    const shifts = present(this.#shifts, 'clock offsets must be set before processes are scanned');
     if (scan % scansPerWaitScan === 0) {
-      skewedWait ??= absoluteWaits().find(({ clock }) => isSkewed(current[clock]));
+      this.#skewedWait ??= this.#absoluteWaits().find(({ clock }) => isSkewed(shifts[clock]));
     }
-    if (unpatchedPids().length > 0) {
-      await installShifts(unpatchedPids, () => current);
+    if (this.#unpatchedPids().length > 0) {
+      await this.#installShifts(
+        () => this.#unpatchedPids(),
+        () => shifts,
+      );
     }
-  };
+  }
 
-  const scanForever = async (): Promise<void> => {
+  async #scanForever(): Promise<void> {
     for (let scan = 0; ; scan++) {
       await sleep(pollIntervalMs);
       // A process may exit while its clocks are being patched, or be using them. The next scan
       // tries again.
-      await enqueue(() => scanProcesses(scan)).catch(() => undefined);
+      await this.#enqueue(() => this.#scan(scan)).catch(() => undefined);
     }
-  };
+  }
 
-  return {
-    checkClocks: async () => {
-      // Test write access on the agent's own vDSO, by rewriting unused bytes with the same values.
-      const { freeOffset, code } = vdso();
-      const mapping = present(findVdsoMapping(process.pid), 'the agent must have a vDSO mapping');
-      writeMemory(mapping, freeOffset, readMemory(mapping, freeOffset, code.length));
-    },
-    clocks: ({ since, change }) =>
-      enqueue(async () => {
-        const isFirst = shifts === null;
-        await installShifts(processes.pids, () => applyChange(since, change));
-        if (isFirst && !launcher.isStarted) {
-          void scanForever();
-        }
-        return present(shifts, 'clock offsets must be set after a clock change');
-      }),
-    // Copies the clock functions of the node's main process into a helper process, and calls them
-    // there.
-    time: () =>
-      enqueue(async () => {
-        const pid = (await processes.inspect())?.pid;
-        const mapping = pid === undefined ? null : findVdsoMapping(pid);
-        if (mapping === null) {
-          return null;
-        }
-        const functions = readMemory(mapping, 0, mapping.length);
-        // If the process has exited in the meantime, the copy may be incomplete and would crash the
-        // clock reader.
-        if (findVdsoMapping(mapping.pid)?.start !== mapping.start) {
-          return null;
-        }
-        readTime ??= startClockReader();
-        return readTime(functions);
-      }),
-    uncorrectedWait: async ({ watchMs }) => {
-      if (launcher.isStarted) {
-        return (await launcher.request('clocks')) || null;
-      }
-      let wait = skewedWait;
-      for (let watchedMs = 0; wait === undefined && watchedMs < watchMs; watchedMs += pollIntervalMs) {
-        [wait] = absoluteWaits();
-        await sleep(pollIntervalMs);
-      }
-      return wait?.description ?? null;
-    },
-    restoreClocks: () => {
-      if (shifts === null) {
-        return;
-      }
-      const monotonic = withRate(shifts.monotonic, realTimeNs().monotonic, 1);
-      // A fast clock keeps gaining time between the reading above and the write below. Add the most
-      // it can gain to the offset, so that no process sees time go backwards.
-      const padded = { ...monotonic, offsetNs: monotonic.offsetNs + Math.max(0, shifts.monotonic.drift) * maxDelayNs };
-      const patch = buildPatch(vdso(), { wall: unshiftedClocks.wall, monotonic: padded });
-      const unpatched = unpatchedPids();
-      for (const pid of processes.pids()) {
-        if (!unpatched.includes(pid)) {
-          writePatch(pid, patch);
-        }
-      }
-    },
-  };
+  /** Copies the clock functions of the node's main process into a helper, and calls them there. */
+  async #readTime(): Promise<NodeTime | null> {
+    const pid = (await this.#processes.inspect())?.pid;
+    const mapping = pid === undefined ? null : findVdsoMapping(pid);
+    if (mapping === null) {
+      return null;
+    }
+    const functions = readMemory(mapping, 0, mapping.length);
+    // If the process has exited in the meantime, the copy may be incomplete and would crash the
+    // clock reader.
+    if (findVdsoMapping(mapping.pid)?.start !== mapping.start) {
+      return null;
+    }
+    this.#clockReader ??= startClockReader();
+    return this.#clockReader(functions);
+  }
+
+  async #findUncorrectedWait(watchMs: number): Promise<string | null> {
+    if (this.#launcher.isStarted) {
+      return (await this.#launcher.request('clocks')) || null;
+    }
+    let wait = this.#skewedWait;
+    for (let watchedMs = 0; wait === undefined && watchedMs < watchMs; watchedMs += pollIntervalMs) {
+      [wait] = this.#absoluteWaits();
+      await sleep(pollIntervalMs);
+    }
+    return wait?.description ?? null;
+  }
 }
 
 /** Writes a patch into a process, unless it has exited. */
@@ -232,6 +254,7 @@ function withRate({ anchorNs, offsetNs, drift }: ClockShift, nowNs: number, rate
 /** A helper process that reports the time using clock functions copied from another process. */
 type ClockReader = (functions: Buffer) => Promise<NodeTime>;
 
+/** Perl that prints the monotonic and the wall clock, in seconds, for each line of its input. */
 const clockReaderScript = '$| = 1; printf "%.9f %.9f\\n", clock_gettime(1), clock_gettime(0) while <STDIN>';
 
 function startClockReader(): ClockReader {
@@ -243,6 +266,7 @@ function startClockReader(): ClockReader {
     const [nowS = Number.NaN, wallS = Number.NaN] = value.split(' ').map(Number);
     return { nowNs: nowS * 1e9, wallMs: wallS * 1e3 };
   };
+
   // The helper's clock functions must not be overwritten while it is using them. Its first reply
   // shows that it has finished starting up and is idle.
   const started = queryTime();

@@ -32,6 +32,7 @@ export function diskHandlers(
   };
 }
 
+/** Formats a fault for the helper's `rules` request, such as `error:0.5:write+fdatasync`. */
 function formatRule(diskFault: DiskFault): string {
   switch (diskFault.kind) {
     case 'full':
@@ -45,6 +46,7 @@ function formatRule(diskFault: DiskFault): string {
 
 /** Parses the helper's response to `counts`. Missing counts are 0. */
 export function parseDiskReport(line: string): DiskReport {
+  // Ten numbers are followed by the words that describe the blocked call.
   const fields = line.split(' ');
   const counts = fields.slice(0, 10).map(Number);
   const [operations = 0, ENOSPC = 0, EIO = 0, slowed = 0, slowedS = 0] = counts;

@@ -7,6 +7,8 @@ import { ChaosError } from '../../base/errors.ts';
 import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 
+const maxStderrChars = 1000;
+
 /**
  * A Perl program that does things the agent cannot do from Node.js. It replies to each request with
  * a single line.
@@ -18,7 +20,8 @@ export interface HelperProcess {
 
 interface HelperOptions {
   /** The error code, message and remedy to report if the helper exits. */
-  readonly problem: readonly [code: string, message: string];
+  readonly code: string;
+  readonly message: string;
   readonly remedy: string;
   /** Called if the helper exits after it was ready. */
   readonly onExit: () => void;
@@ -31,18 +34,19 @@ interface HelperOptions {
 export async function startHelper(
   program: string,
   args: readonly string[],
-  { problem: [code, message], remedy, onExit }: HelperOptions,
+  { code, message, remedy, onExit }: HelperOptions,
 ): Promise<HelperProcess> {
   const child = spawn('perl', [`/app/${program}`, ...args]);
   let stderrTail = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    stderrTail = (stderrTail + text).slice(-1000);
+    stderrTail = (stderrTail + text).slice(-maxStderrChars);
   });
   child.on('error', (error) => {
     stderrTail = error.message;
   });
   child.stdin.on('error', () => undefined);
   const closed = new Promise((resolve) => child.on('close', resolve));
+
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const readLine = async (): Promise<string> => {
     const { value, done } = await lines.next();
@@ -52,6 +56,7 @@ export async function startHelper(
     await closed;
     throw new ChaosError(code, `${message}: ${stderrTail.trim() || 'the helper process exited'}`, { remedy });
   };
+
   await readLine();
   void closed.then(onExit);
   return {
@@ -78,7 +83,8 @@ export function launcherHelper(): LauncherHelper {
     },
     request: async (line) => {
       helper ??= startHelper('disk-faults.pl', [], {
-        problem: ['no-launcher', "cannot intercept the node's system calls"],
+        code: 'no-launcher',
+        message: "cannot intercept the node's system calls",
         remedy: 'the kernel of the Docker host needs seccomp user notifications and pidfd_getfd (Linux 5.6 or later)',
         // Without the helper, the node's calls would fail. Take down the pod instead, so that the
         // run does not blame the system under test.
@@ -112,6 +118,7 @@ export async function connectToSidecar(): Promise<HelperProcess> {
       }
       continue;
     }
+
     const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
     return {
       request: async (line) => {

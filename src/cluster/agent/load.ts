@@ -76,6 +76,8 @@ class ThreadWaits {
    */
   takeWorstMs(names: readonly string[]): number | null {
     this.sample();
+
+    // Rank the threads by how busy they have been.
     const threads = names.flatMap((name): [string, Thread][] => {
       const times = readThreadTimes(name);
       if (times === null) {
@@ -86,8 +88,12 @@ class ThreadWaits {
       return [[name, { times, recentCpuMs }]];
     });
     threads.sort(([, a], [, b]) => b.recentCpuMs - a.recentCpuMs);
+
+    // Only watched threads have a measurement. If they have all exited, take the former busiest.
     const busiest = threads.find(([name]) => this.#watched.has(name))?.[0] ?? [...this.#watched.keys()][0] ?? '';
     const worstMs = this.#watched.get(busiest)?.worstMs ?? null;
+
+    // Watch the busiest threads until the next call.
     this.#threads = new Map(threads);
     this.#watched.clear();
     for (const [name, { times }] of threads.slice(0, maxWatchedThreads)) {
@@ -119,6 +125,7 @@ function diskProbe(): { takeWorstMs(): number } {
   let writeStartMs: number | null = null;
   let worstMs = 0;
   const elapsedMs = (): number => (writeStartMs === null ? 0 : performance.now() - writeStartMs);
+
   const write = async (): Promise<void> => {
     writeStartMs = performance.now();
     try {
@@ -131,6 +138,7 @@ function diskProbe(): { takeWorstMs(): number } {
     }
     writeStartMs = null;
   };
+
   return {
     takeWorstMs: () => {
       const resultMs = Math.max(worstMs, elapsedMs());

@@ -1,21 +1,19 @@
-/**
- * A node's fault-injection agent. It injects faults from inside the network and PID namespaces that
- * it shares with the node.
- *
- * The agent exits when its stdin closes, which happens when the controller dies. Because the agent
- * is PID 1 in the namespace, its exit also kills the node. The exception is a container that the
- * harness did not create, where the node keeps running.
- *
- * The node's orphaned processes are reparented to the agent, and remain zombies until the pod
- * stops.
- */
+// A node's fault-injection agent. It injects faults from inside the network and PID namespaces that
+// it shares with the node.
+//
+// The agent exits when its stdin closes, which happens when the controller dies. Because the agent
+// is PID 1 in the namespace, its exit also kills the node. The exception is a container that the
+// harness did not create, where the node keeps running.
+//
+// The node's orphaned processes are reparented to the agent, and remain zombies until the pod
+// stops.
 
 import { lookup } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { noTraffic } from '../../base/ports/conditions.ts';
-import { nodeClocks } from './clocks.ts';
+import { NodeClocks } from './clocks.ts';
 import { diskHandlers } from './disk.ts';
 import { connectToSidecar, launcherHelper } from './helper.ts';
 import { outsideHostHandlers } from './outside-hosts.ts';
@@ -29,6 +27,9 @@ import { serveRequests } from './serve.ts';
 import { createLinkShaper, removeLinkShaper } from './slow-links.ts';
 import { listeningAddresses, outboundAddresses } from './sockets.ts';
 
+const lookupTimeoutMs = 2000;
+const pendingCommandsTimeoutMs = 5000;
+
 /**
  * Whether the node's container was created outside the harness. Such a container outlives the
  * agent, so the agent removes its link faults on exit.
@@ -38,14 +39,14 @@ const filter = packetFilter();
 const linkShaper = createLinkShaper();
 const processes = nodeProcesses();
 const launcher = launcherHelper();
-const { restoreClocks, ...clockHandlers } = nodeClocks(processes, launcher);
+const clocks = new NodeClocks(processes, launcher);
 const diskHelper = isAttached ? await connectToSidecar() : launcher;
 
 const handlers: Omit<AgentHandlers, 'detach'> = {
   ...processHandlers(processes),
   ...prober(),
   ...outsideHostHandlers(),
-  ...clockHandlers,
+  ...clocks.handlers,
   ...diskHandlers(diskHelper, filter),
   state: async () => {
     // Wait for the packet filter to be ready. The result is unused.
@@ -66,8 +67,10 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
     ]);
     return Object.fromEntries(entries);
   },
-  lookup: async ({ host }) =>
-    (await Promise.race([lookup(host, 4).catch(() => null), sleep(2000, null)]))?.address ?? null,
+  lookup: async ({ host }) => {
+    const found = await Promise.race([lookup(host, 4).catch(() => null), sleep(lookupTimeoutMs, null)]);
+    return found?.address ?? null;
+  },
   outbound: async () => outboundAddresses(socketTable()),
   listening: async () => listeningAddresses(socketTable()),
 };
@@ -79,7 +82,7 @@ process.on('exit', () => {
   }
   removePacketFilter();
   removeLinkShaper();
-  restoreClocks();
+  clocks.restore();
 });
 serveRequests(handlers, () => void exit());
 
@@ -87,7 +90,7 @@ async function exit(): Promise<void> {
   // A command that is still running would add its rules after their removal. Both of these requests
   // queue behind such commands.
   if (isAttached) {
-    await Promise.race([succeeds(filter.dropped().then(linkShaper.traffic)), sleep(5000)]);
+    await Promise.race([succeeds(filter.dropped().then(linkShaper.traffic)), sleep(pendingCommandsTimeoutMs)]);
   }
   process.exit(0);
 }

@@ -20,6 +20,7 @@ export function outsideHostHandlers() {
     serveStub: async ({ certificate, stubPort, callers }) => {
       const nextStatus = errors.nextStatus.bind(errors);
       const { plain, secure } = createStubProxy({ http, https, certificate, stubPort, nextStatus });
+
       // Redirection leaves ports 80 and 443 free for the stub itself, and lets the harness reach it
       // without faults.
       const redirect = async (from: number, server: http.Server): Promise<string> => {
@@ -35,15 +36,18 @@ export function outsideHostHandlers() {
       ];
       await exec('nft', ['-f', '-'], script.join('\n'));
     },
+
     injectHttpError: async ({ fault, error }) => errors.inject(fault, error),
     healHttpError: async ({ fault }) => errors.heal(fault),
     healHttpErrors: async () => errors.healAll(),
+
     serveNames: async () => {
       const server = createSocket('udp4', (query, { port, address }) => {
         const { host, endOffset } = parseQuestion(query);
         if (!host.endsWith('.arpa')) {
           unknownHosts.add(host);
         }
+        // A response repeats the query's two-byte id and its question.
         server.send([query.subarray(0, 2), noSuchHost, query.subarray(dnsHeaderBytes, endOffset)], port, address);
       });
       await once(server.bind(53, nameServerAddress), 'listening');

@@ -32,8 +32,10 @@ export function packetFilter(): PacketFilter {
     });
   });
   ready.catch(() => undefined);
+
   const queue = serialQueue();
   const whenReady = <T>(work: () => Promise<T>): Promise<T> => queue(() => ready.then(work));
+
   return {
     apply: (desired) =>
       whenReady(async () => {

@@ -1,21 +1,24 @@
 import { createSocket } from 'node:dgram';
 import { realClock } from '../../base/real/clock.ts';
 import { measureEchoes } from '../echoes.ts';
-import { type AgentHandlers, probePayload, probePort, probePrefix } from './protocol.ts';
+import { type AgentCalls, type AgentHandlers, probePayload, probePort, probePrefix } from './protocol.ts';
 
 /**
  * The interval between probes to a peer, in milliseconds. Probes are repeated so that a lost packet
  * is not mistaken for a cut link.
  */
 const probeIntervalMs = 50;
+/** The number of recent rounds that are remembered. */
 const maxRounds = 16;
 
 /**
  * The prefixes of a test message and its echo. They are the same length, so the echo is the same
  * size as the message.
  */
-const [echoPrefix, echoedPrefix] = ['raft-chaos echo ', 'raft-chaos back '] as const;
+const echoPrefix = 'raft-chaos echo ';
+const echoedPrefix = 'raft-chaos back ';
 
+/** In a round, all agents probe each other. `senders` are the addresses heard from so far. */
 interface ProbeRound {
   readonly senders: Set<string>;
   onProbe: () => void;
@@ -74,6 +77,7 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
             resolve();
           }
         };
+
         send();
         // Keep sending for the full duration even after hearing from every peer, because they may
         // not have heard from this node yet.
@@ -85,28 +89,32 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
         round.onProbe();
       }),
     probeSenders: async ({ round }) => [...getRound(round).senders],
-    echo: ({ address, count, messageBytes }) =>
-      measureEchoes(realClock(), count, ({ onOpen, onEcho }) => {
-        // Use a separate socket for each measurement, so that late echoes from earlier measurements
-        // are not counted.
-        const echoSocket = createSocket('udp4', (datagram) => {
-          onEcho([Number.parseInt(datagram.toString('latin1', echoedPrefix.length), 10)]);
-        });
-        echoSocket.bind(0, onOpen);
-        let isClosed = false;
-        return {
-          send: (sequenceNumber) => {
-            if (isClosed) {
-              return;
-            }
-            const text = `${echoPrefix}${sequenceNumber} `.padEnd(messageBytes, '.');
-            echoSocket.send(text, probePort, address, () => undefined);
-          },
-          close: () => {
-            isClosed = true;
-            echoSocket.close();
-          },
-        };
-      }),
+    echo: measureLink,
   };
+}
+
+/** Sends numbered messages to the agent at `address`, which echoes them. */
+function measureLink({ address, count, messageBytes }: AgentCalls['echo']['params']) {
+  return measureEchoes(realClock(), count, ({ onOpen, onEcho }) => {
+    // Use a separate socket for each measurement, so that late echoes from earlier measurements
+    // are not counted.
+    const echoSocket = createSocket('udp4', (datagram) => {
+      onEcho([Number.parseInt(datagram.toString('latin1', echoedPrefix.length), 10)]);
+    });
+    echoSocket.bind(0, onOpen);
+    let isClosed = false;
+    return {
+      send: (sequenceNumber) => {
+        if (isClosed) {
+          return;
+        }
+        const text = `${echoPrefix}${sequenceNumber} `.padEnd(messageBytes, '.');
+        echoSocket.send(text, probePort, address, () => undefined);
+      },
+      close: () => {
+        isClosed = true;
+        echoSocket.close();
+      },
+    };
+  });
 }

@@ -1,11 +1,10 @@
-/**
- * The agent that pauses, kills and observes a container in a Kubernetes pod. It shares the
- * container's PID namespace, so it dies with the container. The pod's links are left to a second
- * agent (`main.ts`), which outlives it and can always remove its rules.
- *
- * The container's PID 1 ignores SIGSTOP and SIGKILL from its own namespace, so a helper has the
- * same effect with ptrace.
- */
+// The agent that pauses, kills and observes a container in a Kubernetes pod. It shares the
+// container's PID namespace, so it dies with the container. The pod's links are left to a second
+// agent (`main.ts`), which outlives it and can always remove its rules.
+//
+// The container's PID 1 ignores SIGSTOP and SIGKILL from its own namespace, so a helper has the
+// same effect with ptrace.
+
 import { type HelperProcess, startHelper } from './helper.ts';
 import { processHandlers } from './process-handlers.ts';
 import { nodeProcesses } from './processes.ts';
@@ -25,8 +24,10 @@ async function send(pid: number, signal: NodeSignal): Promise<void> {
   if (signal === 'SIGTERM') {
     return void process.kill(pid, signal);
   }
+
   tracer ??= await startHelper('trace-signals.pl', [], {
-    problem: ['no-ptrace', "cannot trace the node's process"],
+    code: 'no-ptrace',
+    message: "cannot trace the node's process",
     remedy:
       'The agent needs SYS_PTRACE, and no debugger may be attached. Otherwise run without the nemeses pause and kill.',
     onExit: () => {

@@ -1,3 +1,11 @@
+// Finds, signals and inspects the node's processes through `/proc`, from inside their PID
+// namespace. A process may exit between any two reads, so a missing file is never an error.
+//
+// The kernel's states are R (running), S (sleeping), D (uninterruptible sleep), T (stopped by a
+// signal), t (stopped by a tracer), and Z and X (dead). A process that the cgroup freezer has
+// paused has no state of its own. It shows by its wait channel: the kernel function that it sleeps
+// in.
+
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../base/errors.ts';
@@ -52,93 +60,118 @@ const signalTimeoutMs = 8_000;
  */
 const activitySampleMs = 150;
 
+interface ProcessAccess {
+  /** Where the proc file system is mounted. */
+  readonly proc: string;
+  readonly send: (pid: number, signal: NodeSignal) => unknown;
+  readonly stoppedState: StoppedState;
+}
+
 /** Finds and signals the node's processes. Tests can override `proc`. */
 export function nodeProcesses(
   proc = '/proc',
-  send: (pid: number, signal: NodeSignal) => unknown = kill,
+  send: ProcessAccess['send'] = kill,
   stoppedState: StoppedState = 'T',
 ): NodeProcesses {
+  const access = { proc, send, stoppedState };
   return {
-    signal: async (signal) => {
-      const signalled = new Set<number>();
-      // Rescan in a loop, because a process may have forked before the signal reached it.
-      for (const deadline = loadScaledDeadline(signalTimeoutMs); ; await sleep(pollMs)) {
-        const processes = liveProcesses(proc);
-        const unsignalled = processes.filter(({ pid }) => !signalled.has(pid));
-        for (const { pid } of unsignalled) {
-          await send(pid, signal);
-          signalled.add(pid);
-        }
-        const unaffected = processes.filter(
-          (process) =>
-            !hasTakenEffect(process, signal, stoppedState) &&
-            !isFrozen(process.state, readWaitChannel(proc, process.pid)),
-        );
-        if (unsignalled.length === 0 && unaffected.length === 0) {
-          return signalled.size;
-        }
-        if (deadline.isExpired()) {
-          throw signalTimeoutError(signal, unaffected);
-        }
-      }
-    },
-
-    inspect: async () => {
-      const first = readMainProcess(proc, stoppedState);
-      if (first === null || first.isCertain) {
-        return first?.status ?? null;
-      }
-      // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it
-      // while a process is still on a run queue, which a process that was just frozen may be on a
-      // busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
-      const { pid, detail } = first.status;
-      const switchesBefore = contextSwitches(proc, pid);
-      await sleep(activitySampleMs);
-      const second = readMainProcess(proc, stoppedState);
-      if (second === null || second.isCertain) {
-        return second?.status ?? null;
-      }
-      return contextSwitches(proc, pid) === switchesBefore
-        ? { pid, paused: true, detail: `frozen: ${detail}, not scheduled for ${activitySampleMs} ms` }
-        : second.status;
-    },
-
-    threads: () =>
-      liveProcesses(proc).flatMap(({ pid }) =>
-        listOrEmpty(`${proc}/${pid}/task`).map((thread) => `${proc}/${pid}/task/${thread}`),
-      ),
-
-    pids: () => {
-      const processes = liveProcesses(proc);
-      const main = mainProcess(processes);
-      const belongsToNode = (process: NodeProcess | undefined): boolean =>
-        process === undefined ||
-        (process.parent === 0 ? process === main : belongsToNode(processes.find(({ pid }) => pid === process.parent)));
-      return processes.filter(belongsToNode).map(({ pid }) => pid);
-    },
-
-    whileStopped: async (pids, work) => {
-      const running = pids.filter((pid) => parseStat(readOrEmpty(`${proc}/${pid}/stat`))?.state !== 'T');
-      try {
-        for (const pid of running) {
-          send(pid, 'SIGSTOP');
-        }
-        for (const deadline = loadScaledDeadline(signalTimeoutMs); ; await sleep(pollMs)) {
-          const unaffected = pids.flatMap((pid) => runnableThreads(`${proc}/${pid}/task`));
-          if (unaffected.length === 0) {
-            return await work();
-          }
-          if (deadline.isExpired()) {
-            throw signalTimeoutError('SIGSTOP', unaffected);
-          }
-        }
-      } finally {
-        for (const pid of running) {
-          send(pid, 'SIGCONT');
-        }
-      }
-    },
+    signal: (signal) => signalAll(access, signal),
+    inspect: () => inspectMainProcess(access),
+    threads: () => listThreads(proc),
+    pids: () => listNodePids(proc),
+    whileStopped: (pids, work) => whileStopped(access, pids, work),
   };
+}
+
+async function signalAll({ proc, send, stoppedState }: ProcessAccess, signal: NodeSignal): Promise<number> {
+  const signalled = new Set<number>();
+  // Rescan in a loop, because a process may have forked before the signal reached it.
+  for (const deadline = loadScaledDeadline(signalTimeoutMs); ; await sleep(pollMs)) {
+    const processes = liveProcesses(proc);
+    const unsignalled = processes.filter(({ pid }) => !signalled.has(pid));
+    for (const { pid } of unsignalled) {
+      await send(pid, signal);
+      signalled.add(pid);
+    }
+
+    const unaffected = processes.filter(
+      (process) =>
+        !hasTakenEffect(process, signal, stoppedState) && !isFrozen(process.state, readWaitChannel(proc, process.pid)),
+    );
+    if (unsignalled.length === 0 && unaffected.length === 0) {
+      return signalled.size;
+    }
+    if (deadline.isExpired()) {
+      throw signalTimeoutError(signal, unaffected);
+    }
+  }
+}
+
+async function inspectMainProcess({ proc, stoppedState }: ProcessAccess): Promise<ProcessStatus | null> {
+  const first = readMainProcess(proc, stoppedState);
+  if (first === null || first.isCertain) {
+    return first?.status ?? null;
+  }
+
+  // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it
+  // while a process is still on a run queue, which a process that was just frozen may be on a
+  // busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
+  const { pid, detail } = first.status;
+  const switchesBefore = contextSwitches(proc, pid);
+  await sleep(activitySampleMs);
+  const second = readMainProcess(proc, stoppedState);
+  if (second === null || second.isCertain) {
+    return second?.status ?? null;
+  }
+  return contextSwitches(proc, pid) === switchesBefore
+    ? { pid, paused: true, detail: `frozen: ${detail}, not scheduled for ${activitySampleMs} ms` }
+    : second.status;
+}
+
+function listThreads(proc: string): string[] {
+  return liveProcesses(proc).flatMap(({ pid }) =>
+    listOrEmpty(`${proc}/${pid}/task`).map((thread) => `${proc}/${pid}/task/${thread}`),
+  );
+}
+
+/** Lists the main process, its descendants, and orphans, which the agent has adopted. */
+function listNodePids(proc: string): number[] {
+  const processes = liveProcesses(proc);
+  const main = mainProcess(processes);
+  const belongsToNode = (process: NodeProcess): boolean => {
+    if (process.parent === 0) {
+      return process === main;
+    }
+    const parent = processes.find(({ pid }) => pid === process.parent);
+    return parent === undefined || belongsToNode(parent);
+  };
+  return processes.filter(belongsToNode).map(({ pid }) => pid);
+}
+
+async function whileStopped<T>(
+  { proc, send }: ProcessAccess,
+  pids: readonly number[],
+  work: () => Promise<T>,
+): Promise<T> {
+  const running = pids.filter((pid) => parseStat(readOrEmpty(`${proc}/${pid}/stat`))?.state !== 'T');
+  try {
+    for (const pid of running) {
+      send(pid, 'SIGSTOP');
+    }
+    for (const deadline = loadScaledDeadline(signalTimeoutMs); ; await sleep(pollMs)) {
+      const unaffected = pids.flatMap((pid) => runnableThreads(`${proc}/${pid}/task`));
+      if (unaffected.length === 0) {
+        return await work();
+      }
+      if (deadline.isExpired()) {
+        throw signalTimeoutError('SIGSTOP', unaffected);
+      }
+    }
+  } finally {
+    for (const pid of running) {
+      send(pid, 'SIGCONT');
+    }
+  }
 }
 
 /**
@@ -155,6 +188,7 @@ function readMainProcess(
   }
   const { pid, state } = main;
   const detail = stateName(state);
+
   // Read the process's wait channel only once, because it may change between two reads.
   const waitChannel = readWaitChannel(proc, pid);
   if (isFrozen(state, waitChannel)) {

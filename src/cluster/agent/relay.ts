@@ -1,8 +1,7 @@
-/**
- * Forwards client connections into the pod when the pod's address is unreachable from outside. The
- * relay speaks HTTP/2 over stdin and stdout, and opens one connection per CONNECT request. It exits
- * when stdin closes.
- */
+// Forwards client connections into the pod when the pod's address is unreachable from outside. The
+// relay speaks HTTP/2 over stdin and stdout, and opens one connection per CONNECT request. It exits
+// when stdin closes.
+
 import { constants, createServer } from 'node:http2';
 import { connect } from 'node:net';
 import { Duplex } from 'node:stream';

@@ -7,12 +7,13 @@ import type { AgentHandlers, AgentReply, AgentRequest } from './protocol.ts';
  * closed, or has been silent for RAFT_CHAOS_IDLE_TIMEOUT_MS if that is set. An empty line is a
  * heartbeat.
  */
-export function serveRequests(ownHandlers: Partial<AgentHandlers>, exit: () => void): void {
+export function serveRequests(agentHandlers: Partial<AgentHandlers>, exit: () => void): void {
   let isDetached = false;
   const detach = async (): Promise<void> => {
     isDetached = true;
   };
-  const handlers = { ...ownHandlers, detach } as AgentHandlers;
+  const handlers = { ...agentHandlers, detach } as AgentHandlers;
+
   const exitUnlessDetached = (): void => {
     if (!isDetached) {
       exit();
@@ -25,6 +26,7 @@ export function serveRequests(ownHandlers: Partial<AgentHandlers>, exit: () => v
   process.stdin.on('error', exitUnlessDetached);
   // A failed write means that the controller is gone.
   process.stdout.on('error', exit);
+
   createInterface({ input: process.stdin })
     .on('line', (line) => {
       idleTimer?.refresh();
@@ -37,7 +39,9 @@ export function serveRequests(ownHandlers: Partial<AgentHandlers>, exit: () => v
 
 async function serve(handlers: AgentHandlers, request: AgentRequest): Promise<void> {
   try {
-    reply({ id: request.id, ok: true, result: (await handlers[request.op](request as never)) ?? null });
+    // The compiler cannot tell that a request has the parameters of its own operation.
+    const result = await handlers[request.op](request as never);
+    reply({ id: request.id, ok: true, result: result ?? null });
   } catch (thrown) {
     const { code, message, remedy } = asChaosError(thrown, request.op);
     reply({ id: request.id, ok: false, code, message, remedy });

@@ -42,22 +42,27 @@ export function createLinkShaper(): LinkShaper {
         if (helper === null && addresses.length === 0) {
           return;
         }
+
         helper ??= await startHelper('slow-links.pl', [String(queueNumber)], {
-          problem: ['no-slow-links', 'cannot delay packets or reset connections'],
+          code: 'no-slow-links',
+          message: 'cannot delay packets or reset connections',
           remedy:
             'the kernel of the Docker host needs nfnetlink_queue and xt_NFQUEUE (modprobe -a nfnetlink_queue xt_NFQUEUE), and the agent the capability NET_RAW; or run without the network nemesis',
           onExit: () => {
             helper = null;
           },
         });
+
+        // The helper must have its rules before it gets the packets.
         const rules = Object.entries(degraded).map(([address, condition]) => formatRule(address, condition));
         await helper.request(['rules', ...rules].join(' '));
         await queueToHelper(addresses);
       }),
     traffic: () =>
-      enqueue(async () =>
-        Object.fromEntries((await helper?.request('counts'))?.split(' ').filter(Boolean).map(parseTrafficCounts) ?? []),
-      ),
+      enqueue(async () => {
+        const response = (await helper?.request('counts')) ?? '';
+        return Object.fromEntries(response.split(' ').filter(Boolean).map(parseTrafficCounts));
+      }),
   };
 }
 
@@ -82,6 +87,7 @@ async function queueToHelper(addresses: readonly string[]): Promise<void> {
   }
 }
 
+/** Formats one address's condition for the helper's `rules` request. A rate of 0 is unlimited. */
 function formatRule(address: string, condition: CombinedCondition): string {
   const { lossRatio, reorderRatio, resetRatios, bandwidthBytesPerS, delays } = condition;
   const resets = resetFaults.map((fault) => resetRatios[fault]).join('+');

@@ -31,6 +31,7 @@ export function listeningAddresses(table: string): readonly Address[] {
   );
 }
 
+/** Parses lines that begin like `0: 0100007F:1F90 00000000:0000 0A`, and skips all others. */
 function parseSockets(table: string) {
   return table.split('\n').flatMap((line) => {
     const [, local, remote, state] =

@@ -1,3 +1,12 @@
+// Patches the vDSO, the small library with the clock functions that the kernel maps into every
+// process. The patch puts our own clock functions, with the shifts that they apply, into the unused
+// space at the end of the vDSO, and overwrites the start of each original with a jump:
+//
+//   | ... clock_gettime: jump ... | shifts | offsets of the replacements | replacements |
+//   0                             freeOffset
+//
+// Writes go through `/proc/PID/mem`, which gives that process a private copy of the page.
+
 import { closeSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
 import { ChaosError } from '../../base/errors.ts';
 import { listOrEmpty, readOrEmpty } from './processes.ts';
@@ -53,9 +62,9 @@ export interface PatchPart {
 }
 
 /**
- * The size in bytes of the clock shifts (anchor, offset and gain for both clocks), which are stored
- * at the start of the injected code. A table with the offset of each replacement function follows
- * them.
+ * The size in bytes of the clock shifts (anchor, offset and drift for both clocks), which are
+ * stored at the start of the injected code. A table with the offset of each replacement function
+ * follows them.
  */
 const shiftsLength = 48;
 
@@ -66,6 +75,7 @@ export function readVdso(): Vdso {
   if (architecture === undefined || mapping === null) {
     throw new ChaosError('no-clock-faults', `clock faults are not supported on the CPU architecture ${process.arch}`);
   }
+
   const image = readMemory(mapping, 0, mapping.length);
   const { processor } = architecture;
   const code = readFileSync(`/app/machine-code/clock-${processor}.bin`);
@@ -74,12 +84,14 @@ export function readVdso(): Vdso {
   if (freeOffset + code.length > image.length) {
     throw new ChaosError('no-clock-faults', `the kernel's vDSO has only ${image.length - freeOffset} unused bytes`);
   }
+
   const jumps = architecture.functions.flatMap((name, index) => {
     const offset = symbols.get(name);
     if (offset === undefined) {
       return [];
     }
-    return [{ offset, bytes: architecture.jump(freeOffset + code.readUInt32LE(shiftsLength + 4 * index) - offset) }];
+    const replacementOffset = freeOffset + code.readUInt32LE(shiftsLength + 4 * index);
+    return [{ offset, bytes: architecture.jump(replacementOffset - offset) }];
   });
   if (jumps.length === 0) {
     throw new ChaosError('no-clock-faults', 'the vDSO of this kernel has no known clock function');
@@ -87,34 +99,50 @@ export function readVdso(): Vdso {
   return { processor, code, freeOffset, jumps };
 }
 
+/** The layout of a 64-bit ELF image, from elf(5): offsets of fields, sizes and type codes. */
+const elf = {
+  header: { segmentTable: 32, segmentBytes: 54, segmentCount: 56 },
+  segment: { address: 16, memoryBytes: 40 },
+  segmentType: { load: 1, dynamic: 2 },
+  dynamicEntry: { value: 8, sizeBytes: 16 },
+  dynamicTag: { stringTable: 5, symbolTable: 6 },
+  symbol: { value: 8, sizeBytes: 24 },
+};
+
 /**
  * Parses a 64-bit ELF image. Returns its function offsets by name and the end of its loaded
  * segments.
  */
 function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number>; readonly loadedEnd: number } {
   const readUint64 = (offset: number): number => Number(image.readBigUInt64LE(offset));
+
   let loadedEnd = 0;
   let dynamicOffset = 0;
-  for (let index = 0; index < image.readUInt16LE(56); index++) {
-    const header = readUint64(32) + index * image.readUInt16LE(54);
-    if (image.readUInt32LE(header) === 1) {
-      loadedEnd = Math.max(loadedEnd, readUint64(header + 16) + readUint64(header + 40));
-    }
-    if (image.readUInt32LE(header) === 2) {
-      dynamicOffset = readUint64(header + 16);
+  for (let index = 0; index < image.readUInt16LE(elf.header.segmentCount); index++) {
+    const segment = readUint64(elf.header.segmentTable) + index * image.readUInt16LE(elf.header.segmentBytes);
+    const type = image.readUInt32LE(segment);
+    const address = readUint64(segment + elf.segment.address);
+    if (type === elf.segmentType.load) {
+      loadedEnd = Math.max(loadedEnd, address + readUint64(segment + elf.segment.memoryBytes));
+    } else if (type === elf.segmentType.dynamic) {
+      dynamicOffset = address;
     }
   }
+
+  // The dynamic segment says where the symbols and their names are.
   const tags = new Map<number, number>();
-  for (let offset = dynamicOffset; readUint64(offset) !== 0; offset += 16) {
-    tags.set(readUint64(offset), readUint64(offset + 8));
+  for (let offset = dynamicOffset; readUint64(offset) !== 0; offset += elf.dynamicEntry.sizeBytes) {
+    tags.set(readUint64(offset), readUint64(offset + elf.dynamicEntry.value));
   }
-  const [stringTable = 0, symbolTable = 0] = [tags.get(5), tags.get(6)];
+  const stringTable = tags.get(elf.dynamicTag.stringTable) ?? 0;
+  const symbolTable = tags.get(elf.dynamicTag.symbolTable) ?? 0;
+
   const symbols = new Map<string, number>();
   // The symbol table's length is not recorded. The string table follows it directly, so read
   // symbols until the string table begins.
-  for (let offset = symbolTable; offset < stringTable; offset += 24) {
+  for (let offset = symbolTable; offset < stringTable; offset += elf.symbol.sizeBytes) {
     const name = stringTable + image.readUInt32LE(offset);
-    symbols.set(image.toString('latin1', name, image.indexOf(0, name)), readUint64(offset + 8));
+    symbols.set(image.toString('latin1', name, image.indexOf(0, name)), readUint64(offset + elf.symbol.value));
   }
   return { symbols, loadedEnd };
 }
@@ -175,6 +203,7 @@ function instructionPointers(pid: number): number[] {
   });
 }
 
+/** Encodes three 64-bit integers for each clock. The drift has 32 bits after the binary point. */
 function encodeShifts({ wall, monotonic }: ClockShifts): Buffer {
   const bytes = Buffer.alloc(shiftsLength);
   for (const [index, { anchorNs, offsetNs, drift }] of [wall, monotonic].entries()) {

@@ -31,6 +31,7 @@ export interface AgentLink {
 
 export const relayCommand = ['node', '/app/dist/cluster/agent/relay.js'];
 const replyTimeoutMs = 10_000;
+const maxStderrChars = 1000;
 
 /** The replies for a node that has no agent, because its container or pod is gone. */
 export const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]['result'] } = {
@@ -64,11 +65,12 @@ interface AgentStreams {
 export function connectAgent(node: string, { stream, replies, stderr }: AgentStreams): Omit<AgentLink, 'relay'> {
   const pendingRequests = new Map<number, { resolve(reply: AgentReply): void; reject(error: Error): void }>();
   let lastId = 0;
-  let lostError: ChaosError | null = null;
+
   let stderrTail = '';
   stderr.setEncoding('utf8').on('data', (text: string) => {
-    stderrTail = (stderrTail + text).slice(-1000);
+    stderrTail = (stderrTail + text).slice(-maxStderrChars);
   });
+
   createInterface({ input: replies }).on('line', (line) => {
     // The last line is incomplete if the agent is killed while it replies.
     const reply = tryParseJson(line) as AgentReply | null;
@@ -76,6 +78,9 @@ export function connectAgent(node: string, { stream, replies, stderr }: AgentStr
       pendingRequests.get(reply.id)?.resolve(reply);
     }
   });
+
+  // Once the connection is lost, pending and later requests all fail with the same error.
+  let lostError: ChaosError | null = null;
   const markLost = (reason: string) => {
     lostError ??= new ChaosError(
       'agent-lost',
@@ -94,6 +99,7 @@ export function connectAgent(node: string, { stream, replies, stderr }: AgentStr
       if (lostError !== null) {
         throw lostError;
       }
+
       const id = ++lastId;
       const pending = new Promise<AgentReply>((resolve, reject) => pendingRequests.set(id, { resolve, reject }));
       stream.write(`${JSON.stringify({ id, op, ...params })}\n`);
@@ -101,6 +107,7 @@ export function connectAgent(node: string, { stream, replies, stderr }: AgentStr
       const reply = await withLoadScaledTimeout(replyTimeoutMs, pending, timeoutError).finally(() =>
         pendingRequests.delete(id),
       );
+
       if (!reply.ok) {
         throw new ChaosError(reply.code, `the agent of ${node}: ${reply.message}`, reply);
       }

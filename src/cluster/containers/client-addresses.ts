@@ -1,3 +1,7 @@
+// How clients on this machine reach the nodes. If the containers' addresses are reachable, as with
+// a local engine on Linux, clients use them. Otherwise, as with Docker Desktop or a remote engine,
+// each node gets a port on 127.0.0.1 that is forwarded through its agent (agent/relay.ts).
+
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -36,32 +40,37 @@ export async function clientAddresses(
   nodes: readonly ClientTarget[],
   portOf: (node: string) => number,
 ): Promise<ClientAddresses> {
-  const isDirect =
-    requestedKind === 'container' ||
-    (requestedKind === 'auto' && (await Promise.all(nodes.map(isReachable))).every((wasReceived) => wasReceived));
-  const nodeByName = (name: string) =>
-    present(
-      nodes.find(({ node }) => node === name),
-      `${name} must be a node of this cluster`,
-    );
-  if (isDirect) {
-    const addressOf = (node: string, port = portOf(node)): Address => ({ host: nodeByName(node).address, port });
-    return {
-      kind: 'container',
-      addressOf,
-      reachableAddress: async (node, port) => addressOf(node, port),
-      isReachable: (node) => isReachable(nodeByName(node)),
-      close: () => undefined,
-    };
-  }
-  const forwarders = new Map(nodes.map((node) => [node.node, new PortForwarder(node)]));
-  const forwarder = (node: string) => present(forwarders.get(nodeByName(node).node), 'the node has no port forwarder');
+  const reachesAllNodes = async () => (await Promise.all(nodes.map(isReachable))).every(Boolean);
+  const isDirect = requestedKind === 'container' || (requestedKind === 'auto' && (await reachesAllNodes()));
+  return isDirect ? directAddresses(nodes, portOf) : forwardedAddresses(nodes, portOf);
+}
+
+function directAddresses(nodes: readonly ClientTarget[], portOf: (node: string) => number): ClientAddresses {
+  const targets = new Map(nodes.map((target) => [target.node, target]));
+  const addressOf = (node: string, port = portOf(node)): Address => ({ host: forNode(targets, node).address, port });
+  return {
+    kind: 'container',
+    addressOf,
+    reachableAddress: async (node, port) => addressOf(node, port),
+    isReachable: (node) => isReachable(forNode(targets, node)),
+    close: () => undefined,
+  };
+}
+
+async function forwardedAddresses(
+  nodes: readonly ClientTarget[],
+  portOf: (node: string) => number,
+): Promise<ClientAddresses> {
+  const forwarders = new Map(nodes.map((target) => [target.node, new PortForwarder(target)]));
+  const forwarder = (node: string) => forNode(forwarders, node);
+  // `addressOf` is synchronous, so the client ports are opened in advance.
   const clientPortAddresses = new Map(
     await Promise.all(nodes.map(async ({ node }) => [node, await forwarder(node).listenFor(portOf(node))] as const)),
   );
+
   return {
     kind: 'loopback',
-    addressOf: (node) => present(clientPortAddresses.get(node), `${node} must be a node of this cluster`),
+    addressOf: (node) => forNode(clientPortAddresses, node),
     reachableAddress: (node, port) => forwarder(node).listenFor(port),
     isReachable: (node) =>
       succeeds(withLoadScaledTimeout(pingTimeoutMs, forwarder(node).ping(), () => new Error('timed out'))),
@@ -71,6 +80,10 @@ export async function clientAddresses(
       }
     },
   };
+}
+
+function forNode<Value>(values: ReadonlyMap<string, Value>, node: string): Value {
+  return present(values.get(node), `${node} must be a node of this cluster`);
 }
 
 const probeTimeoutMs = 1000;
@@ -151,16 +164,11 @@ class PortForwarder {
   async #forward(socket: Socket, port: number): Promise<void> {
     this.#session ??= this.#startRelay();
     const session = await this.#session;
-    pipeBothWays(
-      socket,
-      session.request(
-        {
-          [constants.HTTP2_HEADER_METHOD]: 'CONNECT',
-          [constants.HTTP2_HEADER_AUTHORITY]: `${this.#node.address}:${port}`,
-        },
-        { endStream: false },
-      ),
-    );
+    const headers = {
+      [constants.HTTP2_HEADER_METHOD]: 'CONNECT',
+      [constants.HTTP2_HEADER_AUTHORITY]: `${this.#node.address}:${port}`,
+    };
+    pipeBothWays(socket, session.request(headers, { endStream: false }));
   }
 
   /**

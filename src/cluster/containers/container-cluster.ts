@@ -1,3 +1,10 @@
+// What Docker, Compose and Kubernetes have in common. `start` has the platform provide the pods,
+// makes them reachable by clients, and waits until the system is ready. From then on, a fault of a
+// link goes to the pods' agents, and a fault of a process to its `PodProcess`.
+//
+// `stop` may be called at any moment, also during `start`. That is why the steps of a start call
+// `throwIfStopped`.
+
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { assert, present } from '../../base/assert.ts';
@@ -77,8 +84,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly partitions: PartitionFaults;
   readonly network: NetworkFaults;
   readonly stubs: StubFaults = {
-    inject: async (fault, stub, error) =>
-      void (await this.getPod(stub).link.request('injectHttpError', { fault, error })),
+    inject: async (fault, stub, error) => {
+      await this.getPod(stub).link.request('injectHttpError', { fault, error });
+    },
     heal: async (fault, stub) => this.getPod(stub).link.request('healHttpError', { fault }),
   };
   readonly addresses = null;
@@ -118,6 +126,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     this.nodes = [...options.nodes, ...dependenciesOf(system).keys()];
     this.podSet = new PodSet({ nodes: this.nodes, system, exitHandling: (node) => this.exitHandling(node) });
     this.machine = new AgentMeter(this.podSet.links);
+
+    // Nemeses look at these ports before the start, when there are no agents yet.
     this.partitions = {
       cut: async (fault, links) => this.requireStarted().cut(fault, links),
       heal: async (fault) => this.requireStarted().heal(fault),
@@ -155,11 +165,13 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     // Raise this process's priority, because it runs the clients. If it were starved of CPU, the
     // nodes would appear slow.
     this.#restorePriority = raisePriority();
+
     const metadata = await this.startPods();
     const { pods } = this.podSet;
     const addresses = await this.#exposePods();
     const version = await this.#waitUntilReady(pods);
     this.#linkFaults = new AgentLinkFaults(pods);
+
     return {
       ...(version === null ? {} : { systemVersion: version }),
       ...pods[0]?.state,
@@ -257,6 +269,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     await settleAll(
       this.podSet.pods.map(async (pod) => {
         await pod.process.collect(join(directory, pod.node), {
+          // Containers that the harness did not create have files and output from before the run.
           keep: programOf(this.system, pod.node).keepFiles ?? (isCreatedByHarness ? /^/ : null),
           sinceS: isCreatedByHarness ? 0 : this.#createdAtS,
           originMs,
@@ -318,6 +331,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     await this.#waitForEach(pods.filter(({ node }) => workersOf(system).includes(node)));
     const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
     const { pod, tested } = present((await this.#waitForPods(system, serving))[0], 'no node serves clients');
+
     if (system.version === undefined) {
       return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
     }

@@ -7,7 +7,7 @@ export interface DoctorCheck {
   /** The version or setting found, or the reason for the failure. */
   readonly detail: string;
   /** How to fix a failed check, if known. */
-  readonly remedy?: string;
+  readonly remedy?: string | undefined;
 }
 
 /** Returns an empty list of results, and a function that adds to it. */
@@ -24,7 +24,7 @@ export function doctorChecks() {
       return value;
     } catch (thrown) {
       const { message, remedy } = asChaosError(thrown, checkName);
-      checks.push({ name: checkName, ok: false, detail: message, ...(remedy === undefined ? {} : { remedy }) });
+      checks.push({ name: checkName, ok: false, detail: message, remedy });
       return null;
     }
   };

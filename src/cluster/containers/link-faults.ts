@@ -77,30 +77,35 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
    */
   linkFaultsFor(name: string): NodeLinkFaults {
     const node = this.#nodeByName(name);
-    const links = this.#table.links();
-    const addressesOf = (names: readonly string[]) =>
-      names.flatMap((peer) => sharedAddresses(node, this.#nodeByName(peer)));
-    const conditionsBy = (
-      peerOf: (link: Link) => string | null,
-    ): (readonly [address: string, condition: CombinedCondition])[] =>
-      this.#nodes.flatMap((peer) => {
-        const conditions = [...this.#degraded.values()].flatMap(({ links, condition }) =>
-          links.some((link) => peerOf(link) === peer.node) ? [condition] : [],
-        );
-        if (conditions.length === 0) {
-          return [];
+    const addressesOf = (peer: string) => sharedAddresses(node, this.#nodeByName(peer));
+    const cut = this.#table.links();
+    const inbound = cut.filter(({ to }) => to === name).flatMap(({ from }) => addressesOf(from));
+    const outbound = cut.filter(({ from }) => from === name).flatMap(({ to }) => addressesOf(to));
+
+    const degraded: Record<string, CombinedCondition> = {};
+    const duplicated: Record<string, number> = {};
+    for (const { node: peer } of this.#nodes) {
+      const incoming = this.#conditionOf({ from: peer, to: name });
+      const outgoing = this.#conditionOf({ from: name, to: peer });
+      for (const address of addressesOf(peer)) {
+        if (incoming !== null) {
+          degraded[address] = incoming;
         }
-        return sharedAddresses(node, peer).map((address) => [address, combineConditions(conditions)] as const);
-      });
-    const duplicated = conditionsBy(({ from, to }) => (from === name ? to : null));
-    return {
-      inbound: addressesOf(links.flatMap(({ from, to }) => (to === name ? [from] : []))),
-      outbound: addressesOf(links.flatMap(({ from, to }) => (from === name ? [to] : []))),
-      degraded: Object.fromEntries(conditionsBy(({ from, to }) => (to === name ? from : null))),
-      duplicated: Object.fromEntries(
-        duplicated.flatMap(([to, { duplicateRatio }]) => (duplicateRatio > 0 ? [[to, duplicateRatio]] : [])),
-      ),
-    };
+        // Duplicates are the one effect that the sender's agent makes.
+        if (outgoing !== null && outgoing.duplicateRatio > 0) {
+          duplicated[address] = outgoing.duplicateRatio;
+        }
+      }
+    }
+    return { inbound, outbound, degraded, duplicated };
+  }
+
+  /** The combined effect of the faults that degrade a link, or null if none does. */
+  #conditionOf({ from, to }: Link): CombinedCondition | null {
+    const conditions = [...this.#degraded.values()]
+      .filter(({ links }) => links.some((link) => link.from === from && link.to === to))
+      .map(({ condition }) => condition);
+    return conditions.length === 0 ? null : combineConditions(conditions);
   }
 
   hasLink({ from, to }: Link): boolean {
@@ -115,6 +120,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
       sender.link.request('traffic', {}),
       receiver.link.request('traffic', {}),
     ]);
+
     // Two nodes may share several networks, but in practice use only one. Return the counters for
     // the network that carried the most packets.
     const received = sharedAddresses(receiver, sender).map((address) => byReceiver[address] ?? noTraffic);
@@ -156,16 +162,16 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         return node.link.request('probe', { round, peers, waitMs: probeWaitMs });
       }),
     );
+
     // Wait until all agents have sent their probes before asking which ones each has received.
     // Otherwise an agent that is slow to send could appear to be cut off.
     const deliveringLinks = await Promise.all(
       this.#nodes.map(async ({ node, link }) => {
         const senders = await link.request('probeSenders', { round });
-        return this.#nodes.flatMap(({ node: from, addresses }): Link[] =>
-          from !== node && Object.values(addresses).some((address) => senders.includes(address))
-            ? [{ from, to: node }]
-            : [],
-        );
+        const wasHeard = (peer: AttachedNode) =>
+          Object.values(peer.addresses).some((address) => senders.includes(address));
+        const heard = this.#nodes.filter((peer) => peer.node !== node && wasHeard(peer));
+        return heard.map((peer): Link => ({ from: peer.node, to: node }));
       }),
     );
     return deliveringLinks.flat();

@@ -28,9 +28,11 @@ export class AgentMeter implements MachineMeter {
       }),
     );
     const loads = responses.flat();
+
     const now = readPressure();
     const pressurePercent = pressureBetween(this.#previousPressure, now);
     this.#previousPressure = now;
+
     const valuesByNode = (select: (load: (typeof loads)[number]) => number | null): Record<string, number> =>
       Object.fromEntries(
         loads.flatMap((load) => {

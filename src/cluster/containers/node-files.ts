@@ -37,6 +37,7 @@ export async function copyData(
   // Copy the trace first and on its own. The archive of the whole data directory is cut short if
   // any file shrinks while it is being read, which could lose the trace.
   await extract(`${dataDirectory}/${traceName}`, (path) => (path === traceName ? join(directory, traceName) : null));
+
   // A `keep` pattern of `^$` matches no path, so there is nothing more to copy. Return early to
   // avoid reading a database that may be gigabytes in size.
   if (keep.source === '^$') {
@@ -56,6 +57,10 @@ export async function copyData(
   });
 }
 
+/** Matches `2026-12-29T03:00:00.123456789Z `, and captures the digits that `Date.parse` drops. */
+const timestampPrefix = /^[\d-]+T[\d:]+(?:\.\d{1,3}(\d*))?\S+ /;
+const maxTimestampBytes = 40;
+
 /**
  * Separates the timestamps from the output. A long line spans several frames, each with a
  * timestamp, and gets the time of the first.
@@ -66,10 +71,11 @@ function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Bu
   let isLineStart = true;
   for (const frame of frames) {
     const [prefix = '', submilliseconds = ''] =
-      /^[\d-]+T[\d:]+(?:\.\d{1,3}(\d*))?\S+ /.exec(frame.toString('latin1', 0, 40)) ?? [];
+      timestampPrefix.exec(frame.toString('latin1', 0, maxTimestampBytes)) ?? [];
     const timeMs = Date.parse(prefix.trim()) - originMs + Number(`0.${submilliseconds}`);
     const text = frame.subarray(prefix.length);
     chunks.push(text);
+
     for (let start = 0; start < text.length; ) {
       if (isLineStart) {
         origins += `${JSON.stringify({ time: Math.round(timeMs * 1e6) })}\n`;

@@ -133,16 +133,20 @@ export class PodSet<P extends Pod> {
     if (exitCode === killedExitCode && (await kill?.catch(() => true))) {
       return null;
     }
+
     const { system, exitHandling } = this.#options;
     const handling = await exitHandling(node);
     if (handling !== 'crash') {
       return handling === 'restart' ? 1 : null;
     }
+
+    // It is a crash. After a failed liveness probe, the kubelet restarts even an unsupervised node.
     const output = await this.lastOutput(node).catch(() => '');
     const cause = await this.#exitCause(node, exitCode, signalled);
     const mayRestart = isSupervised(system, node) && exitCode !== 0 && externalCauses[cause] === null;
     const restart =
       mayRestart || cause === 'liveness-probe' ? this.supervisor.nextRestart(node, performance.now()) : null;
+
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };
     for (const listener of this.crashListeners) {
       listener(crash);

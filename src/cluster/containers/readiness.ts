@@ -42,6 +42,7 @@ export async function waitUntilReady({ system, plan, nodes, throwIfStopped, log 
       }),
     ),
   );
+
   const { cluster: clusterReady } = ready;
   if (clusterReady === undefined) {
     return;
@@ -90,32 +91,36 @@ async function retryUntilReady({
   let isWrongPort = false;
   const startMs = performance.now();
   let nextLogMs = logIntervalMs;
-  let settled: 'ready' | 'pending' | 'failed' = 'failed';
+  let attemptState = 'failed' as 'ready' | 'pending' | 'failed';
+
   for (;;) {
     throwIfStopped();
-    if (settled === 'failed') {
-      settled = 'pending';
+    // An attempt is not awaited, so that exits and the timeout are noticed while it hangs.
+    if (attemptState === 'failed') {
+      attemptState = 'pending';
       Promise.resolve()
         .then(attempt)
         .then(
           () => {
-            settled = 'ready';
+            attemptState = 'ready';
           },
           (thrown: unknown) => {
             problem = thrown instanceof Error ? thrown.message : String(thrown);
             isWrongPort = thrown instanceof WrongPortError;
-            settled = 'failed';
+            attemptState = 'failed';
           },
         );
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
-    if ((settled as string) === 'ready') {
+    if (attemptState === 'ready') {
       return;
     }
+
     const exit = describeExit();
     if (exit !== null) {
       throw await createError(exit);
     }
+
     const waitedMs = performance.now() - startMs;
     if (waitedMs > nextLogMs) {
       onWaiting(`${problem} (at most ${timeoutMs / 1000} s, or longer on a busy machine)`);
@@ -181,6 +186,7 @@ async function checkListening({ process, link }: Pod, port: number): Promise<voi
   if (connection === 'accepted') {
     return;
   }
+
   const listening = await link.request('listening', {});
   const ports = [...new Set(listening.map((address) => address.port))];
   const hosts = listening.filter((address) => address.port === port).map(({ host }) => host);

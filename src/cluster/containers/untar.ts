@@ -22,6 +22,10 @@ export async function untar(archive: AsyncIterable<Buffer>, mapPath: (path: stri
   }
 }
 
+/**
+ * Each entry of an archive is a header block, and its content padded to whole blocks. A path that
+ * is too long for the header comes in an entry of its own, before the file's.
+ */
 async function extract(reader: ByteReader, mapPath: (path: string) => string | null): Promise<void> {
   let longPath: string | null = null;
   for (;;) {
@@ -31,15 +35,16 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
     }
     const size = parseSize(header);
     const padding = (blockSize - (size % blockSize)) % blockSize;
-    const kind = String.fromCharCode(header[156]!);
-    if (kind === 'x' || kind === 'L') {
+    const kind = String.fromCharCode(header[kindOffset]!);
+
+    if (kind === kinds.paxHeader || kind === kinds.gnuLongName) {
       const content = await reader.readExactly(size);
       if (content === null) {
         return;
       }
-      longPath = kind === 'x' ? (paxPath(content) ?? longPath) : cString(content);
+      longPath = kind === kinds.paxHeader ? (paxPath(content) ?? longPath) : cString(content);
     } else {
-      const target = kind === '0' || kind === '\0' ? mapPath(longPath ?? parsePath(header)) : null;
+      const target = kind === kinds.file || kind === kinds.oldFile ? mapPath(longPath ?? parsePath(header)) : null;
       longPath = null;
       if (!(await copy(reader, size, target))) {
         return;
@@ -50,6 +55,10 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
 }
 
 const blockSize = 512;
+const kindOffset = 156;
+const kinds = { file: '0', oldFile: '\0', paxHeader: 'x', gnuLongName: 'L' };
+/** The byte ranges of a header's fields. */
+const fields = { name: [0, 100], size: [124, 136], magic: [257, 262], prefix: [345, 500] } as const;
 
 interface ByteReader {
   /** Reads exactly `size` bytes. Null if the stream ends first. */
@@ -68,11 +77,13 @@ function byteReader(chunks: AsyncIterator<Buffer>): ByteReader {
     buffered = buffered.length === 0 ? next.value : Buffer.concat([buffered, next.value]);
     return true;
   };
+
   const split = (size: number): Buffer => {
     const bytes = buffered.subarray(0, size);
     buffered = buffered.subarray(size);
     return bytes;
   };
+
   return {
     readExactly: async (size) => {
       while (buffered.length < size) {
@@ -145,16 +156,17 @@ async function create(path: string): Promise<OutputFile> {
  * more, in binary with the high bit set.
  */
 function parseSize(header: Buffer): number {
-  if ((header[124]! & 0x80) !== 0) {
-    return Number(header.readBigUInt64BE(128));
+  const size = header.subarray(...fields.size);
+  if ((size[0]! & 0x80) !== 0) {
+    return Number(size.readBigUInt64BE(size.length - 8));
   }
-  return Number.parseInt(cString(header.subarray(124, 136)).trim() || '0', 8);
+  return Number.parseInt(cString(size).trim() || '0', 8);
 }
 
 function parsePath(header: Buffer): string {
-  const name = cString(header.subarray(0, 100));
-  const isUstar = header.toString('latin1', 257, 262) === 'ustar';
-  const prefix = isUstar ? cString(header.subarray(345, 500)) : '';
+  const name = cString(header.subarray(...fields.name));
+  const isUstar = header.toString('latin1', ...fields.magic) === 'ustar';
+  const prefix = isUstar ? cString(header.subarray(...fields.prefix)) : '';
   return prefix === '' ? name : `${prefix}/${name}`;
 }
 

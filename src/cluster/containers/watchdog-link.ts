@@ -19,9 +19,12 @@ export interface GuardedCluster {
   readonly clusterId: string;
   /** The run ID, included so that the watchdog can be identified in `ps` output. */
   readonly runId: string;
-  readonly platform: /** `services` are the ids of containers that the harness did not create. The watchdog leaves them running. */
+  /**
+   * `services` are the ids of containers that the harness did not create, which the watchdog leaves
+   * running. `target` is CONTEXT/NAMESPACE.
+   */
+  readonly platform:
     | { readonly kind: 'docker'; readonly services: readonly string[] }
-    /** `target` is CONTEXT/NAMESPACE. */
     | { readonly kind: 'kubernetes'; readonly target: string };
 }
 
@@ -61,6 +64,7 @@ export async function armWatchdog(cluster: GuardedCluster): Promise<Watchdog> {
       remedy: 'make sure that this machine can start one more Node.js process',
     });
   });
+
   // Do not let the watchdog keep this process alive.
   child.unref();
   for (const stream of [child.stdin, child.stdout, child.stderr]) {

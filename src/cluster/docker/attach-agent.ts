@@ -12,21 +12,22 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
   const replies = new PassThrough();
   const stderr = new PassThrough();
   docker.modem.demuxStream(stream, replies, stderr);
-  return {
-    ...connectAgent(node, { stream, replies, stderr }),
-    relay: async () => {
-      const exec = await container.exec({
-        Cmd: relayCommand,
-        AttachStdin: true,
-        AttachStdout: true,
-        AttachStderr: true,
-      });
-      const transport = await exec.start({ hijack: true, stdin: true });
-      const output = new PassThrough();
-      docker.modem.demuxStream(transport, output, new PassThrough().resume());
-      transport.on('close', () => output.destroy());
-      const duplex = Duplex.from({ writable: transport, readable: output });
-      return duplex.on('close', () => transport.destroy());
-    },
-  };
+  return { ...connectAgent(node, { stream, replies, stderr }), relay: () => startRelay(docker, container) };
+}
+
+async function startRelay(docker: Docker, container: Docker.Container): Promise<Duplex> {
+  const exec = await container.exec({
+    Cmd: relayCommand,
+    AttachStdin: true,
+    AttachStdout: true,
+    AttachStderr: true,
+  });
+  const transport = await exec.start({ hijack: true, stdin: true });
+
+  // The engine sends stdout and stderr on one connection. Only stdout carries the relay's data.
+  const output = new PassThrough();
+  docker.modem.demuxStream(transport, output, new PassThrough().resume());
+  transport.on('close', () => output.destroy());
+  const duplex = Duplex.from({ writable: transport, readable: output });
+  return duplex.on('close', () => transport.destroy());
 }

@@ -25,6 +25,7 @@ export async function collectNode(
     if (keep === null) {
       return;
     }
+
     // After an upgrade, the last container has the current data.
     const container = present(containers.at(-1), 'every node must have a container');
     await copyData(directory, keep, async (path, destinationOf) => {
@@ -56,6 +57,11 @@ export async function getDataArchive(container: Docker.Container): Promise<NodeJ
 }
 
 /**
+ * How many of the last lines are read: usually, to search for a pattern, and after a stack dump.
+ */
+const tailLines = { usual: 100, search: 5000, stackDump: 20_000 };
+
+/**
  * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For
  * a restarted container, only output since the restart is included. If one of its last 5,000 lines
  * since then matches `pattern`, returns the last such line instead, up to 80 characters after the
@@ -67,19 +73,22 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
     const { stdout, stderr } = await readLogs(container, options);
     return Buffer.concat([...stdout, ...stderr]).toString('utf8');
   };
+
   // Subtract a second, because the engine records the start time only after the program is already
   // running.
   const startS = Date.parse(State.StartedAt) / 1000 - 1;
-  const match = pattern && lastMatch(await readText({ tail: 5000, since: startS }), pattern);
+  const match = pattern && lastMatch(await readText({ tail: tailLines.search, since: startS }), pattern);
   if (match) {
     return match;
   }
+
   const previousExitS = Date.parse(State.FinishedAt) / 1000;
   const since = State.Running && previousExitS > 0 ? { since: previousExitS } : {};
-  const text = await readText({ tail: 100, ...since });
+  const text = await readText({ tail: tailLines.usual, ...since });
   // After the cause, Go prints the stacks of all goroutines, and Rust the panics of other threads.
-  const isLong = /^goroutine \d+ /m.test(text) || rustPanic.test(text);
-  const logs = lastLines((isLong && (await readText({ tail: 20_000, since: startS, ...since }))) || text);
+  const isStackDump = /^goroutine \d+ /m.test(text) || rustPanic.test(text);
+  const wholeDump = isStackDump ? await readText({ tail: tailLines.stackDump, since: startS, ...since }) : '';
+  const logs = lastLines(wholeDump || text);
   return State.OOMKilled && !State.Running ? `${logs}\n(killed by the kernel: out of memory)`.trim() : logs;
 }
 

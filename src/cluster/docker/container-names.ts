@@ -14,13 +14,16 @@ export async function containerNames(docker: Docker): Promise<NameOfAddress> {
       subnet: subnetOfAddress(`${IPAddress}/${IPPrefixLen}`),
     })),
   );
+
   return (host) => {
     const container = containers.find(({ address }) => address === host);
+    if (container !== undefined) {
+      return container.name;
+    }
     const hostRange = subnetOfAddress(`${host}/32`);
     // Ignore an address that is in a container subnet but belongs to no container. It was probably
     // a node's address before that node restarted.
-    const isStaleAddress =
-      container === undefined && containers.some(({ subnet }) => subnet && hostRange && overlaps(subnet, hostRange));
-    return isStaleAddress ? null : (container?.name ?? host);
+    const isStaleAddress = containers.some(({ subnet }) => subnet && hostRange && overlaps(subnet, hostRange));
+    return isStaleAddress ? null : host;
   };
 }

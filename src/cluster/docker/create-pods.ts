@@ -1,3 +1,6 @@
+// Creates the network and the containers of a cluster. A pod's agent starts first, and is made
+// ready for faults before the node's own container joins its namespaces.
+
 import type Docker from 'dockerode';
 import tar from 'tar-stream';
 import { present } from '../../base/assert.ts';
@@ -72,10 +75,9 @@ interface PodsRequest {
  * that the cleanup finds everything.
  */
 export async function createPods(engine: Engine, request: PodsRequest): Promise<ClusterNetwork> {
-  const { runId, nodes, system, labels, throwIfStopped } = request;
-  const resourceName = (suffix: string) => `raft-chaos-${runId}-${suffix}`.replace(/[^a-zA-Z0-9_.-]/g, '-');
+  const { runId, nodes, system, labels } = request;
   const network = await createNetwork(engine.docker, {
-    name: resourceName('network'),
+    name: resourceName(runId, 'network'),
     labels,
     nodeCount: nodes.length,
     subnet: request.subnet,
@@ -87,99 +89,136 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
     })),
   );
 
-  const containerSettings = async (
-    node: NodeDescriptor,
-    image: ImageSource | undefined,
-    builtImage: BaseImage | null,
-  ): Promise<ContainerSettings> => {
-    if (typeof image === 'object' && 'container' in image) {
-      return settingsOf(image.container(node, plan));
-    }
-    const { reference } = present(builtImage, 'every node must have an image');
-    return { create: { Image: reference }, host: {}, archives: [] };
-  };
-
-  const stubs = stubsOf(system);
-  // Other systems may be name servers themselves, and need port 53.
-  const servesNames = system.program !== undefined || stubs.length > 0;
-
-  const createPod = async (planned: NodeDescriptor): Promise<void> => {
-    const { name: node, host: address } = planned;
-    const program = await prepareProgram(system, node, plan);
-    const agentImage = request.images.agent.reference;
-    throwIfStopped();
-    const { id: agentId, link } = await startAgent(engine, {
-      node,
-      address,
-      nodes: [...plan.nodes, ...plan.dependencies],
-      labels,
-      containerName: resourceName(`${node}-agent`),
-      image: agentImage,
-      networkId: network.id,
-      servesNames,
-    });
-    request.onAgentStarted(node, link);
-    if (servesNames) {
-      await link.request('serveNames', {});
-    }
-    if (stubs.includes(node)) {
-      await link.request('serveStub', {
-        certificate: stubCertificate(node),
-        stubPort: program.port,
-        callers: network.addresses,
-      });
-    }
-    if (needsLauncher(request.intercepted)) {
-      await link.request('disk', { impairments: [] });
-    }
-    const nodeOptions = {
-      intercepted: request.intercepted,
-      node,
-      labels,
-      agentId,
-      ...trustingStubs(plannedContainer(program, planned, plan), system),
-      intervalMs: program.intervalMs,
-    };
-    const { images } = request;
-    const image = images.dependencies.has(node) ? (images.dependencies.get(node) ?? null) : images.node;
-    const settings = await containerSettings(planned, imageOf(program, plan.options), image);
-    throwIfStopped();
-    const container = await startNodeContainer(engine, { ...nodeOptions, containerName: resourceName(node), settings });
-    const lifecycle = request.watch.lifecycle(node);
-    const process = new NodeProcess({ node, control: agentControl(link, address, program.port), container, lifecycle });
-    const upgrade = async (): Promise<string> => {
-      const image = system.administration?.upgradeTo ?? imageOf(system, plan.options);
-      const next = await containerSettings(planned, image, images.upgrade);
-      const containerName = resourceName(`${node}-upgrade-${lifecycle.startCount}`);
-      const upgraded = await process.replace(async (previous) => {
-        const data = await getDataArchive(previous);
-        return startNodeContainer(engine, { ...nodeOptions, containerName, settings: next, data });
-      });
-      const { Config, Image } = await upgraded.inspect();
-      return `${Config.Image} (${Image.slice(0, 19)})`;
-    };
-    request.onPodCreated({
-      node,
-      address,
-      networks: [network.id],
-      addresses: { [network.id]: address },
-      link,
-      upgrade,
-      lifecycle,
-      process,
-      state: await link.request('state', {}),
-    });
-  };
-  const createAll = async (planned: readonly NodeDescriptor[]): Promise<void> => {
-    await settleAll(planned.map(createPod));
-  };
+  const createAll = (planned: readonly NodeDescriptor[]) =>
+    settleAll(planned.map((node) => createPod({ engine, request, network, plan }, node)));
+  // Workers are code under test, so they start together with the nodes.
   const workers = plan.dependencies.filter(({ name }) => workersOf(system).includes(name));
-  if (plan.dependencies.length > workers.length) {
-    await createAll(plan.dependencies.filter((dependency) => !workers.includes(dependency)));
+  const services = plan.dependencies.filter((dependency) => !workers.includes(dependency));
+  if (services.length > 0) {
+    await createAll(services);
     await request.waitForDependencies();
   }
   await createAll([...plan.nodes, ...workers]);
   return network;
+}
+
+/** What the pods of one cluster share. */
+interface PodContext {
+  readonly engine: Engine;
+  readonly request: PodsRequest;
+  readonly network: ClusterNetwork;
+  readonly plan: ClusterInfo;
+}
+
+async function createPod(context: PodContext, planned: NodeDescriptor): Promise<void> {
+  const { engine, request, network, plan } = context;
+  const { runId, system, labels, throwIfStopped } = request;
+  const { name: node, host: address } = planned;
+  const program = await prepareProgram(system, node, plan);
+  throwIfStopped();
+  const { id: agentId, link } = await startPodAgent(context, planned, program.port);
+
+  const nodeOptions = {
+    intercepted: request.intercepted,
+    node,
+    labels,
+    agentId,
+    ...trustingStubs(plannedContainer(program, planned, plan), system),
+    intervalMs: program.intervalMs,
+  };
+  const { images } = request;
+  const image = images.dependencies.has(node) ? (images.dependencies.get(node) ?? null) : images.node;
+  const settings = await containerSettings(plan, planned, imageOf(program, plan.options), image);
+  throwIfStopped();
+  const container = await startNodeContainer(engine, {
+    ...nodeOptions,
+    containerName: resourceName(runId, node),
+    settings,
+  });
+  const lifecycle = request.watch.lifecycle(node);
+  const process = new NodeProcess({ node, control: agentControl(link, address, program.port), container, lifecycle });
+
+  const upgrade = async (): Promise<string> => {
+    const image = system.administration?.upgradeTo ?? imageOf(system, plan.options);
+    const next = await containerSettings(plan, planned, image, images.upgrade);
+    const containerName = resourceName(runId, `${node}-upgrade-${lifecycle.startCount}`);
+    const upgraded = await process.replace(async (previous) => {
+      const data = await getDataArchive(previous);
+      return startNodeContainer(engine, { ...nodeOptions, containerName, settings: next, data });
+    });
+    const { Config, Image } = await upgraded.inspect();
+    return `${Config.Image} (${Image.slice(0, 19)})`;
+  };
+
+  request.onPodCreated({
+    node,
+    address,
+    networks: [network.id],
+    addresses: { [network.id]: address },
+    link,
+    upgrade,
+    lifecycle,
+    process,
+    state: await link.request('state', {}),
+  });
+}
+
+/** Starts a pod's agent, with the servers and the helper that must run before its node does. */
+async function startPodAgent(
+  { engine, request, network, plan }: PodContext,
+  { name: node, host: address }: NodeDescriptor,
+  port: number,
+): Promise<StartedAgent> {
+  const { runId, system, labels, images } = request;
+  const stubs = stubsOf(system);
+  // Other systems may be name servers themselves, and need port 53.
+  const servesNames = system.program !== undefined || stubs.length > 0;
+  const { id, link } = await startAgent(engine, {
+    node,
+    address,
+    nodes: [...plan.nodes, ...plan.dependencies],
+    labels,
+    containerName: resourceName(runId, `${node}-agent`),
+    image: images.agent.reference,
+    networkId: network.id,
+    servesNames,
+  });
+  request.onAgentStarted(node, link);
+
+  if (servesNames) {
+    await link.request('serveNames', {});
+  }
+  if (stubs.includes(node)) {
+    await link.request('serveStub', { certificate: stubCertificate(node), stubPort: port, callers: network.addresses });
+  }
+  if (needsLauncher(request.intercepted)) {
+    // The first disk request starts the helper that handles the intercepted system calls.
+    await link.request('disk', { impairments: [] });
+  }
+  return { id, link };
+}
+
+async function containerSettings(
+  plan: ClusterInfo,
+  node: NodeDescriptor,
+  image: ImageSource | undefined,
+  builtImage: BaseImage | null,
+): Promise<ContainerSettings> {
+  if (typeof image === 'object' && 'container' in image) {
+    return settingsOf(image.container(node, plan));
+  }
+  const { reference } = present(builtImage, 'every node must have an image');
+  return { create: { Image: reference }, host: {}, archives: [] };
+}
+
+function resourceName(runId: string, suffix: string): string {
+  return `raft-chaos-${runId}-${suffix}`.replace(/[^a-zA-Z0-9_.-]/g, '-');
+}
+
+interface StartedAgent {
+  /** The id of the agent's container. */
+  readonly id: string;
+  readonly link: AgentLink;
 }
 
 interface CommonOptions {
@@ -198,10 +237,7 @@ interface AgentOptions extends CommonOptions {
   readonly nodes: readonly NodeDescriptor[];
 }
 
-export function startAgent(
-  { docker, cgroup }: Engine,
-  options: AgentOptions,
-): Promise<{ id: string; link: AgentLink }> {
+export function startAgent({ docker, cgroup }: Engine, options: AgentOptions): Promise<StartedAgent> {
   return startAgentContainer(docker, options, {
     Hostname: options.node,
     HostConfig: {
@@ -237,7 +273,7 @@ async function startAgentContainer(
   docker: Docker,
   { node, containerName, image, labels }: CommonOptions,
   createOptions: Omit<Docker.ContainerCreateOptions, 'name' | 'Image'>,
-): Promise<{ id: string; link: AgentLink }> {
+): Promise<StartedAgent> {
   try {
     const container = await docker.createContainer({
       ...createOptions,
@@ -246,10 +282,11 @@ async function startAgentContainer(
       Labels: { ...createOptions.Labels, ...labels, [labelNames.node]: node, [labelNames.role]: 'agent' },
       OpenStdin: true,
       StdinOnce: true,
-      // Grant the agent only the two capabilities it needs. `Privileged` would be simpler, but an
+      // Grant the agent only the capabilities it needs. `Privileged` would be simpler, but an
       // engine that itself runs in a container cannot grant it.
       HostConfig: { ...createOptions.HostConfig, AutoRemove: true, CapAdd: ['NET_ADMIN', 'NET_RAW', 'SYS_PTRACE'] },
     });
+
     const link = await attachAgent(docker, container.id, node);
     try {
       await container.start();
@@ -281,13 +318,10 @@ interface NodeOptions extends PlannedContainer {
  * for the node to respond.
  */
 export async function startNodeContainer({ docker, cgroup }: Engine, options: NodeOptions): Promise<Docker.Container> {
-  const { node, agentId, command, files, settings, intercepted, intervalMs } = options;
+  const { node, agentId, files, settings } = options;
   const { host, archives } = settings;
   try {
-    const base = intervalMs === undefined ? settings.create : await withSchedule(docker, settings.create, intervalMs);
-    const { create, files: launcher } = needsLauncher(intercepted)
-      ? await withLauncher(docker, base, command, intercepted)
-      : { create: { ...base, ...(command === undefined ? {} : { Cmd: [...command] }) }, files: {} };
+    const { create, files: launcher } = await withCommand(docker, options);
     const container = await docker.createContainer({
       ...create,
       name: options.containerName,
@@ -303,6 +337,7 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
         LogConfig: { Type: 'json-file', Config: {} },
       },
     });
+
     for (const { tar, target } of archives) {
       await container.putArchive(tar, { path: target });
     }
@@ -311,11 +346,21 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
     if (options.data != null) {
       await container.putArchive(options.data, { path: '/' });
     }
+
     await container.start();
     return container;
   } catch (thrown) {
     throw startError(`the container of ${node}`, thrown, 'Check `image`, `command` and `files` of the system.');
   }
+}
+
+/** Sets the container's command, wrapped in a cron job's loop and in the launcher where needed. */
+async function withCommand(docker: Docker, { settings, command, intercepted, intervalMs }: NodeOptions) {
+  const create = intervalMs === undefined ? settings.create : await withSchedule(docker, settings.create, intervalMs);
+  if (needsLauncher(intercepted)) {
+    return withLauncher(docker, create, command, intercepted);
+  }
+  return { create: command === undefined ? create : { ...create, Cmd: [...command] }, files: {} };
 }
 
 function startError(subject: string, cause: unknown, remedy?: string): ChaosError {

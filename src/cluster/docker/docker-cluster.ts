@@ -120,6 +120,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const services = isComposeProject(image) ? await findServices(docker, image.compose, this.nodes) : null;
     this.#services = services;
     this.podSet.throwIfStopped();
+
     // An `image` function may block this thread for minutes, which would use up the watchdog's time
     // to start.
     await this.armWatchdog({ kind: 'docker', services: services?.map(({ id }) => id) ?? [] });
@@ -127,10 +128,12 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     if (services !== null && this.disks !== null) {
       await requireLauncher(docker, services, images.agent);
     }
+
     const subnet = await this.podSet.create<string | null>(() =>
       services === null ? this.#create(images) : this.#attachTo(images, services),
     );
-    return { ...(await collectMetadata(this.#engine, this.podSet.pods, images)), ...(subnet !== null && { subnet }) };
+    const metadata = await collectMetadata(this.#engine, this.podSet.pods, images);
+    return subnet === null ? metadata : { ...metadata, subnet };
   }
 
   protected async removePods(): Promise<void> {
@@ -154,6 +157,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     if (this.#services === null && !(await succeeds(pingAgent()))) {
       return 'ignore';
     }
+
+    // Exiting is a valid reaction to a disk fault. The node then stays down while the fault lasts.
     const diskFaultState = (await this.disks?.faultStateAtExit(node).catch(() => null)) ?? null;
     if (diskFaultState === null) {
       return 'crash';

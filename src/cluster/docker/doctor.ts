@@ -13,7 +13,7 @@ import { removeCluster } from './cleanup/removal.ts';
 import { lastOutput } from './collect.ts';
 import { startAgent, startNodeContainer } from './create-pods.ts';
 import type { DockerOptions } from './docker-cluster.ts';
-import { clusterLabels, connectEngine } from './engine.ts';
+import { clusterLabels, connectEngine, type Engine, type Labels } from './engine.ts';
 import { podImages } from './images/images.ts';
 import type { InterceptedSyscalls } from './launcher.ts';
 import { type ClusterNetwork, createNetwork } from './network.ts';
@@ -52,59 +52,72 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
     (created) => created.subnet,
   );
 
-  const checkPod = async (image: string, { id: networkId, addresses: [address = ''] }: ClusterNetwork) => {
-    const node = 'doctor';
-    const agentOptions = { node, containerName: name('agent'), image, networkId, address, nodes: [], labels };
-    const agent = await check(
-      'pod agent',
-      async () => {
-        const started = await startAgent(engine, agentOptions);
-        return { ...started, ...(await started.link.request('state', {})) };
-      },
-      ({ nodeVersion, nft }) => `Node.js ${nodeVersion}, ${nft}`,
-    );
-    if (agent === null) {
-      return;
-    }
-    const { id: agentId, link } = agent;
-    const startNode = async (kind: keyof InterceptedSyscalls, command: readonly string[]) => {
-      await link.request('disk', { impairments: [] });
-      return startNodeContainer(engine, {
-        node,
-        containerName: name(kind),
-        labels,
-        agentId,
-        environment: {},
-        files: {},
-        intercepted: { disks: kind === 'disks', clocks: kind === 'clocks' },
-        command,
-        settings: { create: { Image: image, Entrypoint: [] }, host: {}, archives: [] },
-      });
-    };
-    await check('partitions (nft)', () => checkPartition(link, address));
-    await check('slow links (NFQUEUE)', () => checkDelay(link, address));
-    await check('connection resets (NET_RAW)', () => checkRawSocket(link, address));
-    await check('clocks (vDSO)', async () => {
-      const container = await startNode('clocks', [
-        'perl',
-        '-MTime::HiRes=clock_nanosleep',
-        '-e',
-        waitAfterJumpScript(),
-      ]);
-      return checkClockJump(link, container).finally(() => container.remove({ force: true }));
-    });
-    await check('disks and power (seccomp)', async () => {
-      await startNode('disks', ['perl', '-MIO::Handle', '-e', twoWritesScript]);
-      return checkPowerCut(link);
-    });
-    await check('client access to containers', () => checkClientAccess({ node, address, link }));
-    await link.close();
-  };
   if (images !== null && network !== null) {
-    await checkPod(images.agent.reference, network);
+    await checkPod(check, { engine, network, image: images.agent.reference, labels, name });
   }
   await check('cleaning up', async () => `${(await removeCluster(engine, clusterId)).length} objects removed`);
   return checks;
+}
+
+interface PodSetup {
+  readonly engine: Engine;
+  readonly network: ClusterNetwork;
+  /** The agent's image. It has Perl, so it also runs the programs that stand in for a node. */
+  readonly image: string;
+  readonly labels: Labels;
+  readonly name: (suffix: string) => string;
+}
+
+/** Starts one pod, and tries each kind of fault in it. */
+async function checkPod(
+  check: ReturnType<typeof doctorChecks>['check'],
+  { engine, network, image, labels, name }: PodSetup,
+): Promise<void> {
+  const node = 'doctor';
+  const networkId = network.id;
+  const address = network.addresses[0]!;
+  const agentOptions = { node, containerName: name('agent'), image, networkId, address, nodes: [], labels };
+  const agent = await check(
+    'pod agent',
+    async () => {
+      const started = await startAgent(engine, agentOptions);
+      return { ...started, ...(await started.link.request('state', {})) };
+    },
+    ({ nodeVersion, nft }) => `Node.js ${nodeVersion}, ${nft}`,
+  );
+  if (agent === null) {
+    return;
+  }
+
+  const { id: agentId, link } = agent;
+  const startNode = async (kind: keyof InterceptedSyscalls, command: readonly string[]) => {
+    await link.request('disk', { impairments: [] });
+    return startNodeContainer(engine, {
+      node,
+      containerName: name(kind),
+      labels,
+      agentId,
+      environment: {},
+      files: {},
+      intercepted: { disks: kind === 'disks', clocks: kind === 'clocks' },
+      command,
+      settings: { create: { Image: image, Entrypoint: [] }, host: {}, archives: [] },
+    });
+  };
+
+  await check('partitions (nft)', () => checkPartition(link, address));
+  await check('slow links (NFQUEUE)', () => checkDelay(link, address));
+  await check('connection resets (NET_RAW)', () => checkRawSocket(link, address));
+  await check('clocks (vDSO)', async () => {
+    const container = await startNode('clocks', ['perl', '-MTime::HiRes=clock_nanosleep', '-e', waitAfterJumpScript()]);
+    return checkClockJump(link, container).finally(() => container.remove({ force: true }));
+  });
+  await check('disks and power (seccomp)', async () => {
+    await startNode('disks', ['perl', '-MIO::Handle', '-e', twoWritesScript]);
+    return checkPowerCut(link);
+  });
+  await check('client access to containers', () => checkClientAccess({ node, address, link }));
+  await link.close();
 }
 
 /**
@@ -173,13 +186,15 @@ async function checkClockJump(link: AgentLink, container: Docker.Container): Pro
       `expected the clock to be an hour ahead, but it is ${aheadMs / 1000} s ahead`,
     );
   }
-  for (const deadline = loadScaledDeadline(wakeupMs); (await lastOutput(container)) !== 'waited'; await sleep(50)) {
-    if (!deadline.isExpired()) {
-      continue;
+
+  const deadline = loadScaledDeadline(wakeupMs);
+  while ((await lastOutput(container)) !== 'waited') {
+    if (deadline.isExpired()) {
+      throw new ChaosError('no-clock-faults', 'a wait with an absolute timeout hung after a clock jump', {
+        remedy: 'The Docker engine must allow the agent to use ptrace. Otherwise run without the clock nemesis.',
+      });
     }
-    throw new ChaosError('no-clock-faults', 'a wait with an absolute timeout hung after a clock jump', {
-      remedy: 'The Docker engine must allow the agent to use ptrace. Otherwise run without the clock nemesis.',
-    });
+    await sleep(50);
   }
   return 'a one-hour clock jump was measured, and an absolute timeout expired on time';
 }
@@ -204,9 +219,11 @@ async function checkPowerCut(link: AgentLink): Promise<string> {
   while ((await link.request('diskReport', {})).counters.operations < expectedDiskCalls && !deadline.isExpired()) {
     await sleep(20);
   }
+
   await link.request('signal', { signal: 'SIGKILL' });
   await link.request('power', { state: 'off' });
   await link.request('power', { state: 'on' });
+
   const { counters } = await link.request('diskReport', {});
   if (counters.operations === expectedDiskCalls && counters.lostWrites === 1) {
     return 'a power cut discarded the unsynced write and kept the synced one';
@@ -231,6 +248,7 @@ async function checkClientAccess(node: ClientTarget): Promise<string> {
     if (addresses.kind === 'container') {
       return `at the containers' own addresses, such as ${node.address}`;
     }
+
     const socket = connect({ ...addresses.addressOf(node.node), timeout: resetTimeoutMs });
     const event = await new Promise((resolve) => {
       for (const eventName of ['error', 'timeout']) {

@@ -1,3 +1,6 @@
+// The connection to the Docker engine and its errors, and the labels by which the resources of a
+// cluster, and the process that owns them, can be found after that process has died.
+
 import { existsSync, readlinkSync } from 'node:fs';
 import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
@@ -124,6 +127,7 @@ function engineAddress(): string {
   if (configured !== undefined && configured !== '') {
     return configured;
   }
+
   const runtimeDirectory = process.env['XDG_RUNTIME_DIR'];
   const sockets = [
     '/var/run/docker.sock',

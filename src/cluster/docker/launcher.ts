@@ -1,3 +1,8 @@
+// Wraps a container's entrypoint, for disk and clock faults and for cron jobs. The launcher
+// installs a seccomp filter and then runs the node's program. From then on, the kernel holds each
+// system call that the filter selects until the agent's helper has handled it. The launcher's code
+// is prebuilt in node-image/machine-code, and the filter is assembled here.
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type Docker from 'dockerode';
@@ -59,6 +64,7 @@ export async function withLauncher(
   if (processor === undefined || Architecture !== Arch) {
     throw cannotLaunchError(`${create.Image} is built for ${Architecture}, and the Docker engine runs on ${Arch}`);
   }
+
   const entrypoint = toArgv(create.Entrypoint ?? Config.Entrypoint);
   // As in Docker, overriding the entrypoint also discards the image's default command.
   const args = command ?? create.Cmd ?? (create.Entrypoint === undefined ? Config.Cmd : []);
@@ -96,6 +102,8 @@ export async function withSchedule(
   };
 }
 
+const launcherExitCodes = { seccompRefused: 125, cannotExecute: 127 };
+
 /**
  * Describes an exit code of the wrapper that intercepts system calls, which prints no errors
  * itself. Returns null for other exits.
@@ -105,10 +113,12 @@ export async function launcherFailure(container: Docker.Container): Promise<stri
   if (Path !== launcherPath || State.Running) {
     return null;
   }
-  if (State.ExitCode === 127) {
+  if (State.ExitCode === launcherExitCodes.cannotExecute) {
     return `cannot execute the entrypoint ${Args[0]}: not found or not executable`;
   }
-  return State.ExitCode === 125 ? "the container's seccomp profile forbids intercepting system calls" : null;
+  return State.ExitCode === launcherExitCodes.seccompRefused
+    ? "the container's seccomp profile forbids intercepting system calls"
+    : null;
 }
 
 function toArgv(args: readonly string[] | string | null | undefined): readonly string[] {
@@ -171,29 +181,38 @@ const syscalls = {
  */
 const correctedMarker = 0x72616674;
 
-/** Builds the seccomp filter as classic BPF. */
+/** The opcodes of classic BPF, which has one register that `load` fills and the tests examine. */
+const opcodes = { load: 0x20, and: 0x54, isEqual: 0x15, isGreater: 0x25, hasBit: 0x45, return: 0x06 };
+
+const enosys = 38;
+
+// The filter's verdicts: SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF and SECCOMP_RET_ERRNO.
+const allow = instruction(opcodes.return, 0x7fff0000);
+const notify = instruction(opcodes.return, 0x7fc00000);
+const failWithEnosys = instruction(opcodes.return, 0x00050000 + enosys);
+
+// These load a part of the filter's input, `struct seccomp_data`. An argument has 64 bits.
+const loadSyscallNumber = instruction(opcodes.load, 0);
+const loadArchitecture = instruction(opcodes.load, 4);
+const lowerHalf = (argument: number): Buffer => instruction(opcodes.load, 16 + 8 * argument);
+const upperHalf = (argument: number): Buffer => instruction(opcodes.load, 20 + 8 * argument);
+
+/** Runs the instructions `then` if the test holds, and otherwise skips them. */
+function when(test: number, operand: number, ...then: readonly Buffer[]): Buffer[] {
+  return [instruction(test, operand, then.length), ...then];
+}
+
+/**
+ * Builds the seccomp filter. For example, `lowerHalf(0), ...when(isGreater, 2, notify), allow`
+ * means "if the first argument is greater than 2, notify the helper; otherwise allow the call".
+ * The block of each system call ends in a verdict, so it may overwrite the register.
+ */
 function buildSeccompFilter(processor: Processor, { disks, clocks }: InterceptedSyscalls): readonly Buffer[] {
-  const load = 0x20;
-  const and = 0x54;
-  const isEqual = 0x15;
-  const isGreater = 0x25;
-  const hasBit = 0x45;
-  const returnOpcode = 0x06;
-  const allow = instruction(returnOpcode, 0x7fff0000);
-  const notify = instruction(returnOpcode, 0x7fc00000);
-  const failWithEnosys = instruction(returnOpcode, 0x00050000 + 38);
-  const when = (test: number, operand: number, ...then: readonly Buffer[]): Buffer[] => [
-    instruction(test, operand, then.length),
-    ...then,
-  ];
+  const { and, isEqual, isGreater, hasBit } = opcodes;
   const syscallNumbers = readSyscallNumbers(nodeImageFolder, processor);
   const matchSyscalls = (names: readonly string[], ...then: readonly Buffer[]): Buffer[] =>
     names.flatMap((name) => syscallNumbers.get(name) ?? []).flatMap((number) => when(isEqual, number, ...then));
-  // The filter's input, `struct seccomp_data`, holds the system call number, the architecture, the
-  // instruction pointer and the arguments.
-  const lowerHalf = (argument: number): Buffer => instruction(load, 16 + 8 * argument);
-  const upperHalf = (argument: number): Buffer => instruction(load, 20 + 8 * argument);
-  const allowIfCorrected = [upperHalf(5), ...when(isEqual, correctedMarker, allow)];
+
   const diskCalls = [
     // Intercept a write only if its file descriptor is greater than 2, so that disk faults never
     // affect stdin, stdout or stderr.
@@ -201,6 +220,9 @@ function buildSeccompFilter(processor: Processor, { disks, clocks }: Intercepted
     ...matchSyscalls(syscalls.otherDiskCalls, notify),
     ...matchSyscalls(syscalls.asyncIo, failWithEnosys),
   ];
+
+  const allowIfCorrected = [upperHalf(5), ...when(isEqual, correctedMarker, allow)];
+  // The fourth argument of `futex` points to the timeout, and is null if there is none.
   const notifyIfTimeout = [
     lowerHalf(3),
     ...when(isGreater, 0, notify),
@@ -220,13 +242,14 @@ function buildSeccompFilter(processor: Processor, { disks, clocks }: Intercepted
     ),
     ...matchSyscalls(syscalls.timers, ...allowIfCorrected, lowerHalf(1), ...when(hasBit, 1, notify), allow),
   ];
+
   const nativeCalls = [
-    instruction(load, 0),
+    loadSyscallNumber,
     ...matchSyscalls(syscalls.exec, notify),
     ...(clocks ? waits : []),
     ...(disks ? diskCalls : []),
   ];
-  return [instruction(load, 4), ...when(isEqual, architectureIds[processor].seccomp, ...nativeCalls), allow];
+  return [loadArchitecture, ...when(isEqual, architectureIds[processor].seccomp, ...nativeCalls), allow];
 }
 
 /**

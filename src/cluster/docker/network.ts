@@ -33,6 +33,7 @@ export async function createNetwork(docker: Docker, options: NetworkOptions): Pr
     }
     return network;
   }
+
   for (const subnet of candidates(subnetSizeFor(options.nodeCount))) {
     const network = await tryCreate(docker, options, subnet);
     if (network !== null) {
@@ -44,6 +45,7 @@ export async function createNetwork(docker: Docker, options: NetworkOptions): Pr
   });
 }
 
+/** 10.222.0.0/16, in which free subnets are looked for. */
 const searchRange: Subnet = { first: 10 * 2 ** 24 + 222 * 2 ** 16, size: 2 ** 16 };
 
 /**
@@ -96,7 +98,7 @@ function readSubnet(text: string, options: NetworkOptions): Subnet {
     });
   }
   if (usableAddresses(subnet) < options.nodeCount) {
-    const requiredPrefix = formatSubnet({ first: 0, size: subnetSizeFor(options.nodeCount) }).replace(/^.*\//, '/');
+    const requiredPrefix = `/${32 - Math.log2(subnetSizeFor(options.nodeCount))}`;
     throw new UsageError('bad-subnet', `RAFT_CHAOS_SUBNET: ${text} is too small for ${options.nodeCount} nodes`, {
       remedy: `use a prefix of ${requiredPrefix} or shorter`,
     });

@@ -27,8 +27,10 @@ export class NodeProcess implements PodProcess {
   readonly #enqueue = serialQueue();
   /** How the process is currently paused: by the freezer, SIGSTOP, or both. */
   readonly #paused = new Set<PauseMethod>();
+  /** Whether a fault has stopped the node, so that its supervisor must not restart it. */
   #shouldStayDown = false;
   #isPowerOff = false;
+  /** The image's own files whose unsynced writes survived the last power cut. */
   #sparedFiles: readonly string[] = [];
 
   constructor(options: NodeProcessOptions) {
@@ -123,6 +125,7 @@ export class NodeProcess implements PodProcess {
       await this.#kill();
       await this.#lifecycle.exitClassified;
       await this.#powerOn();
+
       const { startCount } = this.#lifecycle;
       const next = await start(this.container);
       this.#shouldStayDown = false;
@@ -219,12 +222,14 @@ export class NodeProcess implements PodProcess {
       // before starting the container again.
       await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
     }
+
     await this.#lifecycle.exitClassified;
     if (this.#lifecycle.removed) {
       throw new ChaosError('container-removed', `the container of ${this.#node} was removed during the run`, {
         remedy: 'Run the test again, and do not modify its containers while it runs.',
       });
     }
+
     const { startCount } = this.#lifecycle;
     await this.#powerOn();
     this.#paused.clear();

@@ -1,3 +1,6 @@
+// Keeps each node's `Lifecycle` up to date from the engine's event stream, which also shows what
+// others do to the containers.
+
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import type Docker from 'dockerode';
@@ -28,6 +31,7 @@ export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise
     filters: { type: ['container'], event: ['start', 'kill', 'die', 'destroy'], ...watched.filters },
   };
   const stream = (await docker.getEvents(options)) as Readable;
+
   const endWaits = (error: ChaosError): void => {
     for (const lifecycle of lifecycles.values()) {
       lifecycle.notifyWaiters(error);
@@ -36,36 +40,19 @@ export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise
   const markLost = (reason: string) =>
     endWaits(new ChaosError('engine-lost', `the engine stopped reporting events: ${reason}`));
   const handleEvent = (line: string): void => {
-    const { Action, Actor, time } = JSON.parse(line) as EngineEvent;
-    const node = watched.nodeOf(Actor) ?? '';
+    const event = JSON.parse(line) as EngineEvent;
+    const node = watched.nodeOf(event.Actor) ?? '';
     const lifecycle = lifecycles.get(node);
-    if (lifecycle === undefined) {
-      return;
+    if (lifecycle !== undefined) {
+      applyEvent(event, node, lifecycle, watched);
+      lifecycle.notifyWaiters();
     }
-    if (Action === 'start') {
-      lifecycle.markStarted();
-      watched.onStart(node);
-    } else if (Action === 'kill') {
-      if (lifecycle.kill === null && !lifecycle.exitRequested) {
-        lifecycle.signals.set(Number(Actor.Attributes['signal']), time);
-      }
-    } else if (Action === 'destroy') {
-      lifecycle.removed = true;
-    } else if (Action === 'die') {
-      lifecycle.alive = false;
-      lifecycle.exitCode = parseExitCode(Actor.Attributes['exitCode']);
-      const signalled = [...lifecycle.signals].some(
-        ([signal, sentS]) =>
-          lifecycle.exitCode === 128 + signal || (stopSignals.includes(signal) && time - sentS <= exitWindowS),
-      );
-      const { exitCode, exitRequested, kill } = lifecycle;
-      lifecycle.exitClassified = watched.onExit({ node, lifecycle, exitCode, exitRequested, kill, signalled });
-    }
-    lifecycle.notifyWaiters();
   };
+
   stream.on('error', (error: Error) => markLost(error.message));
   stream.on('close', () => markLost('connection closed'));
   createInterface({ input: stream }).on('line', handleEvent);
+
   return {
     lifecycle: (node) => present(lifecycles.get(node), `${node} must be a node of this cluster`),
     close: () => {
@@ -73,6 +60,44 @@ export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise
       stream.destroy();
     },
   };
+}
+
+function applyEvent(
+  { Action, Actor, time }: EngineEvent,
+  node: string,
+  lifecycle: Lifecycle,
+  watched: WatchedNodes,
+): void {
+  switch (Action) {
+    case 'start':
+      lifecycle.markStarted();
+      watched.onStart(node);
+      break;
+    case 'kill':
+      // Only signals from outside the harness are recorded.
+      if (lifecycle.kill === null && !lifecycle.exitRequested) {
+        lifecycle.signals.set(Number(Actor.Attributes['signal']), time);
+      }
+      break;
+    case 'die': {
+      lifecycle.alive = false;
+      lifecycle.exitCode = parseExitCode(Actor.Attributes['exitCode']);
+      const { exitCode, exitRequested, kill } = lifecycle;
+      const signalled = wasSignalled(lifecycle, time);
+      lifecycle.exitClassified = watched.onExit({ node, lifecycle, exitCode, exitRequested, kill, signalled });
+      break;
+    }
+    case 'destroy':
+      lifecycle.removed = true;
+      break;
+  }
+}
+
+/** Whether a signal from outside the harness explains an exit at the Unix time `exitS`. */
+function wasSignalled({ signals, exitCode }: Lifecycle, exitS: number): boolean {
+  return [...signals].some(
+    ([signal, sentS]) => exitCode === 128 + signal || (stopSignals.includes(signal) && exitS - sentS <= exitWindowS),
+  );
 }
 
 /**

@@ -1,13 +1,13 @@
+// Runs a TypeScript program the way Node.js runs a JavaScript one: `node start-program.js PROGRAM
+// ARGUMENTS...`. This file is copied into containers along with the jiti compiler. The `jiti` CLI
+// is not used because it leaves `require.main` unset, which makes programs think they are being
+// imported.
+
 import { existsSync, readFileSync } from 'node:fs';
 import nodeModule from 'node:module';
 import { createJiti } from 'jiti';
 
-/**
- * Runs a TypeScript program the way Node.js runs a JavaScript one:
- * `node start-program.js PROGRAM ARGUMENTS...`. This file is copied into containers along with the
- * jiti compiler. The `jiti` CLI is not used because it leaves `require.main` unset, which makes
- * programs think they are being imported.
- */
+// Remove this file from the arguments, so that the program finds its own where it expects them.
 process.argv.splice(1, 1);
 const program = process.argv[1]!;
 const main = new nodeModule.Module(program);
@@ -26,7 +26,8 @@ const sourceMaps = new Map<string, nodeModule.SourceMap | null>();
  */
 function toSourceLocation(location: string, file: string, line: string, column: string): string {
   if (!sourceMaps.has(file)) {
-    const [, base64] = /sourceMappingURL=.*base64,(.*)$/.exec(existsSync(file) ? readFileSync(file, 'utf8') : '') ?? [];
+    const code = existsSync(file) ? readFileSync(file, 'utf8') : '';
+    const [, base64] = /sourceMappingURL=.*base64,(.*)$/.exec(code) ?? [];
     sourceMaps.set(file, base64 === undefined ? null : new nodeModule.SourceMap(JSON.parse(atob(base64))));
   }
   // jiti keeps lines, but not columns.

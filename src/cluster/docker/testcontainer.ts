@@ -26,18 +26,20 @@ export async function settingsOf(container: GenericContainer): Promise<Container
       remedy: 'Return a GenericContainer that is not started, such as `new RedisContainer("redis:7")`.',
     });
   }
+
   prepareTestcontainers();
-  const complete = new Error('container start aborted on purpose, after its settings were captured');
+  const abort = new Error('container start aborted on purpose, after its settings were captured');
   const moduleCallback: (() => Promise<void>) | undefined = Object.getPrototypeOf(container).beforeContainerCreated;
   container['beforeContainerCreated'] = async () => {
     await moduleCallback?.call(container);
-    throw complete;
+    throw abort;
   };
   await container.start().catch((thrown: unknown) => {
-    if (thrown !== complete) {
+    if (thrown !== abort) {
       throw asChaosError(thrown, 'cannot configure the Testcontainers container');
     }
   });
+
   const files: NodeJS.ReadableStream & { finalize(): unknown } = await container['createArchiveToCopyToContainer']();
   files.finalize();
   const { Image, Cmd, Entrypoint, Env, User, WorkingDir } = container['createOpts'];

@@ -16,6 +16,9 @@ import { type PodTracker, statusTimeoutMs } from './pod-tracker.ts';
 const restartTimeoutMs = 360_000;
 /** CoreDNS caches a record for up to 30 s. */
 const dnsTimeoutMs = 35_000;
+const copyTimeoutMs = 300_000;
+/** How many of the last lines of output are searched for the cause of an exit. */
+const maxSearchedLines = 20_000;
 /**
  * The exit codes of a process that the kubelet has stopped: after it handled SIGTERM, by SIGTERM,
  * and by SIGKILL.
@@ -69,6 +72,7 @@ export class ContainerProcess implements PodProcess {
       if (state === 'paused') {
         return this.#kill();
       }
+
       const hasExited = this.#exitPredicate();
       this.#pod.lifecycle.exitRequested = true;
       await this.#signal('SIGTERM');
@@ -96,6 +100,7 @@ export class ContainerProcess implements PodProcess {
     const startCount = await this.#enqueue(async () => lifecycle.startCount);
     const hasStarted = () => (lifecycle.alive || lifecycle.startCount > startCount) && !isTerminating(pod.object);
     const isBackingOff = () => !lifecycle.alive && pod.status?.lastState.terminated !== undefined;
+
     await lifecycle.exitClassified;
     // A new pod has no back-off. Only the harness's own pods are known to keep their data.
     if (options.isOwned) {
@@ -103,6 +108,7 @@ export class ContainerProcess implements PodProcess {
     } else if (isBackingOff()) {
       this.#log(`waiting for the kubelet to restart ${options.name}: its back-off doubles with each kill`);
     }
+
     await this.#require(hasStarted, restartTimeoutMs, 'start');
     await this.#awaitAgents();
     // Until its name follows it, the other nodes cannot reach a new pod. That time belongs to the
@@ -120,9 +126,14 @@ export class ContainerProcess implements PodProcess {
     const { logs, lifecycle, lastTermination } = this.#pod;
     // The process may restart while the output is fetched. Kubernetes rounds the time of the exit
     // down to seconds.
-    const endMs = lifecycle.alive ? Infinity : Date.parse(lastTermination?.finishedAt ?? '') + 1000 || Infinity;
+    const exitMs = Date.parse(lastTermination?.finishedAt ?? '');
+    const endMs = lifecycle.alive || Number.isNaN(exitMs) ? Infinity : exitMs + 1000;
     await logs.fetch().catch(() => undefined);
-    const lines = logs.lines.slice(-20_000).filter((line) => Date.parse(line.slice(0, line.indexOf(' '))) < endMs);
+
+    // Each line is a timestamp, a space and the text.
+    const lines = logs.lines
+      .slice(-maxSearchedLines)
+      .filter((line) => Date.parse(line.slice(0, line.indexOf(' '))) < endMs);
     const text = lines.map((line) => line.slice(line.indexOf(' ') + 1)).join('');
     return (pattern && lastMatch(text, pattern)) ?? lastLines(text);
   }
@@ -147,6 +158,7 @@ export class ContainerProcess implements PodProcess {
     await writeLogs(directory, { stdout: logs.lines.map((line) => Buffer.from(line)), stderr: [] }, originMs);
     // Without the watch, crashes may have gone unseen.
     options.watch.throwIfClosed();
+
     const agent = agents.get('network');
     if (keep === null || agent === undefined) {
       return;
@@ -156,7 +168,7 @@ export class ContainerProcess implements PodProcess {
       // tar exits with 1 if a file changes while it is read.
       const script = `test ! -e ${path} || tar -c --ignore-failed-read -C ${dirname(path)} ${basename(path)} || test $? = 1`;
       const args = agent.execArgs(['sh', '-c', script]);
-      return options.kubectl.read(args, (archive) => untar(archive, destinationOf), { timeoutMs: 300_000 });
+      return options.kubectl.read(args, (archive) => untar(archive, destinationOf), { timeoutMs: copyTimeoutMs });
     });
   }
 
@@ -189,6 +201,7 @@ export class ContainerProcess implements PodProcess {
     if (object === undefined) {
       return;
     }
+
     const { name, uid } = object.metadata;
     const timeoutMs = 1000 * object.spec.terminationGracePeriodSeconds + 2 * statusTimeoutMs;
     void pod.logs.follow(statusTimeoutMs);
@@ -215,6 +228,7 @@ export class ContainerProcess implements PodProcess {
     await Promise.all([...this.#pod.agents.values()].map(({ started }) => started));
   }
 
+  /** Waits until the pod's DNS name, if it has one, resolves to its current address. */
   async #awaitDns(timeoutMs: number): Promise<void> {
     const pod = this.#pod;
     const { hostname, subdomain } = pod.object?.spec ?? {};

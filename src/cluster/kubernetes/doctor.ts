@@ -14,6 +14,7 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
   const { system, target } = options;
   const kubectl = new Kubectl(target);
   const { checks, check } = doctorChecks();
+
   const server = await check(
     'API server',
     () => kubectl.json<Record<'clientVersion' | 'serverVersion', { gitVersion: string }>>(['version']),
@@ -22,6 +23,7 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
   if (server === null) {
     return checks;
   }
+
   const existing = existingNodesOf(system)?.names;
   const roles: RoleName[] = existing ? ['raft-chaos-faults'] : ['raft-chaos-faults', 'raft-chaos-nodes'];
   const rights = await check(
@@ -29,23 +31,26 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
     () => requireRights(kubectl, roles, existing),
     () => `those of ${roles.join(' and ')}`,
   );
-  const [option, role] = existing
-    ? ['--nemesis delete-pod', 'raft-chaos-delete-pod' as const]
-    : ['--shards', 'raft-chaos-jobs' as const];
+
+  // A missing optional right is reported, but does not fail the check.
+  const option = existing ? '--nemesis delete-pod' : '--shards';
+  const role = existing ? 'raft-chaos-delete-pod' : 'raft-chaos-jobs';
   await check(`optional rights for ${option}`, () =>
     requireRights(kubectl, [role], existing).then(
       () => `those of ${role}`,
       ({ message }: Error) => message,
     ),
   );
+
   const images = await check(
     'images',
     () => clusterImages({ ...options, environment: process.env }),
-    ({ agent, node }) => [agent, node ?? []].flat().join(' and '),
+    ({ agent, node }) => (node === null ? agent : `${agent} and ${node}`),
   );
   if (rights === null || images === null) {
     return checks;
   }
+
   const nodes = existing?.filter((name) => !dependenciesOf(system).has(name)) ?? ['n1'];
   const cluster = new KubernetesCluster({ runId: 'doctor', nodes, seed: 1 }, options);
   await check(

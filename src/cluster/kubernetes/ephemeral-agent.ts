@@ -1,3 +1,7 @@
+// Puts an agent into a running pod as an ephemeral container, as `kubectl debug` does, and talks to
+// it through `kubectl attach`. Such a container can be neither restarted nor removed, so an
+// `EphemeralAgent` is used once, and pod-tracker.ts replaces it when needed.
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { Duplex } from 'node:stream';
@@ -37,10 +41,8 @@ const namePrefix = 'raft-chaos-';
 
 /** Whether an agent of any run is running in the pod. */
 export function hasAgent(pod: PodObject | undefined): boolean {
-  return (
-    pod?.status.ephemeralContainerStatuses?.some(({ name, state }) => name.startsWith(namePrefix) && state.running) ===
-    true
-  );
+  const statuses = pod?.status.ephemeralContainerStatuses ?? [];
+  return statuses.some(({ name, state }) => name.startsWith(namePrefix) && state.running);
 }
 
 /** An agent in an ephemeral container. Creating the object starts it. */
@@ -114,6 +116,7 @@ export class EphemeralAgent {
     await kubectl
       .run(['patch', `pod/${pod}`, '--subresource=ephemeralcontainers', `--patch=${JSON.stringify(patch)}`])
       .catch((error: Error) => Promise.reject(podSecurityError(error, kubectl) ?? error));
+
     const isRunning = (): boolean => {
       if (watch.pods.get(pod)?.metadata.uid !== uid) {
         throw this.#startError('the pod was deleted');
@@ -160,6 +163,7 @@ export class EphemeralAgent {
       replies: child.stdout,
       stderr: child.stderr,
     });
+
     return {
       request: connection.request,
       relay: async () => {
@@ -191,7 +195,7 @@ export class EphemeralAgent {
 function agentContainer(name: string, image: string, role: AgentRole): object {
   const capabilities =
     role.kind === 'network' ? ['NET_ADMIN', 'NET_RAW', 'DAC_OVERRIDE'] : ['SYS_PTRACE', 'KILL', 'DAC_OVERRIDE'];
-  return {
+  const common = {
     name,
     ...imageSettings(image),
     stdin: true,
@@ -201,10 +205,17 @@ function agentContainer(name: string, image: string, role: AgentRole): object {
       { name: 'RAFT_CHAOS_IDLE_TIMEOUT_MS', value: String(idleTimeoutMs) },
     ],
     securityContext: { runAsUser: 0, runAsNonRoot: false, capabilities: { drop: ['ALL'], add: capabilities } },
-    ...(role.kind === 'network'
-      ? { volumeMounts: role.mounts.map((mount) => ({ name: mount.name, mountPath: mount.mountPath, readOnly: true })) }
-      : { targetContainerName: role.target, command: ['node', '/app/dist/cluster/agent/process-agent.js'] }),
   };
+
+  if (role.kind === 'process') {
+    return {
+      ...common,
+      targetContainerName: role.target,
+      command: ['node', '/app/dist/cluster/agent/process-agent.js'],
+    };
+  }
+  const volumeMounts = role.mounts.map((mount) => ({ name: mount.name, mountPath: mount.mountPath, readOnly: true }));
+  return { ...common, volumeMounts };
 }
 
 function podSecurityError({ message }: Error, { context, namespace }: Kubectl): ChaosError | null {

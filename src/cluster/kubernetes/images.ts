@@ -23,12 +23,14 @@ export async function clusterImages(options: ImageOptions): Promise<ClusterImage
   if (agentImage && isKubernetesPods(options.system.image)) {
     return { agent: agentImage, node: null };
   }
+
   const { docker } = await connectEngine().catch(({ code, message }: ChaosError) => {
     const remedy =
       'Start Docker, which builds the images. For existing pods, RAFT_CHAOS_AGENT_IMAGE can name a published agent image instead.';
     throw new ChaosError(code, message, { remedy });
   });
   const { agent, node } = await podImages(docker, options);
+
   const publish = async (reference: string) => (registry ? push(reference, registry, options.log) : reference);
   return { agent: agentImage || (await publish(agent.reference)), node: node && (await publish(node.reference)) };
 }

@@ -55,6 +55,7 @@ export class Kubectl {
     const child = this.spawn(args);
     const call = `kubectl ${args.slice(0, 2).join(' ')} in ${this.context}/${this.namespace}`;
     const remedy = `Check the cluster with \`raft-chaos doctor --kubernetes ${this.context}/${this.namespace}\`.`;
+
     let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       stderr = (stderr + text).slice(-2000);
@@ -69,6 +70,7 @@ export class Kubectl {
         }
       });
     });
+
     child.stdin.end(input);
     // A consumer may stop early, as at the padding of an archive. kubectl would fail if it could
     // not write the rest.

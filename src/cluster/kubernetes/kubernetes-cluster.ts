@@ -1,3 +1,7 @@
+// The Kubernetes backend. One `PodWatch` mirrors the pods of the namespace. For each node, a
+// `PodTracker` turns the states of its pod into starts and exits and keeps agents in it, and a
+// `ContainerProcess` pauses, kills and deletes it. All access goes through `kubectl`.
+
 import { present } from '../../base/assert.ts';
 import { ChaosError, didYouMean, UsageError } from '../../base/errors.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -33,6 +37,8 @@ interface KubernetesPod extends Pod {
 
 /** Includes scheduling, provisioning a volume and pulling the image. */
 const podTimeoutMs = 180_000;
+/** A wait for a pod is logged once it has taken this long. */
+const slowPodMs = 10_000;
 
 /**
  * A cluster of Kubernetes pods: those that the system names, or else a new StatefulSet of built-in
@@ -105,10 +111,12 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
         this.#checkExisting(node);
       }
     }
+
     const images = await clusterImages(this.options);
     if (images.node !== null) {
       await this.#deploy(images.node);
     }
+
     // No pod is touched unless all of them can be tested.
     await Promise.all(this.nodes.map((node) => this.#awaitPod(node)));
     const pods = await settleAll(this.nodes.map((node) => this.#attach(node, images)));
@@ -148,6 +156,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
         remedy: `${didYouMean(name, [...this.#watch.pods.keys()])}Deploy the system, or correct \`pods\` in its module.`,
       });
     }
+    // This throws if faults cannot be confined to the container.
     targetContainer(pod, this.#existing?.containerName);
     if (this.pods === null || keepsName(pod) || !targetNodes(this, 'delete-pod').includes(name)) {
       return;
@@ -179,13 +188,15 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
       throwIfUnpullable(status?.state ?? {}, container.image);
       return status?.containerID !== undefined;
     };
+
     const describe = () => `the pod ${name} is not running: ${describePending(this.#objectOf(node))}`;
-    if (!(await this.#watch.until(hasStarted, 10_000))) {
+    if (!(await this.#watch.until(hasStarted, slowPodMs))) {
       this.options.log(`${describe()} (waiting ${podTimeoutMs / 1000} s)`);
     }
     if (!(await this.#watch.until(hasStarted, podTimeoutMs))) {
       throw new ChaosError('not-started', describe(), { remedy: 'See `kubectl get events` in its namespace.' });
     }
+
     if (await this.#watch.until(() => !hasAgent(this.#objectOf(node)), idleTimeoutMs + 10_000)) {
       return;
     }
@@ -213,10 +224,12 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
       onNetworkChange: () => this.#handleNetworkChange(node),
     });
     this.podSet.links.set(node, tracker);
+
     const { port, keepFiles } = programOf(this.system, node);
     if (keepFiles !== undefined && keepFiles.source !== '^$' && tracker.dataMounts.length === 0) {
       this.options.log(`keepFiles matches nothing in ${name}: it has no whole volume in /data`);
     }
+
     const process = new ContainerProcess(tracker, port, this.options.log);
     await process.prepare();
     const pod: KubernetesPod = {

@@ -13,7 +13,13 @@ export interface PodObject {
     readonly containers: readonly Container[];
     readonly restartPolicy: string;
     readonly terminationGracePeriodSeconds: number;
-  } & Readonly<Partial<Record<'nodeName' | 'hostname' | 'subdomain', string> & Record<SharedNamespace, boolean>>>;
+    readonly nodeName?: string;
+    readonly hostname?: string;
+    readonly subdomain?: string;
+    readonly hostNetwork?: boolean;
+    readonly hostPID?: boolean;
+    readonly shareProcessNamespace?: boolean;
+  };
   readonly status: {
     readonly phase: string;
     readonly podIP?: string;
@@ -65,7 +71,6 @@ export interface Termination {
 }
 
 const sharedNamespaces = ['hostNetwork', 'hostPID', 'shareProcessNamespace'] as const;
-type SharedNamespace = (typeof sharedNamespaces)[number];
 
 /**
  * Returns the container with this name, or by default the one that kubectl would choose. Throws a
@@ -74,6 +79,7 @@ type SharedNamespace = (typeof sharedNamespaces)[number];
 export function targetContainer({ metadata, spec, status }: PodObject, requested: string | undefined): Container {
   const refuse = (problem: string, remedy: string) =>
     new UsageError('bad-system', `the pod ${metadata.name} ${problem}`, { remedy });
+
   const shared = sharedNamespaces.find((setting) => spec[setting] === true);
   if (shared !== undefined) {
     throw refuse(`has ${shared}, so faults would also hit other processes`, 'Deploy it without that setting.');
@@ -84,6 +90,7 @@ export function targetContainer({ metadata, spec, status }: PodObject, requested
   if (spec.restartPolicy !== 'Always') {
     throw refuse(`has restartPolicy ${spec.restartPolicy}, so it might not return after a kill`, 'Set it to Always.');
   }
+
   const names = spec.containers.map(({ name }) => name);
   const name = requested ?? metadata.annotations?.['kubectl.kubernetes.io/default-container'] ?? names[0];
   const container = spec.containers.find((candidate) => candidate.name === name);

@@ -1,3 +1,7 @@
+// Kubernetes reports states, not events, and may skip some. The harness needs the starts and exits
+// of a node, so they are derived here: a new container ID is a new process, and a new UID under the
+// same name is a new pod. Each container that is seen gets at most one start and one exit.
+
 import { ChaosError, errorCode } from '../../base/errors.ts';
 import type { AgentCalls, AgentOperation } from '../agent/protocol.ts';
 import { type AgentLink, fallbackResults } from '../containers/agent-link.ts';
@@ -47,6 +51,9 @@ export class PodTracker implements AgentLink {
   readonly startedIds = new Set<string | undefined>();
   /** The UID of the pod that the harness has deleted last. */
   deletedUid: string | null = null;
+  /**
+   * The containers whose exits are handled. Includes undefined, for a state without a container.
+   */
   readonly #exitedIds = new Set<string | undefined>([undefined]);
   readonly #logTimer: NodeJS.Timeout;
   #running: { readonly containerId: string; readonly uid: string } | null = null;
@@ -56,6 +63,7 @@ export class PodTracker implements AgentLink {
   constructor(options: TrackerOptions) {
     const { kubectl, watch, name, container, isOwned } = options;
     this.options = options;
+    // The output and the last exit of a user's pod from before the run are left out.
     this.logs = new PodLogs(kubectl, name, container.name, isOwned ? new Date(1000) : new Date());
     this.#logTimer = setInterval(() => this.logs.fetch().catch(() => undefined), logIntervalMs);
     if (!isOwned) {
@@ -140,8 +148,13 @@ export class PodTracker implements AgentLink {
     if (this.#isClosed) {
       return;
     }
-    const { object, status } = this;
-    const uid = object?.metadata.uid ?? '';
+    const uid = this.object?.metadata.uid ?? '';
+    this.#updateLifecycle(uid);
+    this.#updateAgents(uid);
+  }
+
+  #updateLifecycle(uid: string): void {
+    const { status } = this;
     // A process may have started and exited between two states.
     for (const termination of [status?.lastState.terminated, status?.state.terminated]) {
       if (this.#exitedIds.has(termination?.containerID)) {
@@ -154,11 +167,17 @@ export class PodTracker implements AgentLink {
     if (status?.started) {
       this.startedIds.add(status.containerID);
     }
+  }
 
+  #updateAgents(uid: string): void {
+    const { object } = this;
     // A finished pod still shows its address, which another pod may have by now.
-    const address = (['Pending', 'Running'].includes(object?.status.phase ?? '') && object?.status.podIP) || noAddress;
+    const isActive = ['Pending', 'Running'].includes(object?.status.phase ?? '');
+    const address = (isActive && object?.status.podIP) || noAddress;
     const hasMoved = address !== this.address || uid !== this.#uid;
-    [this.address, this.#uid] = [address, uid];
+    this.address = address;
+    this.#uid = uid;
+
     if (hasMoved || isTerminating(object)) {
       void this.#closeAgent('network');
     }
@@ -192,6 +211,7 @@ export class PodTracker implements AgentLink {
     await agent?.close();
   }
 
+  /** Records which container runs now, if any. One that ran before has then exited unreported. */
   #setRunning(containerId: string | undefined, uid: string): void {
     if (this.#running?.containerId === containerId) {
       return;
@@ -210,6 +230,7 @@ export class PodTracker implements AgentLink {
     if (this.#running === null) {
       return;
     }
+
     const { lifecycle } = this;
     // The kernel's kill has the same exit code as the harness's, and may come first.
     const kill = termination?.reason === 'OOMKilled' ? null : lifecycle.kill;
@@ -218,6 +239,7 @@ export class PodTracker implements AgentLink {
     // The runtime reports these reasons if its machine has restarted, or if it could not start the
     // process.
     const isLost = termination === undefined || /Unknown|StartError/.test(termination.reason ?? '');
+
     this.#exitedIds.add(this.#running.containerId);
     this.#running = null;
     this.lastTermination = termination;
@@ -225,6 +247,7 @@ export class PodTracker implements AgentLink {
     lifecycle.exitCode = exitCode;
     void this.#closeAgent('process');
     void this.logs.fetchAfterExit();
+
     const signalled = isLost || isTerminating(this.object);
     lifecycle.exitClassified = this.options.onExit({
       node: this.options.node,

@@ -64,6 +64,7 @@ export class PodWatch {
     this.#endWatch();
   }
 
+  /** Whenever a watch ends, lists the pods again and starts the next. Backs off after failures. */
   async #follow(firstVersion: string): Promise<void> {
     await this.#watch(firstVersion);
     for (let failures = 0; this.#closeError === null; await sleep(100 + 2000 * failures)) {
@@ -87,6 +88,7 @@ export class PodWatch {
     return metadata.resourceVersion;
   }
 
+  /** Applies the changes after a resource version. Resolves when the watch ends, for any reason. */
   async #watch(version: string): Promise<void> {
     if (this.#closeError !== null) {
       return;
@@ -95,6 +97,7 @@ export class PodWatch {
     const child = this.#kubectl.spawn(['get', `--raw=${this.#path}?${query}`]);
     this.#endWatch = () => endCall(child);
     const timer = setTimeout(this.#endWatch, 1000 * (watchTimeoutS + 5));
+
     createInterface({ input: child.stdout }).on('line', (line) => {
       const event = tryParseJson(line) as { type: string; object: PodObject } | null;
       if (!event || event.type === 'ERROR') {
@@ -107,6 +110,7 @@ export class PodWatch {
       }
       this.#notify();
     });
+
     await new Promise((resolve) => child.on('close', resolve));
     clearTimeout(timer);
   }

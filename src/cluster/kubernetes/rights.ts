@@ -15,6 +15,18 @@ interface Role {
 
 const roleFile = join(packageFolder, 'examples', 'kubernetes', 'role.yaml');
 
+/** In an access review, the empty name stands for all objects of a resource. */
+const allObjects = '';
+
+interface Right {
+  readonly group: string | undefined;
+  /** A resource, or a resource and a subresource, such as `pods/exec`. */
+  readonly path: string;
+  readonly verb: string;
+  /** The name of the object. */
+  readonly name: string;
+}
+
 /**
  * Rejects with `no-rights`, and lists all that are missing, unless the user has the rights of these
  * Roles. Rights to the named `pods` are enough.
@@ -22,25 +34,21 @@ const roleFile = join(packageFolder, 'examples', 'kubernetes', 'role.yaml');
 export async function requireRights(
   kubectl: Kubectl,
   names: readonly RoleName[],
-  pods: readonly string[] = [''],
+  pods: readonly string[] = [allObjects],
 ): Promise<void> {
   const { namespace } = kubectl;
-  const roles = parseAllDocuments(readFileSync(roleFile, 'utf8')).map((document) => document.toJS() as Role);
-  const rules = roles.flatMap((role) => (names.includes(role.metadata.name as RoleName) && role.rules) || []);
-  const rights = rules
-    .flatMap(({ apiGroups: [group], resources, verbs }) =>
-      resources.flatMap((path) => verbs.map((verb) => ({ group, path, verb }))),
-    )
-    .flatMap((right) => (['list', 'watch'].includes(right.verb) ? [''] : pods).map((name) => ({ ...right, name })));
+  const rights = readRights(names, pods);
+
+  // One call reviews all rights, and prints `true,` or `false,` for each.
   const items = rights.map(({ path, ...right }) => {
     const [resource, subresource] = path.split('/');
     const spec = { resourceAttributes: { ...right, namespace, resource, subresource } };
     return { apiVersion: 'authorization.k8s.io/v1', kind: 'SelfSubjectAccessReview', spec };
   });
   const args = ['create', '--filename=-', '--validate=false', '--output=jsonpath={.status.allowed},'];
-  const responses = (
-    await kubectl.run(args, { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) })
-  ).split(',');
+  const output = await kubectl.run(args, { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
+  const responses = output.split(',');
+
   const missing = rights.filter((_, index) => responses[index] !== 'true').map(({ verb, path }) => `${verb} ${path}`);
   if (missing.length === 0) {
     return;
@@ -48,4 +56,21 @@ export async function requireRights(
   throw new ChaosError('no-rights', `in the namespace ${namespace}, you may not ${[...new Set(missing)].join(', ')}`, {
     remedy: `Apply ${roleFile} there, and bind ${names.join(', ')} to your account.`,
   });
+}
+
+/** Expands the rules of these Roles into one right for each resource, verb and object. */
+function readRights(names: readonly string[], pods: readonly string[]): Right[] {
+  const roles = parseAllDocuments(readFileSync(roleFile, 'utf8')).map((document) => document.toJS() as Role);
+  const rules = roles.filter((role) => names.includes(role.metadata.name)).flatMap((role) => role.rules ?? []);
+
+  const rights: Right[] = [];
+  for (const { apiGroups, resources, verbs } of rules) {
+    for (const path of resources) {
+      for (const verb of verbs) {
+        const objects = verb === 'list' || verb === 'watch' ? [allObjects] : pods;
+        rights.push(...objects.map((name) => ({ group: apiGroups[0], path, verb, name })));
+      }
+    }
+  }
+  return rights;
 }

@@ -28,6 +28,7 @@ export async function createStatefulSet(
 ): Promise<void> {
   const name = setName(plan.id);
   const labels = { [labelNames.cluster]: plan.id };
+
   // All pods have one template. Kubernetes substitutes the variable.
   const node = 'n$(POD_INDEX)';
   const environment = programEnvironment(system, { name: node, host: podOfNode(plan.id, node).host }, plan);
@@ -41,6 +42,7 @@ export async function createStatefulSet(
     volumeMounts: [{ name: 'data', mountPath: dataDirectory }],
     securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
   };
+
   const selector = { matchLabels: labels };
   const pod = {
     containers: [container],
@@ -56,6 +58,7 @@ export async function createStatefulSet(
       },
     ],
   };
+
   const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
   const set = {
     serviceName: name,
@@ -67,6 +70,7 @@ export async function createStatefulSet(
     volumeClaimTemplates: [{ metadata: { name: 'data' }, spec: claim }],
     persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Delete' },
   };
+
   const service = { clusterIP: 'None', publishNotReadyAddresses: true, selector: labels };
   const items = [
     { apiVersion: 'v1', kind: 'Service', metadata: { name, labels }, spec: service },

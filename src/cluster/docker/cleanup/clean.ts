@@ -66,6 +66,7 @@ async function findClusters({ docker }: Engine): Promise<FoundCluster[]> {
     docker.listContainers({ all: true, filters }),
     docker.listNetworks({ filters }),
   ]);
+
   const clustersById = new Map<string, FoundCluster>();
   const getCluster = (labels: Readonly<Record<string, string>>): FoundCluster => {
     const id = labels[labelNames.cluster] ?? '';
@@ -77,12 +78,14 @@ async function findClusters({ docker }: Engine): Promise<FoundCluster[]> {
       hasRunningAgent: false,
     }));
   };
+
   for (const { Labels, State } of containers) {
     const cluster = getCluster(Labels);
     if (Labels[labelNames.role] === 'agent' && State === 'running') {
       cluster.hasRunningAgent = true;
     }
   }
+  // A network may be all that is left of a cluster.
   for (const { Labels } of networks) {
     getCluster(Labels ?? {});
   }

@@ -43,6 +43,7 @@ async function removeResources(
   const deadline = loadScaledDeadline(removalTimeoutMs);
   let emptyDeadline: Deadline | null = null;
   let lastError: unknown;
+
   // Repeat until nothing is left, because removals can fail temporarily. An agent's container may
   // already be removing itself after exiting, and a network cannot be removed while a container is
   // still leaving it.
@@ -52,6 +53,8 @@ async function removeResources(
     if (containers.length === 0 && networks.length === 0) {
       return [...removed.values()];
     }
+
+    // Give up on a network that the engine still takes for used, long after its containers left.
     emptyDeadline = containers.length > 0 ? null : (emptyDeadline ?? loadScaledDeadline(emptyNetworkTimeoutMs));
     if (emptyDeadline?.isExpired() && engineMessage(lastError).includes('has active endpoints')) {
       for (const { Id, Name } of networks) {
@@ -63,6 +66,7 @@ async function removeResources(
       }
       return [...removed.values()];
     }
+
     const resources = [
       ...containers.map(({ Id, Names, Labels }) => ({ kind: 'container' as const, Id, Name: Names[0] ?? Id, Labels })),
       ...networks.map(({ Id, Name, Labels }) => ({ kind: 'network' as const, Id, Name, Labels })),
@@ -71,6 +75,7 @@ async function removeResources(
       const message = `timed out removing ${resources.map(({ Name }) => Name).join(', ')} (${engineMessage(lastError)})`;
       throw new ChaosError('not-removed', message, { remedy, cause: lastError });
     }
+
     const removals = resources.map(({ kind, Id, Name, Labels }) => {
       removed.set(Id, { kind, name: Name.replace(/^\//, ''), run: Labels?.[labelNames.run] ?? '' });
       return kind === 'network'

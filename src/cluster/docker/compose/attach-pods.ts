@@ -1,3 +1,8 @@
+// Makes pods of the containers that docker-compose has started. A pod that the harness creates has
+// an agent that owns the namespaces and outlives the node. Here the user's container owns them, so
+// each start of it needs a new agent, and may give it a new address. `ComposeAgent` hides that
+// behind one lasting `AgentLink`.
+
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type Docker from 'dockerode';
@@ -54,6 +59,8 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
   const { services } = request;
   const networks = await clientNetworks(docker, services);
   const agents = new Map<string, ComposeAgent>();
+
+  // Watch first, so that no exit is missed while the agents start.
   const watch = await watchNodes(docker, {
     nodes: services.map(({ name }) => name),
     filters: { container: services.map(({ id }) => id) },
@@ -72,31 +79,18 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
     },
   });
   request.onWatch(watch);
+
   const attached = services.map(async (service): Promise<NodeDescriptor> => {
-    const { name, id } = service;
+    const { name } = service;
     const lifecycle = watch.lifecycle(name);
     lifecycle.markStarted();
-    const agent = new ComposeAgent(docker, request, service, networks.get(name) ?? '', lifecycle);
+
+    const attachedService = { service, network: networks.get(name) ?? '', lifecycle };
+    const agent = new ComposeAgent(docker, request, attachedService);
     agents.set(name, agent);
     request.onAgentStarted(name, agent);
     await agent.attach();
-    request.onPodCreated({
-      node: name,
-      get address() {
-        return agent.address;
-      },
-      networks: Object.keys(agent.addresses),
-      get addresses() {
-        return agent.addresses;
-      },
-      link: agent,
-      state: await agent.request('state', {}),
-      upgrade: async () => {
-        throw new ChaosError('not-supported', `cannot upgrade ${name}: its container was not created by raft-chaos`);
-      },
-      lifecycle,
-      process: new NodeProcess({ node: name, control: agent, container: docker.getContainer(id), lifecycle }),
-    });
+    request.onPodCreated(await composePod(docker, attachedService, agent));
     return {
       name,
       get host() {
@@ -105,6 +99,31 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
     };
   });
   return settleAll(attached);
+}
+
+async function composePod(
+  docker: Docker,
+  { service, lifecycle }: AttachedService,
+  agent: ComposeAgent,
+): Promise<DockerPod> {
+  const { name, id } = service;
+  return {
+    node: name,
+    get address() {
+      return agent.address;
+    },
+    networks: Object.keys(agent.addresses),
+    get addresses() {
+      return agent.addresses;
+    },
+    link: agent,
+    state: await agent.request('state', {}),
+    upgrade: async () => {
+      throw new ChaosError('not-supported', `cannot upgrade ${name}: its container was not created by raft-chaos`);
+    },
+    lifecycle,
+    process: new NodeProcess({ node: name, control: agent, container: docker.getContainer(id), lifecycle }),
+  };
 }
 
 /**
@@ -119,6 +138,13 @@ const retryDelayMs = 100;
 
 /** The HTTP status that the engine returns when asked to kill a stopped container. */
 const notRunningStatus = 409;
+
+interface AttachedService {
+  readonly service: ServiceContainer;
+  /** The network on which clients reach the container. */
+  readonly network: string;
+  readonly lifecycle: Lifecycle;
+}
 
 /**
  * The agent for a container that the harness did not create. Each time the container restarts, a
@@ -147,13 +173,7 @@ export class ComposeAgent implements AgentLink {
   addresses: Readonly<Record<string, string>> = {};
   #lastAddress = noAddress;
 
-  constructor(
-    docker: Docker,
-    request: AttachRequest,
-    service: ServiceContainer,
-    network: string,
-    lifecycle: Lifecycle,
-  ) {
+  constructor(docker: Docker, request: AttachRequest, { service, network, lifecycle }: AttachedService) {
     this.#docker = docker;
     this.#request = request;
     this.#service = service;
@@ -180,6 +200,7 @@ export class ComposeAgent implements AgentLink {
       }
       this.addresses = await addressesOf(this.#docker, this.#service, this.#network);
       this.#lastAddress = this.address;
+
       if (!(await this.#hasAgent())) {
         // The old agent may still be running, just too busy to respond. Stop it first to free its
         // port.
@@ -191,6 +212,7 @@ export class ComposeAgent implements AgentLink {
       } else if (hasSidecar(this.#service) && this.#lifecycle.startCount > this.#startCountAtAttach) {
         this.#agent = this.#replaceAgent(await this.#agent);
       }
+
       // The node's address may have changed, so have the current faults sent to all agents again.
       // Do not await this, so that the other agents are updated while the new one starts.
       this.#request.onRestart(this.#service.name).catch(() => undefined);
@@ -220,7 +242,7 @@ export class ComposeAgent implements AgentLink {
       return next;
     } catch (thrown) {
       await next?.close();
-      if (!(await this.#isRunning()) || !this.#lifecycle.alive || this.#lifecycle.startCount > startCount) {
+      if (!(await this.#isRunning()) || this.#hasExitedSince(startCount)) {
         return previous;
       }
       await previous.close();
@@ -247,8 +269,7 @@ export class ComposeAgent implements AgentLink {
     params: AgentCalls[Op]['params'],
   ): Promise<AgentCalls[Op]['result']> {
     try {
-      const isStaleAgent =
-        hasSidecar(this.#service) && (!this.#lifecycle.alive || this.#lifecycle.startCount > this.#startCountAtAttach);
+      const isStaleAgent = hasSidecar(this.#service) && this.#hasExitedSince(this.#startCountAtAttach);
       if (isStaleAgent && !diskOperations.includes(op)) {
         throw new ChaosError('agent-lost', `the agent of ${this.#service.name} is stale: its container has exited`);
       }
@@ -273,16 +294,14 @@ export class ComposeAgent implements AgentLink {
     send: (agent: AgentLink) => Promise<T>,
   ): Promise<T> {
     let lastError = firstError;
-    for (let attempt = 1; attempt <= maxAttempts; attempt++) {
-      if (this.#isClosed) {
-        break;
-      }
+    for (let attempt = 1; attempt <= maxAttempts && !this.#isClosed; attempt++) {
       if (!(await this.#isRunning())) {
         if (fallback === undefined) {
           break;
         }
         return fallback;
       }
+
       try {
         await this.attach();
         return await send(await this.#agent);
@@ -310,7 +329,7 @@ export class ComposeAgent implements AgentLink {
       }
       // A busy engine may report an error even though it killed the container. So the kill counts
       // as successful if the container has stopped or restarted since the request.
-      const hasExited = !this.#lifecycle.alive || this.#lifecycle.startCount > startCount || !(await this.#isRunning());
+      const hasExited = this.#hasExitedSince(startCount) || !(await this.#isRunning());
       if (!hasExited) {
         throw thrown;
       }
@@ -353,6 +372,11 @@ export class ComposeAgent implements AgentLink {
     this.#isClosed = true;
     await this.#agent.then((agent) => agent.close()).catch(() => undefined);
     await this.#enqueue(async () => undefined);
+  }
+
+  /** Whether the engine has reported an exit of the container since its `nthStart`. */
+  #hasExitedSince(nthStart: number): boolean {
+    return !this.#lifecycle.alive || this.#lifecycle.startCount > nthStart;
   }
 
   async #isRunning(): Promise<boolean> {

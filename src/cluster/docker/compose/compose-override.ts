@@ -1,3 +1,6 @@
+// Disk faults need a container's program to start under the launcher (../launcher.ts). The harness
+// does not start Compose services, so it writes an override file, which the user applies.
+
 import { createHash } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
@@ -41,6 +44,8 @@ export async function requireLauncher(
       remedy: 'Define a separate service for each container that needs disk faults, or run without these nemeses.',
     });
   }
+
+  // A label says which launcher and agent a container was started with.
   const launches = await Promise.all(nonReplicas.map((container) => readLaunchConfig(docker, container)));
   const { launcher } = present(launches[0], 'at least one container must not be a replica');
   const version = createHash('sha256').update(agentImage.id).update(launcher).digest('hex').slice(0, 16);
@@ -61,6 +66,7 @@ export async function requireLauncher(
     'services:',
     ...launches.flatMap((launch) => overrideLines(launch, { version, launcherFile, image: agentImage.reference })),
   ];
+
   try {
     // Delete the old executable instead of overwriting it, so that running containers keep the
     // version that they have mounted.
@@ -73,6 +79,7 @@ export async function requireLauncher(
       cause,
     });
   }
+
   const names = formatList(outdated.map(({ name }) => name));
   throw new ChaosError('needs-launcher', `disk and power faults require restarting ${names} with a new entrypoint`, {
     remedy: `This recreates the containers, so only data in volumes is kept. Restart them, and run again:\n${restart}\nTo undo it afterwards:\n${undo}`,
@@ -128,6 +135,7 @@ function overrideLines(
     cap_add: ['SYS_PTRACE'],
     network_mode: 'none',
   };
+
   // JSON is YAML too. In both, docker-compose would take `$` for the start of a variable.
   const toYaml = (name: string, fields: object): string[] => [
     `  ${JSON.stringify(name)}:`,

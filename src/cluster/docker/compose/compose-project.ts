@@ -1,3 +1,6 @@
+// Finds the containers of a running docker-compose project by their labels, checks that faults can
+// be confined to them, and leaves them running after a run.
+
 import type Docker from 'dockerode';
 import { ChaosError } from '../../../base/errors.ts';
 import { pollUntil } from '../../../base/ports/clock.ts';
@@ -45,6 +48,8 @@ export async function findServices(
   const running = allContainers.filter(
     ({ Labels, State }) => Labels[projectLabel] === project && State === 'running' && !isOneOff(Labels),
   );
+
+  // An agent that is attached to one of these containers belongs to another run.
   const agents = await docker.listContainers({ filters: { label: [labelNames.attachedTo] } });
   const busyAgent = agents.find(({ Labels }) => {
     const host = allContainers.find(({ Id }) => Id === Labels[labelNames.attachedTo]);
@@ -56,6 +61,7 @@ export async function findServices(
       remedy: 'Wait for that run to finish. If its controller has died, run `raft-chaos doctor clean`.',
     });
   }
+
   return services.map((service) => {
     const containers = running.filter(({ Labels }) => matchesNode(service, Labels));
     const [container] = containers;
@@ -107,6 +113,7 @@ export async function clientNetworks(
       return { name, networks: networks.map(([network]) => network) };
     }),
   );
+
   const memberCount = (network: string): number =>
     attachments.filter(({ networks }) => networks.includes(network)).length;
   return new Map(

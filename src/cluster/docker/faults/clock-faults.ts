@@ -77,20 +77,22 @@ export class AgentClockFaults implements ClockFaults {
   }
 
   async healAll(): Promise<void> {
-    await Promise.all(
-      [...new Set([...this.#shifts.keys(), ...this.#postponed.keys()])].map(async (node) => {
-        this.#postponed.delete(node);
-        const { wall } = this.#shifts.get(node) ?? unshiftedClocks;
-        if (wall.drift !== 0) {
-          await this.#change(node, { rate: 1 });
-        }
-        const aheadNs = this.#shifts.get(node)?.wall.offsetNs ?? 0;
-        if (aheadNs !== 0) {
-          await this.#change(node, { jumpMs: -aheadNs / 1e6 });
-        }
-        await this.#rejectAbsoluteWaits(node, 0);
-      }),
-    );
+    const nodes = new Set([...this.#shifts.keys(), ...this.#postponed.keys()]);
+    await Promise.all([...nodes].map((node) => this.#heal(node)));
+  }
+
+  /** Stops the drift first, because only then is the offset that must be undone constant. */
+  async #heal(node: string): Promise<void> {
+    this.#postponed.delete(node);
+    const { wall } = this.#shifts.get(node) ?? unshiftedClocks;
+    if (wall.drift !== 0) {
+      await this.#change(node, { rate: 1 });
+    }
+    const aheadNs = this.#shifts.get(node)?.wall.offsetNs ?? 0;
+    if (aheadNs !== 0) {
+      await this.#change(node, { jumpMs: -aheadNs / 1e6 });
+    }
+    await this.#rejectAbsoluteWaits(node, 0);
   }
 
   async #change(node: string, requested: ClockChange): Promise<void> {
@@ -98,6 +100,7 @@ export class AgentClockFaults implements ClockFaults {
     const postponed = this.#postponed.get(node);
     this.#postponed.delete(node);
     const change = { ...postponed, ...requested, jumpMs: (postponed?.jumpMs ?? 0) + (requested.jumpMs ?? 0) };
+
     for (let attempt = 1; ; attempt++) {
       try {
         return await process.whileStopped(async () => {
@@ -108,7 +111,8 @@ export class AgentClockFaults implements ClockFaults {
       } catch (error) {
         const code = error instanceof ChaosError ? error.code : null;
         if (code === 'agent-lost' && !lifecycle.alive) {
-          return void this.#postponed.set(node, change);
+          this.#postponed.set(node, change);
+          return;
         }
         if (code !== 'clock-in-use' || attempt === maxAttempts) {
           throw error;

@@ -41,15 +41,18 @@ export async function baseImage(
       });
     });
   }
+
   const localReference = localBaseReference();
   const cached = (await findImage(docker, defaultBase)) ?? (await findImage(docker, localReference));
   if (cached !== null) {
     return cached;
   }
+
   const pullFailure = await pull(docker, defaultBase);
   if (pullFailure === null) {
     return requireImage(docker, defaultBase);
   }
+
   log(`cannot pull ${defaultBase} (${pullFailure}): building a base image with mmdebstrap`);
   await buildBaseImage(docker, localReference).catch((thrown: unknown) => {
     throw noBaseImageError(asChaosError(thrown, 'mmdebstrap').message, pullFailure);
@@ -65,6 +68,7 @@ export async function ensureImage(docker: Docker, reference: string, log: (line:
   if (cached !== null) {
     return cached;
   }
+
   log(`pulling the image ${reference}`);
   const pullFailure = await pull(docker, reference);
   if (pullFailure === null) {
@@ -161,6 +165,7 @@ async function buildBaseImage(docker: Docker, reference: string): Promise<void> 
       suite,
       archive,
     ]);
+
     const [repository, tag] = reference.split(':') as [string, string];
     const progress = await docker.importImage(createReadStream(archive) as unknown as string, {
       repo: repository,

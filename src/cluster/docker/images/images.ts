@@ -1,3 +1,7 @@
+// Finds or builds a cluster's images: the agent's, and one for each program of the system, from
+// whichever kind of `ImageSource` it has. An image's tag is a hash of its inputs where possible, so
+// a later run reuses it.
+
 import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -57,6 +61,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const context = await agentContext();
   const base = await baseImage(docker, environment, log);
   const builder = new ImageBuilder(docker, base, log);
+
   const { name, image, administration } = options.system;
   const upgradeTo = administration?.upgradeTo;
   const imageFor = async (system: SystemDefinition): Promise<BaseImage | null> => {
@@ -67,6 +72,8 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
     const program = present(system.program, 'a system must have an image or a program');
     return builder.image(imageName(system.name), await programContext(program));
   };
+
+  // The builds run side by side.
   const node = imageFor(options.system);
   // Existing containers already have their images.
   const names = existingNodesOf(options.system) ? [] : [...dependenciesOf(options.system).keys()];
@@ -76,6 +83,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const upgrade =
     upgradeTo === undefined || upgradeTo === image ? node : builder.nodeImage(`${name}-upgrade`, upgradeTo);
   const agent = builder.image('raft-chaos-agent', context);
+
   // Wait for all builds even if one fails, because the engine keeps running the others anyway.
   await Promise.allSettled([node, dependencies, upgrade, agent]);
   return {
@@ -131,8 +139,9 @@ class ImageBuilder {
     }
     if (!('dockerfile' in image)) {
       const lines = 'packages' in image ? debianLines(image.packages) : ['RUN mkdir -p /data'];
-      return this.image(name, await databaseContext(lines, image));
+      return this.image(name, await setupContext(lines, image));
     }
+
     const { dockerfile, context = dirname(dockerfile), buildArgs = {} } = image;
     if (typeof context !== 'string') {
       return this.image(name, await loadContext(dockerfile, context), buildArgs);
@@ -162,6 +171,7 @@ class ImageBuilder {
     if (existing !== null) {
       return existing;
     }
+
     const files = new Map([...((await createFiles?.()) ?? []), ...context]);
     this.#log(`building the image ${reference} on ${this.#base.reference}`);
     await this.#build(reference, contextArchive(files), { dockerfile: 'Dockerfile', buildArgs });
@@ -171,7 +181,7 @@ class ImageBuilder {
   async #condaImage(name: string, { conda, ...additions }: CondaPackages): Promise<BaseImage> {
     const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-conda-'));
     try {
-      return await this.image(name, await databaseContext(condaLines(conda), additions), {}, async () => {
+      return await this.image(name, await setupContext(condaLines(conda), additions), {}, async () => {
         this.#log(`installing ${conda.join(', ')} from conda-forge`);
         await installPackages(conda, join(folder, 'conda'));
         return listFiles(join(folder, 'conda'), 'conda');
@@ -234,7 +244,7 @@ function condaLines(packages: readonly string[]): readonly string[] {
  * Creates a build context whose Dockerfile has `lines`, then copies the files, and then runs the
  * commands.
  */
-async function databaseContext(lines: readonly string[], { files = {}, run = [] }: ImageSetup): Promise<BuildContext> {
+async function setupContext(lines: readonly string[], { files = {}, run = [] }: ImageSetup): Promise<BuildContext> {
   const copies = Object.entries(files);
   const copied = await Promise.all(copies.map(([, source], index) => listFiles(source, `files/${index}`)));
   const additions = [

@@ -20,12 +20,11 @@ export async function programContext(program: string): Promise<BuildContext> {
   const folder = await realpath(programFolder(program));
   const compiler = new TypeScriptCompiler();
   compiler.compile(file);
+
   // An alias or a relative import may lead to another package of a monorepo that is not among the
   // `dependencies`.
-  const filesByPath = await collectFiles(
-    folder,
-    [file, ...compiler.importedFiles].filter((path) => !path.startsWith(folder + sep)).map(programFolder),
-  );
+  const outsideFiles = [file, ...compiler.importedFiles].filter((path) => !path.startsWith(folder + sep));
+  const filesByPath = await collectFiles(folder, outsideFiles.map(programFolder));
   if (!filesByPath.has(file)) {
     throw new UsageError('bad-system', `${join(folder, '.dockerignore')} excludes the program ${file}`, {
       remedy: 'Add `!` exceptions to .dockerignore for the program and the files that it imports.',
@@ -34,6 +33,7 @@ export async function programContext(program: string): Promise<BuildContext> {
   if (isTypeScript(file)) {
     compileFiles(compiler, filesByPath, dirname(file));
   }
+
   const root = commonAncestor(filesByPath.keys(), folder);
   const files = [...filesByPath].map(([path, copied]): [string, ContextFile] => {
     const contextPath = posixPath(root, path);
@@ -142,11 +142,15 @@ async function collectFiles(folder: string, otherPackages: readonly string[]): P
       packages.add(realPath);
     }
   };
+
+  // In a monorepo, the manifest of a parent folder may list dependencies too.
   for (const parent of ancestorFolders(dirname(folder))) {
     await addDependencies(join(parent, 'package.json'));
   }
+
   const isIgnored = await readDockerignore(folder);
   for (const packageFolder of packages) {
+    // Skip a package that has been copied as part of another.
     if (filesByPath.has(join(packageFolder, 'package.json'))) {
       continue;
     }
@@ -188,10 +192,9 @@ async function* walkFolder(folder: string): AsyncGenerator<Dirent> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     if (entry.isDirectory() && !excludedFolders.has(entry.name)) {
       yield* walkFolder(join(folder, entry.name));
-    }
-    // Skip `node_modules` if it is a symlink. Each package that the program needs from it gets its
-    // own symlink when the dependencies are resolved.
-    else if (entry.isFile() || (entry.isSymbolicLink() && entry.name !== 'node_modules')) {
+    } else if (entry.isFile() || (entry.isSymbolicLink() && entry.name !== 'node_modules')) {
+      // A `node_modules` that is a symlink is skipped. Each package that the program needs from it
+      // gets its own symlink when the dependencies are resolved.
       yield entry;
     }
   }
