@@ -1,8 +1,6 @@
-/**
- * Checks whether an external value, such as a document, an option or a user module, has the
- * expected type.
- */
-export type ValueCheck = (value: unknown) => boolean;
+// Type guards for values that come from outside. Anything with a structure is validated with
+// valibot instead. This file must not import valibot: it is part of the Raft library and the
+// built-in node.
 
 /** A JSON value that is neither an object nor an array. */
 export type Scalar = string | number | boolean | null;
@@ -54,35 +52,6 @@ export function isNumbers(value: unknown): value is readonly number[] {
 
 export function isBoolean(value: unknown): value is boolean {
   return typeof value === 'boolean';
-}
-
-export function isListOf(check: ValueCheck): ValueCheck {
-  return (value) => Array.isArray(value) && value.every((item) => check(item));
-}
-
-export function isRecordOf(check: ValueCheck): ValueCheck {
-  return (value) => isRecord(value) && Object.values(value).every((item) => check(item));
-}
-
-/** Whether the value is an array of two numbers. */
-export function isPair(value: unknown): boolean {
-  return Array.isArray(value) && value.length === 2 && value.every(isNumber);
-}
-
-/** A type check for each field of an object, keyed by field name. */
-export type FieldChecks = Readonly<Record<string, ValueCheck>>;
-
-export function isRecordWith(checks: FieldChecks): ValueCheck {
-  const fields = Object.entries(checks);
-  return (value) => isRecord(value) && fields.every(([name, is]) => is(value[name]));
-}
-
-export function isOptional(check: ValueCheck): ValueCheck {
-  return (value) => value === undefined || check(value);
-}
-
-export function isNullOr(check: ValueCheck): ValueCheck {
-  return (value) => value === null || check(value);
 }
 
 /** Describes an unexpected value for an error message. */
