@@ -7,13 +7,9 @@
 import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
-import { seededRandom } from '../../base/random.ts';
-import { httpErrors } from '../../nemesis/faults/http-errors.ts';
-import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
-import { createNemesis, getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
+import { parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
-  type Administration,
   canBeSimulated,
   canRunInDocker,
   type Dependency,
@@ -22,32 +18,17 @@ import {
   type SystemDefinition,
   suggestBackend,
 } from '../../system/definition.ts';
-import { stubsOf } from '../../system/stubs.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import type { Workload } from '../../workload/workload.ts';
-import {
-  clientOpener,
-  defaultWorkload,
-  getWorkload,
-  supportedWorkloads,
-  validateWorkloadOptions,
-} from '../../workload/workloads.ts';
+import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { checkSystem } from './check-system.ts';
 import { survivesFullRestart } from './default-faults.ts';
-import { type Definitions, systemOf, workloadOf } from './definitions.ts';
-import { validateKubernetes } from './kubernetes.ts';
 import { defaultFailoverMs, defaultNemeses, profileCount, profileOptions } from './profiles.ts';
-import {
-  type ClientCount,
-  defaultLatencyUs,
-  type derivedOptions,
-  maxClients,
-  plainOptions,
-  runOptions,
-} from './run-options.ts';
-import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
+import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
+import { type RunSpec, type SystemSpec } from './run-spec.ts';
 import { chooseServers } from './servers.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
+import { validateSpec } from './validate-spec.ts';
 
 /**
  * A run's parsed options, with its system, workload and nemeses loaded. Omitted options get their
@@ -300,120 +281,4 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
   }
   const message = `--nodes ${nodeCount}: the system's nodes are ${serving.length} ${kind} of ${group}`;
   throw new UsageError('bad-option', message, { remedy: 'Omit --nodes.' });
-}
-
-/**
- * Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing
- * or does not support it.
- */
-export function validateSpec(spec: RunSpec, definitions: Definitions): void {
-  const { backend, concurrency, latencyUs, recoveryTimeoutMs } = spec;
-  const system = systemOf(spec, definitions);
-  const workload = workloadOf(spec, definitions);
-  const label = systemFlag(spec);
-
-  validateWorkloadOptions(workload, spec.workload.options);
-  if (clientOpener(workload, system) === undefined) {
-    const names = supportedWorkloads(system).map(({ name }) => name);
-    throw usageError(
-      `${label} has no client for --workload ${workload.name}`,
-      `It has one for ${names.join(' and ')}.`,
-    );
-  }
-  if (concurrency > maxClients) {
-    throw usageError(`--concurrency: ${concurrency} clients are too many`, `Use at most ${maxClients}.`);
-  }
-  validateKubernetes(spec, system);
-  validateNemeses(spec, system, definitions);
-
-  const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
-  const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
-  system.tuning?.validate?.(spec.system.options, { ...conditions, workload: workload.name });
-}
-
-function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses }: Definitions): void {
-  const { backend, kubernetes } = spec;
-  const label = systemFlag(spec);
-  const nodes = machinesOf(spec);
-  // The machines of pods are known only after the start, which checks the nemeses again.
-  const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
-  const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
-
-  for (const nemesis of spec.nemeses) {
-    // Create the nemesis only to validate its options. Skip this for a scripted run, whose faults
-    // have fixed targets and times.
-    if (spec.script === null) {
-      createNemesis(nemesis, context, spec.timeLimitMs);
-    }
-
-    // Some nemeses need something of the system.
-    const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
-    if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined) {
-      throw usageError(`${label} has no \`status\`, by which shape=diverge finds the leader`, 'Use another shape.');
-    }
-    if (name === httpErrors.name) {
-      requireStubs(system, label, nemesis.options['nodes']);
-    }
-    if (name === lateWrites.name && databasesWithLateWrites(system).length === 0) {
-      throw usageError(
-        `${label} has no PostgreSQL server, whose writes --nemesis ${name} delays`,
-        'Add postgres() to its dependencies, or omit the nemesis.',
-      );
-    }
-    if (name === lateWrites.name && backend === 'docker') {
-      const remedy = `Omit it.${suggestBackend('sim', system)}`;
-      throw new UsageError('wrong-backend', `--nemesis ${name} requires --backend sim`, { remedy });
-    }
-    if (requiredAdminAction !== undefined) {
-      requireAdminAction(spec, system, name, requiredAdminAction);
-    }
-  }
-}
-
-function requireAdminAction(
-  spec: RunSpec,
-  system: SystemDefinition,
-  nemesis: string,
-  action: keyof Administration,
-): void {
-  // An upgrade to the same image is a rolling restart, which can be simulated.
-  const keepsImage = system.image !== undefined && system.administration?.upgradeTo === system.image;
-  if (action === 'upgradeTo' && spec.backend === 'sim' && !keepsImage) {
-    const message = `${systemFlag(spec)} cannot be simulated with the nemesis upgrade: administration.upgradeTo is an image`;
-    throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
-  }
-  if (system.administration?.[action] === undefined) {
-    throw usageError(
-      `${systemFlag(spec)} has no administration.${action}, which --nemesis ${nemesis} calls`,
-      "Add that function to the system's module, or omit the nemesis.",
-    );
-  }
-}
-
-function systemFlag({ system }: RunSpec): string {
-  return `--system ${system.module ?? system.name}`;
-}
-
-function usageError(message: string, remedy: string): UsageError {
-  return new UsageError('bad-option', message, { remedy });
-}
-
-/**
- * Throws a UsageError unless the system has a stub, and the nemesis option `nodes` names only
- * stubs.
- */
-function requireStubs(system: SystemDefinition, label: string, nodes: string | undefined): void {
-  const stubs = stubsOf(system);
-  const other = nodes?.split('+').find((node) => !stubs.includes(node));
-  if (stubs.length > 0 && other === undefined) {
-    return;
-  }
-  throw new UsageError(
-    'bad-nemesis',
-    `${label} has no stub${other === undefined ? '' : ` ${other}`}, which --nemesis ${httpErrors.name} needs`,
-    {
-      remedy:
-        'A stub is a dependency that is named after its host, such as api.stripe.com. Compose projects and pods have none. See docs/guides/backends.md.',
-    },
-  );
 }

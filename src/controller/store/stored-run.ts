@@ -1,3 +1,7 @@
+// A run with a folder: executes it, collects the nodes' files, removes the cluster, checks the
+// history and stores the results. Any step may fail or be interrupted. The later steps still run,
+// so that the cluster does not leak and a failure of the harness never hides one of the system.
+
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, realpathSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
@@ -111,32 +115,14 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
     options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.recordDriverError(error));
   const cluster = await createCluster(options, { ...request, system: instrumented }, runId, request.log);
   const recorder = new Recorder(cluster, folder, request, runId);
+
   // Record an interrupt, such as Ctrl-C, in the history, so that checking the stored run again
   // gives the same verdict.
   const unsubscribe = interrupt.onRequest(() => {
     recordEvent((operation) => recorder.record(operation), 'stopped', undefined);
   });
-  let failure: unknown = null;
-  try {
-    await Promise.race([
-      driveRun(
-        cluster,
-        executeRun({
-          options,
-          definitions: request,
-          scriptedFaults: request.scriptedFaults,
-          cluster,
-          interrupt,
-          record: (operation) => recorder.record(operation),
-          onPhase: (phase) => recorder.setPhase(phase),
-          onStart: (start) => recorder.begin(start),
-        }),
-      ),
-      rejectOnForce(interrupt),
-    ]);
-  } catch (error) {
-    failure = error;
-  }
+  const failure = await recordRun(request, cluster, recorder);
+
   // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only
   // the first error, because later ones are often consequences of it.
   const collectFailure = await collectNodeFiles(cluster, recorder, folder);
@@ -145,6 +131,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   const stopFailure = canKeep ? null : await catchError(cluster.stop());
   unsubscribe();
   recorder.close();
+
   const firstFailure = recorder.failure ?? failure ?? collectFailure ?? stopFailure;
   const harnessFailure =
     firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);
@@ -152,16 +139,16 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   if (operations === null) {
     throw harnessFailure ?? withFolder(interruptedError('before the cluster was up'), folder);
   }
+
   // Check the history even if the harness failed. A harness error must not mask a failure in the
   // system under test.
   recorder.setPhase('checking');
-  const wasStopped = interrupt.requested;
-  const checked = checkRun(options, operations, { workload: request.workload, crashOrigins: readCrashOrigins(folder) });
-  // Checking blocks the thread, so yield to handle any signal that arrived in the meantime.
-  await sleep(1);
-  const finalFailure =
-    harnessFailure ?? (interrupt.requested && !wasStopped ? interruptedError('during the check') : null);
-  const results = finalFailure === null ? checked : withHarnessFailure(checked, finalFailure);
+  const { results, failure: finalFailure } = await checkRecordedRun(request, {
+    folder,
+    operations,
+    failure: harnessFailure,
+  });
+
   const { detached, failure: lateFailure } = canKeep ? await keepClusterUnlessValid(cluster, results) : cleanTeardown;
   const historySha256 = recorder.historySha256();
   const test: TestRecord = {
@@ -178,6 +165,42 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
     return addLateFailure(run, asChaosError(error, 'the results'));
   }
   return lateFailure === null ? run : addLateFailure(run, asChaosError(lateFailure, 'removing the cluster'));
+}
+
+/** Executes the run itself. Resolves to the error that ended it, or to null if it completed. */
+async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: Recorder): Promise<unknown> {
+  const { options, scriptedFaults, interrupt } = request;
+  try {
+    const execution = executeRun({
+      options,
+      definitions: request,
+      scriptedFaults,
+      cluster,
+      interrupt,
+      record: (operation) => recorder.record(operation),
+      onPhase: (phase) => recorder.setPhase(phase),
+      onStart: (start) => recorder.begin(start),
+    });
+    await Promise.race([driveRun(cluster, execution), rejectOnForce(interrupt)]);
+    return null;
+  } catch (error) {
+    return error;
+  }
+}
+
+/** Checks the history. The results include the run's failure, or an interrupt during the check. */
+async function checkRecordedRun(
+  { options, workload, interrupt }: StoredRunRequest,
+  run: Pick<StoredRun, 'folder' | 'operations' | 'failure'>,
+): Promise<Pick<StoredRun, 'results' | 'failure'>> {
+  const wasStopped = interrupt.requested;
+  const results = checkRun(options, run.operations, { workload, crashOrigins: readCrashOrigins(run.folder) });
+
+  // Checking blocks the thread, so yield to handle any signal that arrived in the meantime.
+  await sleep(1);
+  const interruption = interrupt.requested && !wasStopped ? interruptedError('during the check') : null;
+  const failure = run.failure ?? interruption;
+  return { results: failure === null ? results : withHarnessFailure(results, failure), failure };
 }
 
 /**
@@ -254,6 +277,7 @@ function rejectOnForce(interrupt: Interrupt): Promise<never> {
   });
 }
 
+/** Tells the user where the partial run is, or removes its folder if nothing was recorded. */
 function withFolder(error: ChaosError, folder: string): ChaosError {
   if (removeIfEmpty(folder)) {
     return error;
@@ -305,6 +329,7 @@ class Recorder {
     this.#folder = folder;
     this.#request = request;
     this.#originNs = cluster.clock.nowNs();
+
     const { options, noReturn, shrunkFrom } = request;
     // A script cannot be passed on the command line, so a scripted run is replayed from its folder.
     const command =
@@ -341,6 +366,7 @@ class Recorder {
     this.#ticker ??= setInterval(() => this.#reportProgress(), 1000);
   }
 
+  /** Begins the history, once the cluster is up. Earlier operations are not recorded. */
   begin({ metadata, originNs, traceOffsetsNs }: RunStart): void {
     // A simulation starts at once, and `Date` may show its virtual time here.
     const startedAt = this.#cluster.backend === 'sim' ? this.test.startedAt : new Date().toISOString();
@@ -355,6 +381,7 @@ class Recorder {
     if (this.#request.isReplay !== true) {
       updateLatestLink(this.#folder);
     }
+
     this.#originNs = originNs;
     const file = new FileSink(join(this.#folder, runFiles.history));
     const sink = {
