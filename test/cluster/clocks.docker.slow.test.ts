@@ -150,7 +150,10 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
       await clocksOf(cluster).set('n1', { jumpMs: hourMs });
       void ask(cluster, '/old').catch(() => null);
       await sleep(1500);
-      await expect(cluster.healAll()).rejects.toThrow(/n1: it waits with an absolute timeout \(futex of waits\)/);
+      await expect(cluster.healAll()).rejects.toMatchObject({
+        code: 'uncorrected-wait',
+        message: expect.stringMatching(/n1: .*\(futex of waits\)/),
+      });
       await cluster.stop();
       await expect(attach()).rejects.toMatchObject({ code: 'uncorrected-wait' });
     });

@@ -46,13 +46,16 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     });
     await odd.start();
     const found = await findServices(docker, project, ['db1', 'odd']);
-    await expect(clientNetworks(docker, found)).rejects.toThrow('the service odd uses the PID mode host');
+    await expect(clientNetworks(docker, found)).rejects.toMatchObject({
+      code: 'unsupported-service',
+      message: expect.stringMatching(/odd .* PID mode host/),
+    });
     await odd.remove({ force: true });
   });
 
   it.each([
-    ['nothing', ['db1'], /project nothing has no running containers; available projects: .+/],
-    [project, ['db1', 'db6'], /no running service db6; running services: db1, db2, db3, db4, db5/],
+    ['nothing', ['db1'], /project nothing .* available projects: .+/],
+    [project, ['db1', 'db6'], /service db6;.*: db1, db2, db3, db4, db5/],
   ])('are listed in the error for an unknown project or service: %s, %s', async (name, asked, message) => {
     await expect(findServices(docker, name, asked)).rejects.toThrow(message);
   });

@@ -18,19 +18,19 @@ it('calls the system definition for each node, and otherwise uses the defaults o
 });
 
 it.each([
-  [{ command: () => 'serve' }, 'command() failed for n1: expected an array of strings, found "serve"'],
-  [{ environment: () => ({ PORT: 80 }) }, 'expected an object of strings, found {"PORT":80}'],
-  [{ files: () => ({ 'store.conf': '' }) }, 'keyed by absolute path, found {"store.conf":""}'],
+  ['command', () => 'serve'],
+  ['environment', () => ({ PORT: 80 })],
+  ['files', () => ({ 'store.conf': '' })],
   [
-    {
-      files: () => {
-        throw new Error('no such template');
-      },
+    'files',
+    () => {
+      throw new Error('no such template');
     },
-    'files() failed for n1: no such template',
   ],
-])('reports which function failed, and why', (functions, problem) => {
-  expect(() => planned(functions)).toThrow(problem);
+])('reports that %s failed, and why', (field, wrong) => {
+  const plan = () => planned({ [field]: wrong });
+  expect(plan).toThrow(expect.objectContaining({ code: 'bad-system' }));
+  expect(plan).toThrowErrorMatchingSnapshot();
 });
 
 it('gives a program its port and the names of the nodes, unless the system overrides them', () => {

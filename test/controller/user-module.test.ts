@@ -54,28 +54,10 @@ it.each([
   ['export default {', /cannot be loaded/],
   ["import 'no-such-driver'; export default {};", /cannot be loaded: .*no-such-driver/],
   ['export const system = {};', /has no default export/],
-  ['export default {};', /name is missing; port is missing; clients is missing; program, image or simulate is missing/],
-  [
-    `export default { name: 'a b', image: 'x', port: '80', ${clients} };`,
-    /name: expected letters.*; port: expected .* found "80"/,
-  ],
-  [
-    `export default { name: 'a', image: 'x', port: 80, comand: () => [], ${clients} };`,
-    /unknown field comand; did you mean command\?/,
-  ],
-  [`export default { name: 'a', program: 80, port: 80, ${clients} };`, /program: expected the path of .* found 80/],
+  ['export default {};', /name is missing/],
   [
     `export default { name: 'a', program: './a.js', port: 80, ${clients} };`,
     /program of .*: there is no file .*a\.js$/,
-  ],
-  [`export default { name: 'a', image: 'My Database', port: 80, ${clients} };`, /image: expected the name of an image/],
-  [
-    "export default { name: 'a', image: { package: 'x' }, port: 80, clients: {} };",
-    /image: expected the name.*clients: expected one/,
-  ],
-  [
-    `export default { name: 'a', image: 'x', port: 80, ready: { nodeTimeoutMs: '9' }, ${clients} };`,
-    /ready.nodeTimeoutMs: expected/,
   ],
 ])('says what is wrong with %s', async (text, problem) => {
   await expect(loadFromFiles({ 'system.ts': text })).rejects.toMatchObject({
