@@ -1,6 +1,9 @@
-// Makes the tarballs of all packages: `npm run packages`, or `node scripts/pack.mjs FOLDER` for
-// another folder than this one. There is one tree of sources. The package of a part has the files
-// that its entry in the main package.json reaches.
+// Packs the tarballs of all packages into packages/: `npm run packages`. For another folder:
+// `node scripts/pack.mjs FOLDER`.
+//
+// There is one tree of sources. A part, such as `raft-chaos/raft`, is also a light package of its
+// own, `@raft-chaos/raft`. That has the files which the part's entry in package.json reaches, and
+// the README and description in scripts/packages/.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -11,19 +14,12 @@ import { rolldown } from 'rolldown';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const main = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-/**
- * The parts that are also packages. `workers` are the modules that threads load by URL, which no
- * import reaches.
- */
-const parts = {
-  raft: { workers: [] },
-  checker: { workers: [] },
-};
+const parts = ['raft', 'checker'];
 
 const target = resolve(process.argv[2] ?? join(root, 'packages'));
 mkdirSync(target, { recursive: true });
 pack(root);
-for (const part of Object.keys(parts)) {
+for (const part of parts) {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-package-'));
   try {
     await assemble(part, folder);
@@ -37,10 +33,11 @@ function pack(folder) {
   execFileSync('npm', ['pack', '--silent', '--pack-destination', target], { cwd: folder, stdio: 'inherit' });
 }
 
+/** Writes the package of a part into a folder: its code, its documents and its manifest. */
 async function assemble(part, folder) {
   const source = join(root, 'scripts/packages', part);
   const entry = main.exports[`./${part}`];
-  const code = await moduleGraph([entry.import.default, ...parts[part].workers]);
+  const code = await moduleGraph(entry.import.default);
   const declarations = declarationFiles(entry.import.types);
   const files = [
     ...code.files,
@@ -54,6 +51,7 @@ async function assemble(part, folder) {
     write(file, readFileSync(join(root, file), 'utf8'));
   }
 
+  // The README, and the pages of docs/ that it links to: from their paths to those in the package.
   const readme = readFileSync(join(source, 'README.md'), 'utf8');
   const documents = new Map([[join(source, 'README.md'), 'README.md']]);
   for (const [, link] of readme.matchAll(/\]\(([^)#:]+\.md)/g)) {
@@ -63,15 +61,14 @@ async function assemble(part, folder) {
     }
   }
   for (const [path, name] of documents) {
-    write(name, linkedWithin(documents, path));
+    write(name, withPackageLinks(documents, path));
   }
 
   const manifest = {
     ...JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')),
     version: main.version,
     license: main.license,
-    // release.mjs writes it into the main package.json. npm derives the homepage and the page for
-    // bugs from it.
+    // The release workflow sets it. npm derives the homepage and the page for bugs from it.
     repository: main.repository && { ...main.repository, directory: `scripts/packages/${part}` },
     type: main.type,
     engines: main.engines,
@@ -85,21 +82,21 @@ async function assemble(part, folder) {
 
   /** In its own package a part is not called `raft-chaos/raft`, but `@raft-chaos/raft`. */
   function write(file, text) {
-    const names = new RegExp(`(?<![@\\w/-])raft-chaos/(?=(${Object.keys(parts).join('|')})\\b)`, 'g');
+    const names = new RegExp(`(?<![@\\w/-])raft-chaos/(?=(${parts.join('|')})\\b)`, 'g');
     mkdirSync(dirname(join(folder, file)), { recursive: true });
     writeFileSync(join(folder, file), text.replaceAll(names, '@raft-chaos/'));
   }
 }
 
 /**
- * Returns the modules that the entries import, directly or not, and the packages that those import.
+ * Returns the modules that an entry imports, directly or not, and the packages that those import.
  */
-async function moduleGraph(entries) {
+async function moduleGraph(entry) {
   const files = [];
   const packages = new Set();
   const build = await rolldown({
     cwd: root,
-    input: entries.map((entry) => join(root, entry)),
+    input: join(root, entry),
     platform: 'node',
     // The modules are published unbundled, so Node.js loads even those of which nothing is used.
     treeshake: false,
@@ -139,14 +136,14 @@ function versionOf(name) {
 }
 
 /**
- * The text of a document. Links to what the package has lead there. Of other links to files the
- * words are left, and of pictures nothing.
+ * Returns a document with its links rewritten for the package. A link to a file that the package
+ * lacks becomes plain text, and pictures are removed.
  */
-function linkedWithin(documents, path) {
+function withPackageLinks(documents, path) {
   const from = dirname(documents.get(path));
   return readFileSync(path, 'utf8').replaceAll(
     /```.*?```|`[^`]+`|(!?)\[([^\]]*)\]\(([^)#:\s]+)(#[^)]*)?\)/gs,
-    (found, picture, words, link, part = '') => {
+    (found, picture, label, link, anchor = '') => {
       if (link === undefined) {
         return found; // code
       }
@@ -154,7 +151,7 @@ function linkedWithin(documents, path) {
         return '';
       }
       const linked = documents.get(join(dirname(path), link));
-      return linked === undefined ? words : `[${words}](${relative(from, linked)}${part})`;
+      return linked === undefined ? label : `[${label}](${relative(from, linked)}${anchor})`;
     },
   );
 }

@@ -1,4 +1,4 @@
-# The base of runner images: Node.js and raft-chaos. `scripts/release.mjs runner` installs the package into the build context.
+# The base of runner images: Node.js and raft-chaos. `scripts/build-image.mjs runner` installs the package into the build context.
 ARG BASE_IMAGE=node:22-bookworm-slim
 FROM ${BASE_IMAGE}
 # A project finds this copy unless it has its own.

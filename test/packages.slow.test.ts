@@ -93,6 +93,25 @@ describe('the installed packages', () => {
     expect(runNode(project, 'core.mjs')).toBe(/```text\n(.*?)```/s.exec(page)?.[1]);
   });
 
+  it('raft-chaos has the files that it reads and links to, and no sources or pictures', () => {
+    const tarball = tarballs.find((path) => /raft-chaos-[\d.]+\.tgz$/.test(path))!;
+    const files = execFileSync('tar', ['-tf', tarball], { encoding: 'utf8' })
+      .replaceAll(/^package\//gm, '')
+      .split('\n');
+    expect(files).toEqual(
+      expect.arrayContaining([
+        '.github/SECURITY.md',
+        'docs/guides/kubernetes.md',
+        'examples/kubernetes/role.yaml',
+        'examples/kubernetes/runner.Dockerfile',
+        'dist/simulator/redis.wasm',
+      ]),
+    );
+    const needless =
+      /^(src|test|bench|dist\/\.|docs\/(api|index|node_modules|package|\.vitepress))|\.(map|png|webp|tgz)$/;
+    expect(files.filter((path) => needless.test(path))).toEqual([]);
+  });
+
   it('the examples of raft-chaos/simulator compile, and print the documented output', () => {
     const project = userProject(mkdtempSync(join(folder, 'simulator-')), []);
     const page = readFileSync(join(root, 'docs/guides/simulator-library.md'), 'utf8');

@@ -1,32 +1,34 @@
 name: Release
-# The logic is in scripts/release.mjs, and CONTRIBUTING.md has the one-time setup.
-run-name: Release ${{ inputs.version }}
+# Publishes the version that `npm version` has tagged. CONTRIBUTING.md has the steps and the one-time setup.
 on:
-  workflow_dispatch:
-    inputs:
-      version: { description: "The version to release, such as 1.2.3", required: true }
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
 
 permissions: {}
 concurrency: release
 
 jobs:
-  # Nothing is pushed or published until this job and the slow tests have passed.
+  # Nothing is published until this job and the slow tests have passed.
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 20
     permissions: { contents: read }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { fetch-depth: 0, persist-credentials: false }
+        with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 24, package-manager-cache: false }
-      - name: Set the version
-        env: { VERSION: "${{ inputs.version }}" }
-        run: node scripts/release.mjs prepare "$VERSION"
+      - name: Check that package.json and the changelog have this version
+        run: |
+          test "v$(node -p 'require("./package.json").version')" = "$GITHUB_REF_NAME"
+          grep "^## ${GITHUB_REF_NAME#v} " CHANGELOG.md
       - name: Install what compiles Redis
         run: sudo apt-get update -qq && sudo apt-get install -y -qq clang lld wasi-libc libclang-rt-dev-wasm32
+      # npm refuses a package that does not name the repository of its provenance.
       - name: Make the packages
-        run: node scripts/release.mjs pack
+        run: |
+          npm pkg set "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
+          npm ci && npm run packages
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with: { name: packages, path: packages/*.tgz, retention-days: 30 }
       - name: Build the site
@@ -39,50 +41,35 @@ jobs:
     uses: ./.github/workflows/slow-tests.yml
     permissions: { contents: read }
 
-  # This job makes the commit itself, so that no dependency ever runs with write access to the repository.
-  push:
-    needs: slow-tests
-    runs-on: ubuntu-latest
-    timeout-minutes: 5
-    permissions: { contents: write }
-    outputs: { commit: "${{ steps.push.outputs.commit }}" }
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { fetch-depth: 0 }
-      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: 24, package-manager-cache: false }
-      - name: Push the release commit
-        id: push
-        env: { VERSION: "${{ inputs.version }}" }
-        run: node scripts/release.mjs prepare "$VERSION" && node scripts/release.mjs push
-
+  # One job for each package, so that only those that failed are repeated.
   npm:
-    needs: push
+    needs: slow-tests
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions: { contents: read, id-token: write }
-    # Limited to the default branch, so that a changed copy of this workflow on another branch cannot publish.
+    # Limited to release tags, so that a changed copy of this workflow on a branch cannot publish.
     environment: npm
+    strategy:
+      fail-fast: false
+      matrix: { package: [raft-chaos, raft-chaos-raft, raft-chaos-checker] }
     steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { ref: "${{ needs.push.outputs.commit }}", persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 24, registry-url: "https://registry.npmjs.org", package-manager-cache: false }
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: packages, path: packages }
       # Only the first release needs the token. After it, npm trusts this workflow.
-      - name: Publish the packages
-        env: { NPM_CONFIG_PROVENANCE: "true", NODE_AUTH_TOKEN: "${{ secrets.NPM_TOKEN }}" }
-        run: node scripts/release.mjs npm
+      - name: Publish a package
+        env: { PACKAGE: "${{ matrix.package }}", NODE_AUTH_TOKEN: "${{ secrets.NPM_TOKEN }}" }
+        run: npm publish "./packages/$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --provenance --access public
 
   image:
-    needs: push
+    needs: slow-tests
     runs-on: ubuntu-latest
     timeout-minutes: 15
     permissions: { contents: read, packages: write }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { ref: "${{ needs.push.outputs.commit }}", persist-credentials: false }
+        with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 24, package-manager-cache: false }
       - name: Build the agent
@@ -90,14 +77,21 @@ jobs:
       - name: Log in to the container registry
         env: { TOKEN: "${{ github.token }}" }
         run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+      # GitHub allows capitals in the names of repositories, and Docker does not.
       - name: Publish the agent's image
         env: { REGISTRY: ghcr.io }
-        run: node scripts/release.mjs image "$REGISTRY/$GITHUB_REPOSITORY/agent"
+        run: |
+          image="$REGISTRY/${GITHUB_REPOSITORY,,}/agent:${GITHUB_REF_NAME#v}"
+          node scripts/build-image.mjs agent "$image"
+          docker push "$image"
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: packages, path: packages }
       - name: Publish the base of runner images
         env: { REGISTRY: ghcr.io }
-        run: node scripts/release.mjs runner "$REGISTRY/$GITHUB_REPOSITORY/runner"
+        run: |
+          image="$REGISTRY/${GITHUB_REPOSITORY,,}/runner:${GITHUB_REF_NAME#v}"
+          node scripts/build-image.mjs runner "$image" "packages/raft-chaos-${GITHUB_REF_NAME#v}.tgz"
+          docker push "$image"
 
   site:
     needs: [npm, image]
@@ -110,15 +104,15 @@ jobs:
         id: deploy
 
   github:
-    needs: [push, site]
+    needs: site
     runs-on: ubuntu-latest
     timeout-minutes: 5
     permissions: { contents: write }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { ref: "${{ needs.push.outputs.commit }}" }
-      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: 24, package-manager-cache: false }
-      - name: Create the tags and the release
-        env: { GITHUB_TOKEN: "${{ github.token }}" }
-        run: node scripts/release.mjs github
+      - name: Move the action's major tag, and create the release
+        env: { GH_TOKEN: "${{ github.token }}" }
+        run: |
+          git push --force origin "HEAD:refs/tags/${GITHUB_REF_NAME%%.*}"
+          changelog="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md"
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See [the changelog]($changelog)."

@@ -6,7 +6,7 @@ import { freeAddresses } from '../../examples/library/addresses.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
 import { root } from '../support/pages.ts';
-import { readRepoFile, runScript, runStep } from './steps.ts';
+import { runScript, runStep } from './steps.ts';
 
 it.runIf((await needsDocker()) && needsProgram('docker-registry', '--version'))(
   "a release pushes the agent's image, and a run pulls it as its base image",
@@ -19,15 +19,15 @@ it.runIf((await needsDocker()) && needsProgram('docker-registry', '--version'))(
         JSON.stringify({ version: '0.1', storage, http: { addr: address } }),
       );
       const registry = spawn('docker-registry', ['serve', 'registry.yml'], { cwd: directory, stdio: 'ignore' });
-      const image = `${address}/owner/name/agent:${JSON.parse(readRepoFile('package.json')).version}`;
+      const image = `${address}/owner/name/agent:1.2.3`;
       onTestFinished(() => {
         registry.kill('SIGKILL');
         spawnSync('docker', ['rmi', image]);
       });
       await expect.poll(async () => (await fetch(`http://${address}/v2/`)).ok).toBe(true);
 
-      symlinkSync(join(root, 'packages'), join(directory, 'packages'));
-      const variables = { REGISTRY: address, GITHUB_REPOSITORY: 'Owner/Name' };
+      symlinkSync(join(root, 'scripts'), join(directory, 'scripts'));
+      const variables = { REGISTRY: address, GITHUB_REPOSITORY: 'Owner/Name', GITHUB_REF_NAME: 'v1.2.3' };
       const pushed = await runStep("Publish the agent's image", directory, {}, variables);
       expect(pushed.status, pushed.output).toBe(0);
 

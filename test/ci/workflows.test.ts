@@ -11,7 +11,12 @@ const skippedSteps = {
   'Install raft-chaos': '`.ci/run` has built the program, and `npm link` changes the machine',
   'Install what compiles Redis': '`.ci/run` installs the same packages',
   'Install the real databases, and the compiler for the simulated Redis': 'it changes the machine',
-  'Build the site, which fails on a dead link': 'it takes minutes, and test/ci/release.slow.test.ts builds the site',
+  'Build the site, which fails on a dead link': 'it takes minutes',
+  'Check that package.json and the changelog have this version': 'it needs a release tag',
+  'Make the packages': 'test/packages.slow.test.ts packs and installs them',
+  'Build the site': 'it takes minutes',
+  'Publish a package': 'it needs npm',
+  "Move the action's major tag, and create the release": 'it needs GitHub',
   'Build the agent': '`.ci/run` has built it',
   'Run all checks': 'these tests are among them',
   'Run a shard of the slow tests': 'these tests are among them',
@@ -29,18 +34,7 @@ const skippedSteps = {
   'Test on Kubernetes': 'it takes more than an hour',
   'Run mutation tests': 'it takes hours, and one of these tests runs a single mutant',
 };
-const testedSteps = [
-  'Run nightly tests',
-  'Report failures as issues',
-  // In release.slow.test.ts and release.docker.slow.test.ts:
-  'Set the version',
-  'Make the packages',
-  'Build the site',
-  'Push the release commit',
-  'Publish the packages',
-  "Publish the agent's image",
-  'Create the tags and the release',
-];
+const testedSteps = ['Run nightly tests', 'Report failures as issues', "Publish the agent's image"];
 
 describe('workflows', () => {
   it('pass actionlint, which rejects a typo', async () => {
@@ -80,10 +74,9 @@ it('the nightly and release workflows run the slow tests, and publishing waits f
   expect(jobsOf('nightly')).toMatchObject({ 'slow-tests': slowTests });
   expect(jobsOf('release')).toMatchObject({
     'slow-tests': slowTests,
-    push: { needs: 'slow-tests' },
-    npm: { needs: 'push' },
-    image: { needs: 'push' },
+    npm: { needs: 'slow-tests' },
+    image: { needs: 'slow-tests' },
     site: { needs: ['npm', 'image'] },
-    github: { needs: ['push', 'site'] },
+    github: { needs: 'site' },
   });
 });

@@ -18,7 +18,7 @@ const base = `${registry}/runner:${packageVersion()}`;
 const image = `${registry}/project:${Date.now()}`;
 try {
   const tarball = run('npm', 'pack', '--silent', '--pack-destination', directory);
-  run('node', 'scripts/release.mjs', 'runner', `${registry}/runner`, join(directory, tarball));
+  run('node', 'scripts/build-image.mjs', 'runner', base, join(directory, tarball));
   const args = ['--file=examples/kubernetes/runner.Dockerfile', `--build-arg=BASE_IMAGE=${base}`];
   run('docker', 'build', ...args, '--tag', image, process.argv[2]);
   run('docker', 'push', image);
