@@ -1,3 +1,4 @@
+// Starts three processes of etcd or of our library on this machine, with their data in a directory.
 import { fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
@@ -5,7 +6,6 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Three processes of either system on this machine, their data in `directory`. */
 const host = '127.0.0.1';
 
 export async function startEtcd(directory) {
@@ -13,29 +13,19 @@ export async function startEtcd(directory) {
   for (const id of ['n1', 'n2', 'n3']) {
     members.push({ id, clientPort: await freePort(), peerPort: await freePort() });
   }
-  const initial = members.map(({ id, peerPort }) => `${id}=http://${host}:${peerPort}`).join(',');
-  const processes = members.map(({ id, clientPort, peerPort }) =>
-    spawn(
-      'etcd',
-      [
-        ['--name', id, '--data-dir', join(directory, id), '--log-level', 'error', '--logger', 'zap'],
-        [
-          '--listen-client-urls',
-          `http://${host}:${clientPort}`,
-          '--advertise-client-urls',
-          `http://${host}:${clientPort}`,
-        ],
-        [
-          '--listen-peer-urls',
-          `http://${host}:${peerPort}`,
-          '--initial-advertise-peer-urls',
-          `http://${host}:${peerPort}`,
-        ],
-        ['--initial-cluster', initial, '--initial-cluster-state', 'new'],
-      ].flat(),
-      { stdio: ['ignore', 'ignore', 'inherit'] },
-    ),
-  );
+
+  const url = (port) => `http://${host}:${port}`;
+  const initial = members.map(({ id, peerPort }) => `${id}=${url(peerPort)}`).join(',');
+  const processes = members.map(({ id, clientPort, peerPort }) => {
+    const args = [
+      ['--name', id, '--data-dir', join(directory, id), '--log-level', 'error', '--logger', 'zap'],
+      ['--listen-client-urls', url(clientPort), '--advertise-client-urls', url(clientPort)],
+      ['--listen-peer-urls', url(peerPort), '--initial-advertise-peer-urls', url(peerPort)],
+      ['--initial-cluster', initial, '--initial-cluster-state', 'new'],
+    ];
+    return spawn('etcd', args.flat(), { stdio: ['ignore', 'ignore', 'inherit'] });
+  });
+
   const status = async ({ clientPort }) => {
     const response = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, { method: 'POST', body: '{}' });
     return await response.json();
@@ -69,8 +59,7 @@ export async function startRaft(directory) {
   );
 }
 
-/** Starts nodes of our library. This process can query their status and `restart` them. */
-export async function startMembers(directory, ids, compaction, stateMegabytes = 0) {
+async function startMembers(directory, ids, compaction) {
   const ports = new Map();
   for (const id of ids) {
     ports.set(id, { client: await freePort(), peer: await freePort() });
@@ -80,38 +69,28 @@ export async function startMembers(directory, ids, compaction, stateMegabytes = 
     [...ports].map(([id, { client: clientPort }]) => {
       const path = join(directory, id);
       mkdirSync(path, { recursive: true });
-      return startMember({ id, peers, path, clientPort, compaction, stateMegabytes });
+      return startMember({ id, peers, path, clientPort, compaction });
     }),
   );
 }
 
 async function startMember(settings) {
-  const execArgv = [...process.execArgv, '--expose-gc'];
-  const child = fork(join(import.meta.dirname, 'server.mjs'), [JSON.stringify(settings)], { execArgv });
+  const child = fork(join(import.meta.dirname, 'server.mjs'), [JSON.stringify(settings)]);
   const ended = once(child, 'exit').then(() => Promise.reject(new Error(`${settings.id} has not started`)));
-  const [ready] = await Promise.race([once(child, 'message'), ended]);
+  await Promise.race([once(child, 'message'), ended]);
   ended.catch(() => {});
   return {
-    id: settings.id,
-    path: settings.path,
     clientPort: settings.clientPort,
     process: child,
-    startMs: ready.startMs,
-    /**
-     * `collected`: also report memory usage after a garbage collection. `measures`: reset the event
-     * loop delay measurement.
-     */
-    status: async ({ collected = false, measures = false } = {}) => {
-      child.send({ collected, measures });
+    status: async () => {
+      child.send('status');
       const [response] = await once(child, 'message');
       return response;
     },
-    stop: () => stopProcess(child),
-    restart: () => startMember(settings),
   };
 }
 
-export function leaderOf(members) {
+function leaderOf(members) {
   return until('a member leads', async () => {
     const found = await Promise.all(members.map(({ status }) => status()));
     const at = found.findIndex(({ role }) => role === 'leader');
@@ -145,7 +124,7 @@ async function stopProcess(process) {
   clearTimeout(kill);
 }
 
-export async function until(description, probe, withinMs = 30_000) {
+async function until(description, probe, withinMs = 30_000) {
   const deadlineMs = performance.now() + withinMs;
   for (;;) {
     const response = await probe().catch(() => null);

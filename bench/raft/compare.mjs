@@ -108,6 +108,7 @@ async function measure(system, { pids, placements, term }, { bytes, clients, pla
     const ofServers = pids.map(cpuSeconds).reduce((sum, item) => sum + item, 0);
     return { servers: ofServers, generator: cpuSeconds(generator.pid), machine: systemCpuSeconds() };
   };
+
   const result = await new Promise((resolve, reject) => {
     let before = null;
     let result = null;
@@ -166,8 +167,8 @@ function reportCase(load) {
   for (const { name } of systems) {
     const of = (metric) => medianOf(name, load, metric);
     const latencies = [of('p50Ms'), of('p99Ms')].map((ms) => ms.toFixed(2));
-    const [servers, generator, others] = [of('serversS'), of('generatorS'), of('othersS')].map((s) => s.toFixed(2));
-    const processors = [servers, Math.round(of('serversUs')), generator, others];
+    const cpu = (metric) => of(metric).toFixed(2);
+    const processors = [cpu('serversS'), Math.round(of('serversUs')), cpu('generatorS'), cpu('othersS')];
     const { bytes, clients, placement } = load;
     const counts = [of('failed'), of('elections')];
     const row = [bytes, clients, placement, name, Math.round(of('rate')), ...latencies, ...processors, ...counts];

@@ -20,6 +20,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
         sentMs = performance.now();
         client.send();
       };
+
       const onResponse = (ok) => {
         if (measured.measuring) {
           if (ok) {
@@ -37,6 +38,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
           setTimeout(send, retryMs);
         }
       };
+
       const opened = () => resolve(send);
       const name = `client${String(at).padStart(2, '0')}`;
       const client = connect(addresses[at % addresses.length], name, payload, {
@@ -46,6 +48,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
       });
       leaving.push(new Promise((leave) => (left = leave)));
     });
+
   const starts = await Promise.race([
     Promise.all(Array.from({ length: clientCount }, (_, at) => startClient(at))),
     broken,

@@ -3,7 +3,8 @@ import { connect } from 'node:net';
 /**
  * A client of server.mjs with one connection and one broadcast in flight.
  *
- *   request: its number (u32) | length (u32) | payload        response: the request's number (u32) | ok (u8) | position (f64)
+ *   request: its number (u32) | length (u32) | payload
+ *   response: the request's number (u32) | ok (u8) | position (f64)
  */
 export const requestHeaderBytes = 8;
 export const responseBytes = 13;

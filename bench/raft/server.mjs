@@ -1,16 +1,14 @@
 /**
- * The node that compare.mjs and long-run.mjs measure: the library's public API behind a minimal
+ * The node that compare.mjs measures: the library's public API behind a minimal
  * client protocol (raft-client.mjs). It is forked with its settings, reports its status to its
  * parent on request, and exits with the parent.
  */
 import { createServer } from 'node:net';
-import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import { crc32 } from 'node:zlib';
 import { Raft } from '../../dist/raft/index.js';
-import { blockState } from './block-state.mjs';
 import { requestHeaderBytes, responseBytes } from './raft-client.mjs';
 
-const { id, peers, path, clientPort, compaction, stateMegabytes = 0 } = JSON.parse(process.argv[2]);
+const { id, peers, path, clientPort, compaction } = JSON.parse(process.argv[2]);
 
 /** A constant-size state: the number of delivered messages and their CRC-32. */
 const counter = {
@@ -34,61 +32,25 @@ const counter = {
   },
 };
 
-const stateMachine = stateMegabytes === 0 ? counter : blockState(stateMegabytes);
-/** Measures event loop delay. */
-const delay = monitorEventLoopDelay({ resolution: 5 });
-/**
- * The longest pause of the garbage collector, which is part of that. Its length follows from the
- * objects that the state machine has.
- */
-let maxGcPauseMs = 0;
-new PerformanceObserver((list) => {
-  for (const { duration } of list.getEntries()) {
-    maxGcPauseMs = Math.max(maxGcPauseMs, duration);
-  }
-}).observe({ entryTypes: ['gc'] });
-
-const startedMs = performance.now();
-const raft = new Raft({ self: id, clusterId: 'bench', peers, path, stateMachine, compaction });
+const raft = new Raft({ self: id, clusterId: 'bench', peers, path, stateMachine: counter, compaction });
 await raft.start();
-const startMs = performance.now() - startedMs;
 
 const server = createServer({ noDelay: true }, serve);
-server.listen(clientPort, '127.0.0.1', () => process.send({ kind: 'ready', startMs }));
+server.listen(clientPort, '127.0.0.1', () => process.send('ready'));
 
-process.on('message', ({ collected, measures }) => {
-  if (collected) {
-    globalThis.gc();
-  }
-  const { role, leader, term, commitIndex, snapshotIndex } = raft.status();
-  const memory = process.memoryUsage();
-  const { count, hash } = stateMachine;
-  const pauses = { maxBlockedMs: delay.max / 1e6, maxGcPauseMs };
-  if (measures) {
-    maxGcPauseMs = 0;
-    delay.enable();
-    delay.reset();
-  }
-  process.send({
-    kind: 'status',
-    role,
-    leader,
-    term,
-    commitIndex,
-    snapshotIndex,
-    count,
-    hash,
-    memory,
-    ...pauses,
-  });
+process.on('message', () => {
+  const { role, term } = raft.status();
+  process.send({ role, term });
 });
 process.on('disconnect', () => process.exit());
 process.once('SIGTERM', () => raft.stop().then(() => process.exit()));
 
+/** Broadcasts each request of a connection. `needed` is the bytes that the next one must have. */
 function serve(socket) {
   let chunks = [];
   let length = 0;
   let needed = requestHeaderBytes;
+
   socket.on('error', () => socket.destroy());
   socket.on('data', (chunk) => {
     chunks.push(chunk);
@@ -96,6 +58,7 @@ function serve(socket) {
     if (length < needed) {
       return;
     }
+
     const bytes = chunks.length === 1 ? chunk : Buffer.concat(chunks);
     let at = 0;
     for (;;) {
