@@ -1,6 +1,6 @@
-// Runs the benchmarks of sections.mjs, and writes docs/benchmarks.md and bench/results.json. Exits
-// with 1 if one could not be measured. `--nightly` also compares with the committed results, and
-// exits with 1 on a regression. FILE is what one nightly run leaves for the next.
+// Runs the benchmarks of runner/sections.mjs, and writes docs/benchmarks.md and bench/results.json.
+// Exits with 1 if one could not be measured. `--nightly` also compares with the committed results,
+// and exits with 1 on a regression. FILE is what one nightly run leaves for the next.
 //
 //   npm run bench -- [--against REF | --nightly FILE]
 import { spawnSync } from 'node:child_process';
@@ -13,7 +13,8 @@ import { pageOf } from './runner/page.mjs';
 import { compareWithBaseline } from './runner/regressions.mjs';
 import { sections } from './runner/sections.mjs';
 
-const [pageFile, resultsFile] = ['docs/benchmarks.md', 'bench/results.json'];
+const pageFile = 'docs/benchmarks.md';
+const resultsFile = 'bench/results.json';
 const { values } = parseArgs({ options: { against: { type: 'string' }, nightly: { type: 'string' } } });
 const isNightly = values.nightly !== undefined;
 if (isNightly && values.against !== undefined) {
@@ -76,6 +77,7 @@ function checkForRegressions(stateFile) {
   });
   mkdirSync(dirname(stateFile), { recursive: true });
   writeFileSync(stateFile, JSON.stringify(state));
+
   if (worse.length === 0) {
     print('No ratio is worse by half than its baseline');
   } else if (baseline.cores !== results.cores) {

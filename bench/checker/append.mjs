@@ -31,7 +31,8 @@ const seconds = (ms) => (ms / 1000).toFixed(2);
 
 /** Measures wall-clock and CPU time, including garbage collection. */
 function timed(work) {
-  const [cpu, start] = [process.cpuUsage(), performance.now()];
+  const cpu = process.cpuUsage();
+  const start = performance.now();
   const result = work();
   const { user, system } = process.cpuUsage(cpu);
   return { result, wallMs: performance.now() - start, cpuMs: (user + system) / 1000 };
@@ -140,6 +141,7 @@ async function main() {
     });
     return path;
   };
+
   try {
     const serializable = generated('serializable.jsonl', '100000', '20');
     const snapshot = generated('snapshot.jsonl', '100000', '20', '--isolation', 'snapshot');
@@ -151,12 +153,14 @@ async function main() {
       log(JSON.stringify(measured));
       return;
     }
+
     print('100,000 transactions, serializable', measured.serializable, elle.serializable);
     print('100,000 transactions, snapshot isolation', measured.snapshot, elle.snapshot);
     print('10,000 transactions in one cycle', await inOwnProcess({ kind: 'ring', count: 10_000, rounds: 3 }));
     if (!values.large) {
       return;
     }
+
     const million = generated('million.jsonl', '1000000', '20');
     print('1,000,000 transactions, serializable', await inOwnProcess({ path: million, rounds: 2 }), elle.million);
     const reading = await inOwnProcess({ kind: 'reading', path: million });

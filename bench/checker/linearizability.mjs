@@ -109,7 +109,8 @@ function compare() {
 function compareOn({ words, model, unaided = false }, porcupine, path) {
   const generator = join(import.meta.dirname, 'generate.mjs');
   run(process.execPath, ['--max-old-space-size=8000', generator, ...words.split(' ')], path);
-  const [ourTurns, theirTurns] = [[], []];
+  const ourTurns = [];
+  const theirTurns = [];
   let gaveUp = unaided;
   for (let round = 0; round < rounds; round++) {
     ourTurns.push(measure(path, model));

@@ -13,34 +13,37 @@ import { parseArgs } from 'node:util';
 import { checkTotalOrder } from '../../dist/checker/total-order.js';
 
 const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'];
-const piece = 100;
+const batchSize = 100;
 const rounds = 3;
 
 function historyOf(messages, isSplit) {
   const history = [];
   const record = (operation) => history.push({ index: history.length, time: history.length * 1000, ...operation });
   const log = Array.from({ length: messages }, (_, at) => `n${(at % 5) + 1}-${at + 1}`);
-  const short = log.toSpliced(piece, 2);
+  const short = log.toSpliced(batchSize, 2);
   const read = (node, boot, from) => {
     const delivered = isSplit && node === 'n5' ? short : log;
     const process = 10 + nodes.indexOf(node);
     record({ type: 'invoke', process, f: 'deliveries', value: { from }, node });
-    const value = { node, boot, from, messages: delivered.slice(from - 1, from - 1 + piece) };
+    const value = { node, boot, from, messages: delivered.slice(from - 1, from - 1 + batchSize) };
     record({ type: 'ok', process, f: 'deliveries', value, node });
   };
+
   for (let at = 0; at < messages; at++) {
-    const [process, node] = [at % 10, nodes[at % 5]];
+    const process = at % 10;
+    const node = nodes[at % 5];
     record({ type: 'invoke', process, f: 'broadcast', value: log[at], node });
     record({ type: 'ok', process, f: 'broadcast', value: { message: log[at], position: at + 1 }, node });
-    if (at % piece !== piece - 1) {
+    if (at % batchSize !== batchSize - 1) {
       continue;
     }
     const isSecondHalf = at > messages / 2;
     for (const each of nodes) {
-      read(each, each === 'n2' && isSecondHalf ? 2 : 1, at + 2 - piece);
+      read(each, each === 'n2' && isSecondHalf ? 2 : 1, at + 2 - batchSize);
     }
   }
-  for (let from = 1; from <= messages / 2; from += piece) {
+
+  for (let from = 1; from <= messages / 2; from += batchSize) {
     read('n2', 2, from);
   }
   return history;

@@ -8,7 +8,9 @@ import { dirname, join } from 'node:path';
 import { listFilesRecursive } from '../../dist/base/real/folder-files.js';
 import { createNightly, readNightly, writeBatches } from '../../dist/nightly/folder.js';
 
-const [shardCount, batchesPerShard, batchSize] = [1000, 5, 200];
+const shardCount = 1000;
+const batchesPerShard = 5;
+const batchSize = 200;
 /** Valid runs are only counted, so the work depends on how many fail. */
 const failureRates = [0.01, 0.1];
 const program = join(import.meta.dirname, '../../dist/cli/main.js');

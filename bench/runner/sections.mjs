@@ -5,7 +5,7 @@
 //   ratio     above 1 if ours is better; absent if there is no peer
 //   timedOut  `peer` is only the peer's timeout, so `ratio` is a lower bound
 //   expected  the ratio that later nightly runs are held to; absent if they are not
-import { copyFileSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { median } from '../raft/machine.mjs';
 import { withCheckout } from './checkout.mjs';
@@ -109,8 +109,7 @@ reason; the rates are the fairer comparison of the engines. raft-lite's model do
       cost('time to depth 10, with process startup', 's', plain.wall, rust.wall),
       cost('time to depth 10, with symmetry reduction', 's', symmetric.seconds, rust.seconds),
     ];
-    const [ours, theirs] = [plain, rust].map(({ unique }) => unique.toLocaleString('en'));
-    const note = `Ours found ${ours} unique states, and raft-lite ${theirs}.`;
+    const note = `Ours found ${plain.unique.toLocaleString('en')} unique states, and raft-lite ${rust.unique.toLocaleString('en')}.`;
     return { peer: `raft-lite ${versionIn('model/raft-lite/Cargo.toml', /raft-lite = "=(.*)"/)}`, figures, note };
   },
 };
@@ -124,13 +123,9 @@ No other simulator runs the same system, so the peer is an earlier commit of thi
   measure({ against }) {
     const commit = git('rev-parse', '--short', '--verify', `${against}^{commit}`);
     const turns = withCheckout(commit, (checkout) => {
-      // A commit runs its own script, which knows its internals, unless that script cannot print
-      // JSON.
-      const [ours, theirs] = [root, checkout].map((folder) => join(folder, 'bench', this.script));
-      if (!readFileSync(theirs, 'utf8').includes('--json')) {
-        copyFileSync(ours, theirs);
-      }
-      return Array.from({ length: rounds }, () => [root, checkout].map((folder) => resultOf(this.script, [], folder)));
+      // A commit runs its own script, which knows its internals. Older commits have it in sim/.
+      const peerScript = existsSync(join(checkout, 'bench', this.script)) ? this.script : 'sim/throughput.mjs';
+      return Array.from({ length: rounds }, () => [resultOf(this.script, []), resultOf(peerScript, [], checkout)]);
     });
     const speed = (name, runsOf) => {
       const speeds = [0, 1].map((side) => median(turns.map((turn) => timesRealTime(runsOf(turn[side])))));

@@ -37,6 +37,7 @@ async function simulate(seed, minutes) {
     },
     close: () => {},
   };
+
   const startedMs = performance.now();
   const usedBefore = process.cpuUsage();
   const ended = executeRun({
@@ -51,6 +52,7 @@ async function simulate(seed, minutes) {
     },
   });
   await cluster.drive(ended);
+
   const realS = (performance.now() - startedMs) / 1000;
   const { user, system } = process.cpuUsage(usedBefore);
   const eventUs = (user + system) / cluster.clock.eventCount();

@@ -9,7 +9,8 @@ import { createServer, type Server } from 'node:net';
 export async function freeAddresses(count: number): Promise<string[]> {
   const servers = new Map<number, Server>();
   while (servers.size < count) {
-    const [server, port] = [createServer(), randomInt(10_000, 32_768)];
+    const server = createServer();
+    const port = randomInt(10_000, 32_768);
     server.listen(port, '127.0.0.1');
     const isFree = await once(server, 'listening').then(
       () => true,

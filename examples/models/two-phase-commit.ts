@@ -81,12 +81,11 @@ function describeState({ managers, coordinator, prepared, sentPrepared, sentDeci
   return [
     `coordinator: ${coordinator}, ${decision}`,
     ...managers.map((manager, index) => {
-      const progress = prepared[index]
-        ? ', has notified the coordinator'
-        : sentPrepared[index]
-          ? ', its message is in flight'
-          : '';
-      return `manager ${index + 1}: ${manager}${progress}`;
+      const line = `manager ${index + 1}: ${manager}`;
+      if (prepared[index]) {
+        return `${line}, has notified the coordinator`;
+      }
+      return sentPrepared[index] ? `${line}, its message is in flight` : line;
     }),
   ];
 }

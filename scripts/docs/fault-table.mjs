@@ -43,7 +43,11 @@ const groups = {
   },
   clocks: { jump: 'clock:fault=jump:jump=1h', drift: 'clock:fault=drift' },
 };
-const [rate, warmUpMs, costMs, faultMs, servedWithinMs] = [100, 3000, 6000, 4000, 60_000];
+const rate = 100;
+const warmUpMs = 3000;
+const costMs = 6000;
+const faultMs = 4000;
+const servedWithinMs = 60_000;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -54,24 +58,27 @@ if (unknown.length > 0) {
   throw new Error(`no such system: ${unknown.join(', ')}`);
 }
 const { docker } = await connectEngine();
-const say = (line) => process.stderr.write(`${line}\n`);
+const log = (line) => process.stderr.write(`${line}\n`);
 const page = existsSync(values.page) ? readFileSync(values.page, 'utf8') : '';
-const [faultRows, costRows] = [0, 1].map((place) => rowsOf(page.split('\n## ')[place] ?? ''));
+const [faultSection, costSection = ''] = page.split('\n## ');
+const faultRows = rowsOf(faultSection);
+const costRows = rowsOf(costSection);
 
 for (const name of positionals.length > 0 ? positionals : Object.keys(systems)) {
-  const [rows, costs] = [[], []];
+  const rows = [];
+  const costs = [];
   for (const faults of Object.values(groups)) {
     await underLoad(name, Object.values(faults), async (run) => {
-      costs.push(await costOf(run));
+      costs.push(await measureCost(run));
       for (const [fault, spec] of Object.entries(faults)) {
-        rows.push(rowOf([name, fault, ...(await inflicted(run, spec))]));
-        say(rows.at(-1));
+        rows.push(rowOf([name, fault, ...(await measureFault(run, spec))]));
+        log(rows.at(-1));
       }
     });
   }
   faultRows.set(name, rows);
   costRows.set(name, [rowOf([name, ...costs, loadavg()[0].toFixed(0)])]);
-  say(costRows.get(name)[0]);
+  log(costRows.get(name)[0]);
   writePage();
 }
 // Database drivers keep their connections open.
@@ -91,8 +98,11 @@ async function underLoad(name, nemeses, work) {
   );
   const definitions = { system: withDriverErrors(code.system.definition, () => {}) };
   const runId = `faults-${name}-${process.pid}`;
-  const cluster = await createCluster(options, definitions, runId, say);
-  const [begunMs, successes, interrupt] = [new Map(), [], new Interrupt()];
+  const cluster = await createCluster(options, definitions, runId, log);
+
+  const begunMs = new Map();
+  const successes = [];
+  const interrupt = new Interrupt();
   const record = ({ process, type, f }) => {
     if (type === 'invoke') {
       begunMs.set(process, performance.now());
@@ -101,6 +111,7 @@ async function underLoad(name, nemeses, work) {
       successes.push({ begunMs: begunMs.get(process), endMs: performance.now() });
     }
   };
+
   let enter;
   const running = new Promise((resolve) => {
     enter = (phase) => phase === 'running' && resolve();
@@ -115,6 +126,7 @@ async function underLoad(name, nemeses, work) {
     onPhase: enter,
     onStart: () => {},
   });
+
   try {
     await Promise.race([running, ended]);
     await sleep(warmUpMs);
@@ -128,15 +140,17 @@ async function underLoad(name, nemeses, work) {
 /**
  * The CPU time of the node and its agent for each write, and the median time that a write takes.
  */
-async function costOf({ runId, successes }) {
+async function measureCost({ runId, successes }) {
   const containers = await docker.listContainers({ filters: { label: [`${labelNames.run}=${runId}`] } });
   const usedMs = async () => {
     const stats = containers.map(({ Id }) => docker.getContainer(Id).stats({ stream: false, 'one-shot': true }));
     return (await Promise.all(stats)).reduce((sum, each) => sum + each.cpu_stats.cpu_usage.total_usage / 1e6, 0);
   };
-  const [beforeMs, first] = [await usedMs(), successes.length];
+  const beforeMs = await usedMs();
+  const first = successes.length;
   await sleep(costMs);
-  const [afterMs, writes] = [await usedMs(), successes.slice(first)];
+  const afterMs = await usedMs();
+  const writes = successes.slice(first);
   const tookMs = writes.map(({ begunMs, endMs }) => endMs - begunMs).sort((a, b) => a - b);
   return `${((afterMs - beforeMs) / writes.length).toFixed(1)} / ${tookMs[writes.length >> 1].toFixed(1)}`;
 }
@@ -145,7 +159,7 @@ async function costOf({ runId, successes }) {
  * Injects a fault as a run does. Returns its evidence and its times, which leave out the search for
  * evidence.
  */
-async function inflicted({ cluster, successes }, spec) {
+async function measureFault({ cluster, successes }, spec) {
   const context = { random: seededRandom(1), nodes: cluster.nodes };
   const { timed, takeMs } = timedCluster(cluster);
   const { fault } = await createNemesis(parseNemesis(`${spec}:nodes=n1`), context).choose(timed);
@@ -153,7 +167,9 @@ async function inflicted({ cluster, successes }, spec) {
   const applyMs = takeMs();
   await sleep(faultMs);
   const healed = await fault.heal(spec);
-  const [undoMs, healedMs] = [takeMs(), performance.now()];
+  const undoMs = takeMs();
+  const healedMs = performance.now();
+
   const served = () => successes.find(({ begunMs }) => begunMs > healedMs);
   while (served() === undefined && performance.now() < healedMs + servedWithinMs) {
     await sleep(100);
@@ -164,10 +180,11 @@ async function inflicted({ cluster, successes }, spec) {
   const servedAfter = served() === undefined ? 'never' : (served().endMs - healedMs).toFixed(0);
   // The next fault needs a node that has written since its start.
   await sleep(1000);
+
   const evidence = [...injected.evidence, ...healed.evidence].join('\n');
-  say(evidence);
+  log(evidence);
   const effect = injected.effective || healed.effective ? '' : '**none seen**: ';
-  return [`${effect}${shortened(evidence)}`, applyMs, undoMs, servedAfter];
+  return [`${effect}${summarizeEvidence(evidence)}`, applyMs, undoMs, servedAfter];
 }
 
 /**
@@ -195,6 +212,7 @@ function timedCluster(cluster) {
         };
       },
     });
+
   const takeMs = () => {
     const taken = sumMs.toFixed(0);
     sumMs = 0;
@@ -204,15 +222,15 @@ function timedCluster(cluster) {
 }
 
 /** Extracts the key evidence: the harness's measurement, and the node's error message. */
-function shortened(evidence) {
+function summarizeEvidence(evidence) {
   const measured =
     /[\d.]+ ms for each|refused \d+ of \d+|lost \d+ unsynced writes|byte \d+ of \S+|jumped by -?[1-9][\d.]* s|(?!1\.0|0\.9)\b\d\.\d+ times/;
-  const said =
+  const errorPattern =
     /ENOSPC|no space left|\bEIO\b|input\/output error|cannot start|corrupted|(checksum|crc) (mismatch|error)|incorrect .*checksum|bad file format/i;
-  const words = said.exec(evidence)?.[0];
+  const message = errorPattern.exec(evidence)?.[0];
   const parts = [
     measured.exec(evidence)?.[0].replace(/\/.*\//, ''),
-    words ? `"${words}"` : /exited with (?!137)\d+/.exec(evidence)?.[0],
+    message ? `"${message}"` : /exited with (?!137)\d+/.exec(evidence)?.[0],
   ];
   return parts.filter(Boolean).join(', ');
 }

@@ -70,17 +70,10 @@ async function save(page, file, first, last = first) {
  * The shrunk failure of examples/services/orders/system.ts, in which a retry duplicates an order.
  */
 async function saveDuplicateOrder() {
-  execFileSync('npm', ['install', '--no-package-lock'], {
-    cwd: join(root, 'examples/services/orders'),
-    stdio: 'inherit',
-  });
+  const example = join(root, 'examples/services/orders');
+  execFileSync('npm', ['install', '--no-package-lock'], { cwd: example, stdio: 'inherit' });
   const options = ['--backend', 'sim', '--seeds', '100', '--seed', '1', '--shrink', '5m'];
-  const { status, stdout, stderr } = run([
-    'run',
-    '--system',
-    join(root, 'examples/services/orders/system.ts'),
-    ...options,
-  ]);
+  const { status, stdout, stderr } = run(['run', '--system', join(example, 'system.ts'), ...options]);
   if (status !== 1) {
     throw new Error(`expected a failure in:\n${stdout}${stderr}`);
   }

@@ -133,7 +133,9 @@ function settle(): void {
   }
 }
 
-const [n1, n2, n3] = [start('n1'), start('n2'), start('n3')];
+const n1 = start('n1');
+const n2 = start('n2');
+const n3 = start('n3');
 n1.expire('election', 300);
 settle();
 console.log(`n1 is ${n1.state.role.name}`);

@@ -50,7 +50,8 @@ export function parseSettings(args: readonly string[], environment: NodeJS.Proce
     }
     return text;
   };
-  const [id, peers] = [required('id'), parsePeers(required('peers'))];
+  const id = required('id');
+  const peers = parsePeers(required('peers'));
   if (!Object.hasOwn(peers, id)) {
     throw new UsageError(`--id ${id} is not one of --peers ${Object.keys(peers)}`);
   }

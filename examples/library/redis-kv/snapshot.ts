@@ -38,7 +38,9 @@ export function readSnapshot(snapshot: Uint8Array, store: Store): void {
   store.reset(f64());
   const entries = u32();
   for (let entry = 0; entry < entries; entry++) {
-    const [keyLength, valueLength, deadlineMs] = [u32(), u32(), f64()];
+    const keyLength = u32();
+    const valueLength = u32();
+    const deadlineMs = f64();
     store.put(text(keyLength), text(valueLength), deadlineMs === 0 ? null : deadlineMs);
   }
 }

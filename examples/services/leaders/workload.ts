@@ -30,7 +30,8 @@ function leadershipPeriods(calls: readonly ClientCall[]): readonly (readonly Cli
 const oneLeader = defineInvariant((calls) => {
   const periods = leadershipPeriods(calls);
   return periods.flatMap((period) => {
-    const [first, last] = [period[0], period.at(-1)] as [ClientCall, ClientCall];
+    const first = period[0]!;
+    const last = period.at(-1)!;
     const isWithin = ({ startMs, endMs }: ClientCall) => startMs > first.endMs && endMs < last.startMs;
     const other = periods
       .filter((calls) => calls[0]?.node !== first.node)

@@ -30,7 +30,8 @@ saveState({ boot: state.boot + 1 });
 const { boot } = state;
 
 /** These streams hold lines until their receiver is there. */
-const [inbox, serviceRequests] = [new PassThrough(), new PassThrough()];
+const inbox = new PassThrough();
+const serviceRequests = new PassThrough();
 /** The callbacks of the clients' pending requests, by `requestKey`. */
 const pending = new Map();
 /**
@@ -40,7 +41,8 @@ const pending = new Map();
 const requestBoots = new Map();
 const requestKey = (sender, id) => `${sender} ${id}`;
 const nowNs = () => Math.round((performance.timeOrigin + performance.now()) * 1e6);
-let [lastMessageId, lastRequestId] = [0, 0];
+let lastMessageId = 0;
+let lastRequestId = 0;
 let notReadyReason = 'the other nodes have not started';
 let traceLines = '';
 
@@ -120,10 +122,8 @@ function sendToPeer(peer, line, dest, { type = 'message', term, in_reply_to: req
 
 function receiveFromPeer(frame) {
   const split = frame.indexOf('\t');
-  const [{ traced, boot: peerBoot, forBoot = boot }, line] = [
-    JSON.parse(frame.slice(0, split)),
-    frame.slice(split + 1),
-  ];
+  const { traced, boot: peerBoot, forBoot = boot } = JSON.parse(frame.slice(0, split));
+  const line = frame.slice(split + 1);
   if (forBoot !== boot) {
     return;
   }

@@ -33,6 +33,7 @@ async function start(prepare) {
     const [program, ...args] = prepare(port, folder);
     const server = spawn(program, args, { ...user, cwd: folder });
     const ended = once(server, 'close');
+
     let output = '';
     const ready = new Promise((resolve) => {
       const take = (text) => {
@@ -46,6 +47,7 @@ async function start(prepare) {
       }
     });
     await Promise.race([ready, ended.then(() => Promise.reject(new Error(`${program} has ended:\n${output}`)))]);
+
     const stop = async () => {
       server.kill('SIGINT');
       await ended;

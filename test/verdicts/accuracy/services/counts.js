@@ -9,7 +9,8 @@ function newPool() {
   // A broken connection also fails the next query on it, which is where it is handled.
   return pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined));
 }
-const [pool, auditPool] = [newPool(), newPool()];
+const pool = newPool();
+const auditPool = newPool();
 
 const read = async (db, name) =>
   (await db.query('SELECT value FROM counts WHERE name = $1', [name])).rows[0]?.value ?? 0;

@@ -10,7 +10,10 @@ const majority = Math.floor((peers.length + 1) / 2) + 1;
 const log = [{ term: 0 }];
 /** The requests that wait for an entry to be committed, by its index. */
 const waiting = new Map();
-let [term, votedFor, commitIndex, electionTimer] = [0, null, 0];
+let term = 0;
+let votedFor = null;
+let commitIndex = 0;
+let electionTimer;
 /** On a leader, the next and the last replicated index of each peer. Null on other nodes. */
 let progress = null;
 
@@ -27,7 +30,9 @@ async function call(peer, method, message) {
 
 function seeTerm(other) {
   if (other > term) {
-    [term, votedFor, progress] = [other, null, null];
+    term = other;
+    votedFor = null;
+    progress = null;
   }
 }
 
@@ -41,7 +46,8 @@ function campaign() {
   if (progress !== null) {
     return;
   }
-  [term, votedFor] = [term + 1, SELF];
+  term = term + 1;
+  votedFor = SELF;
   let votes = 1;
   const message = { term, candidate: SELF, length: log.length, lastTerm: log.at(-1).term };
   for (const peer of peers) {
@@ -109,7 +115,8 @@ async function propose(fields) {
 serve({
   vote: (message) => {
     seeTerm(message.term);
-    const [lastTerm, isLongEnough] = [log.at(-1).term, message.length >= log.length];
+    const lastTerm = log.at(-1).term;
+    const isLongEnough = message.length >= log.length;
     const isUpToDate =
       STYLE === 'bad-vote'
         ? message.lastTerm >= lastTerm && isLongEnough

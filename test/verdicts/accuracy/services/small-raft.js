@@ -9,8 +9,16 @@ const nodes = NODES.split(',');
 const peers = nodes.filter((node) => node !== self);
 const log = [{ term: 0 }];
 const waiting = new Map();
-let [term, votedFor, role, leader, commitIndex, heardMs, sent] = [0, null, 'follower', null, 0, Date.now(), 0];
-let [votes, matches, nexts] = [new Set(), {}, {}];
+let term = 0;
+let votedFor = null;
+let role = 'follower';
+let leader = null;
+let commitIndex = 0;
+let heardMs = Date.now();
+let sent = 0;
+let votes = new Set();
+let matches = {};
+let nexts = {};
 const last = () => log.length - 1;
 const isMajority = (count) => 2 * count > nodes.length;
 
@@ -54,7 +62,8 @@ function append(index, entries) {
 }
 
 function become(newRole, newLeader) {
-  [role, leader] = [newRole, newLeader];
+  role = newRole;
+  leader = newLeader;
   trace('role', { role, term, leader });
 }
 
@@ -121,7 +130,8 @@ const handlers = {
       return;
     }
     become('leader', self);
-    [matches, nexts] = [{}, Object.fromEntries(peers.map((peer) => [peer, log.length]))];
+    matches = {};
+    nexts = Object.fromEntries(peers.map((peer) => [peer, log.length]));
     append(log.length, [{ term }]);
     replicate();
   },
@@ -150,7 +160,8 @@ const handlers = {
     if (role !== 'leader' || index <= (matches[from] ?? 0)) {
       return;
     }
-    [matches[from], nexts[from]] = [index, index + 1];
+    matches[from] = index;
+    nexts[from] = index + 1;
     const copies = 1 + peers.filter((peer) => matches[peer] >= index).length;
     if (log[index].term === term && isMajority(copies)) {
       commit(index);
@@ -192,7 +203,8 @@ setInterval(() => {
   if (Date.now() - heardMs < 600 || Math.random() < 0.7) {
     return;
   }
-  [heardMs, votes] = [Date.now(), new Set([self])];
+  heardMs = Date.now();
+  votes = new Set([self]);
   store({ term: term + 1, votedFor: self });
   become('candidate', null);
   for (const peer of peers) {
