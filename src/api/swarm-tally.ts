@@ -43,7 +43,7 @@ export interface SwarmCounts {
 /** Tallies the results of a swarm, a batch of simulated runs with random options. */
 export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
-  /** The kinds of server that the runs used, such as `db: pglite`. */
+  /** The kinds of server that the runs used, such as `db: installed`. */
   readonly servers = new Set<string>();
   readonly #requested: number;
   readonly #startMs = Date.now();

@@ -37,7 +37,7 @@ export interface SwarmResult extends SwarmCounts {
    */
   readonly unknownReason: string | null;
   readonly warnings: readonly SwarmWarning[];
-  /** The kind of server that simulated each dependency with a choice, such as `db: pglite`. */
+  /** The kind of server that simulated each dependency with a choice, such as `db: installed`. */
   readonly servers: readonly string[];
   /** The rare states that the system defines. `coverage` has their counts. */
   readonly rareStates: readonly string[];

@@ -223,7 +223,7 @@ export interface Results {
    * cluster lacks. Absent for imported histories.
    */
   readonly warnings?: readonly string[];
-  /** The kind of server that simulated each dependency with a choice, such as `db: pglite`. */
+  /** The kind of server that simulated each dependency with a choice, such as `db: installed`. */
   readonly servers?: readonly string[];
   /**
    * The situations that the run did not reach, such as a snapshot, each with the way to reach it.

@@ -80,8 +80,8 @@ export interface SystemSpec {
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
   /**
-   * The kind of server that simulates each dependency, such as `{ db: 'pglite' }`. Absent if none
-   * has a choice.
+   * The kind of server that simulates each dependency, such as `{ db: 'installed' }`. Absent if
+   * none has a choice.
    */
   readonly servers?: Readonly<Record<string, string>>;
 }

@@ -21,7 +21,7 @@ export function chooseServers(
   return servers.length === 0 ? {} : { servers: Object.fromEntries(servers) };
 }
 
-/** Names each server of a run, such as `db: pglite`. */
+/** Names each server of a run, such as `db: installed`. */
 export function describeServers({ servers = {} }: Pick<SystemSpec, 'servers'>): readonly string[] {
   return Object.entries(servers).map(([name, kind]) => `${name}: ${kind}`);
 }

@@ -11,9 +11,9 @@ import { acknowledgesCommit } from '../tracing/postgres-messages.ts';
 import type { Migration, MigrationCommand } from './postgres/content.ts';
 import {
   choosePostgresServer,
+  findPostgresServer,
   type PostgresServerKind,
   postgresServers,
-  problemWith,
 } from './postgres/server-choice.ts';
 import { runInRealTime } from './real-time.ts';
 
@@ -43,17 +43,20 @@ export interface PostgresOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /**
    * The server that simulations use. By default it is the first that this machine has, and the
-   * verdict names it:
+   * verdict names it. If it is missing, the run fails with `no-postgres` before it starts.
    * - `installed`: PostgreSQL 14 or newer, which need not be running. Transactions overlap as in
    *   production. Each run starts a private server.
    * - `container`: the same in a container of `image`, on this machine's Docker engine.
    *
-   * On a real server, `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow
+   * `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow
    * from the seed. So do the timeouts for statements, locks, deadlocks and idle transactions, if
    * they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or
    * a deadlock as `query_canceled`. Process IDs, statistics views and the literal `'now'` are real.
-   * A crash loses no commit. SQL that would reach real files, programs or hosts ends the run with
-   * `not-simulated` (SECURITY.md).
+   *
+   * A crash loses no commit. So disk faults and crash points on the server are refused with the
+   * UsageError `not-simulated`, and so are kills and power cuts if `settings` allow it to lose
+   * commits. SQL that would reach real files, programs or hosts ends the run with the same error
+   * (SECURITY.md).
    */
   readonly server?: PostgresServerKind;
   /**
@@ -95,8 +98,8 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
 
 /**
  * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package.
- * Simulations use a real server if they can, and otherwise PGlite, which finds no races between
- * transactions (docs/guides/databases.md). Throws a UsageError if the options are invalid.
+ * Simulations need an installed server or Docker (docs/guides/databases.md). Throws a UsageError if
+ * the options are invalid.
  *
  * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`,
  * `synchronous_commit` or `full_page_writes`, it could lose data, so it is declared to survive only
@@ -114,31 +117,40 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
       remedy: 'Give a folder, or { command }.',
     });
   }
-  const { database = 'postgres', user = 'postgres', image } = options;
-  const load = async (request: PrepareRequest): Promise<readonly Migration[]> => {
-    if (isText(migrations)) {
-      return (await import('./postgres/migration-folder.ts')).readMigrations(resolve(request.folder, migrations));
-    }
-    const { dumpMigrated } = await import('./postgres/migration-command.ts');
-    const isInstalled = image === undefined && options.server !== 'container' && problemWith('installed') === null;
-    return [
-      await dumpMigrated(
-        migrations,
-        request,
-        { database, user, sql: '' },
-        isInstalled ? null : (image ?? defaultImage),
-      ),
-    ];
-  };
+
   const prepared = new Map<string, Promise<Pick<Dependency, 'files' | 'simulate'>>>();
   return {
     ...server,
     prepare: (request) =>
       getOrCreate(prepared, JSON.stringify(request), async () => {
-        const { files, simulate } = createServer(options, await load(request));
+        const { files, simulate } = createServer(options, await loadMigrations(migrations, options, request));
         return { files, simulate };
       }),
   };
+}
+
+/** Reads a folder of migrations, or runs a migration command and returns a dump of its result. */
+async function loadMigrations(
+  migrations: string | MigrationCommand,
+  options: PostgresOptions,
+  request: PrepareRequest,
+): Promise<readonly Migration[]> {
+  if (typeof migrations === 'string') {
+    const { readMigrations } = await import('./postgres/migration-folder.ts');
+    return readMigrations(resolve(request.folder, migrations));
+  }
+
+  const { dumpMigrated } = await import('./postgres/migration-command.ts');
+  const { database = 'postgres', user = 'postgres', server, image } = options;
+  // Docker runs need the dump too, so `server: 'installed'` does not rule out a container here.
+  const needsContainer = image !== undefined || server === 'container';
+  const kind = findPostgresServer(needsContainer ? 'container' : undefined);
+  return [await dumpMigrated(migrations, request, { database, user, sql: '' }, imageOf(kind, options))];
+}
+
+/** The image that a kind of server runs in, or null for the installed server. */
+function imageOf(kind: string, { image = defaultImage }: PostgresOptions): string | null {
+  return kind === 'container' ? image : null;
 }
 
 function createServer(
@@ -153,10 +165,12 @@ function createServer(
   if (image !== undefined && server !== 'container') {
     throw new UsageError('bad-system', `postgres(): the server '${server}' has no image`, { remedy: 'Omit `server`.' });
   }
+
   const sql = [...files.map((file) => readFileSync(file, 'utf8')), inlineSql].join('\n');
   const isDurable = ['fsync', 'synchronous_commit', 'full_page_writes'].every(
     (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),
   );
+
   return {
     port,
     image: image ?? { packages: ['postgresql'] },
@@ -164,16 +178,13 @@ function createServer(
     files: () => ({ [startFile]: [...migrations.map((migration) => migration.sql), sql].join('\n;reset all;\n') }),
     keepFiles: /^$/,
     acknowledgesCommit,
-    chooseServer: (request) => choosePostgresServer(request, server, isDurable),
+    chooseServer: (request) => choosePostgresServer(request, { pinned: server, isDurable }),
     survives: ['pause', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
     simulate: async (machine) => {
       const kind = present(machine.serverKind ?? server, 'no kind of server was chosen');
-      const { simulateRealPostgres: simulate } = await runInRealTime(
-        machine,
-        () => import('./postgres/installed/simulate.ts'),
-      );
+      const { simulatePostgres } = await runInRealTime(machine, () => import('./postgres/installed/simulate.ts'));
       const config = { port, content: { database, user, migrations, sql }, settings, isDurable };
-      await simulate(machine, config, kind === 'container' ? (image ?? defaultImage) : null);
+      await simulatePostgres(machine, config, imageOf(kind, options));
     },
   };
 }

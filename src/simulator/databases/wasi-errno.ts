@@ -1,6 +1,6 @@
 import { ChaosError } from '../../base/errors.ts';
 
-/** The WASI error numbers, which Emscripten uses too. */
+/** The WASI error numbers. */
 export const errno = {
   EACCES: 2,
   EAGAIN: 6,

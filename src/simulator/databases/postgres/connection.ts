@@ -1,8 +1,6 @@
-import type { Clock } from '../../../base/ports/clock.ts';
 import type { Socket } from '../../../base/ports/sockets.ts';
 import {
   encodeError,
-  encodeInt32,
   encodeMessage,
   messageType,
   type PostgresMessage,
@@ -38,16 +36,14 @@ export interface PostgresEvents {
 /** A single client connection. It handles the wire protocol and knows nothing about SQL. */
 export class PostgresConnection {
   readonly #socket: Socket;
-  readonly #clock: Clock;
   readonly #events: PostgresEvents;
   #buffer: Buffer = Buffer.alloc(0);
   #hasStarted = false;
   #isClosed = false;
   #request: PostgresMessage[] = [];
 
-  constructor(socket: Socket, clock: Clock, events: PostgresEvents) {
+  constructor(socket: Socket, events: PostgresEvents) {
     this.#socket = socket;
-    this.#clock = clock;
     this.#events = events;
     const closed = (): void => {
       if (this.#isClosed) {
@@ -66,21 +62,10 @@ export class PostgresConnection {
     });
   }
 
-  /**
-   * Sends bytes to the client. If `isDeferred` is set, the write goes through a timer, so that it
-   * happens only after the simulated time that the server spent on blocking work, such as disk
-   * writes.
-   */
-  send(bytes: Uint8Array, isDeferred: boolean): void {
-    const write = (): void => {
-      if (!this.#isClosed) {
-        this.#socket.write(bytes);
-      }
-    };
-    if (isDeferred) {
-      this.#clock.setTimer(0, write);
-    } else {
-      write();
+  /** Sends bytes to the client, unless the connection has closed. */
+  send(bytes: Uint8Array): void {
+    if (!this.#isClosed) {
+      this.#socket.write(bytes);
     }
   }
 
@@ -180,25 +165,4 @@ export function parseStartupSettings(
     ([, name = '', value = '']) => [name, value.replaceAll(/\\(.)/g, '$1')] as const,
   );
   return [...Object.entries(others), ...optionSettings];
-}
-
-/** The response sent to a client at the start of its session. */
-export function encodeStartupReply(
-  session: number,
-  parameters: readonly (readonly [name: string, value: string])[],
-): Buffer {
-  return Buffer.concat([
-    encodeMessage('R', encodeInt32(0)),
-    ...parameters.map(([name, value]) => encodeMessage('S', name, value)),
-    encodeMessage('K', encodeInt32(backendPid(session)), encodeInt32(session)),
-    encodeMessage('Z', Buffer.from('I')),
-  ]);
-}
-
-/**
- * The made-up backend process ID for a session. It is sent to the client at startup, and with its
- * notifications.
- */
-export function backendPid(session: number): number {
-  return 1000 + session;
 }

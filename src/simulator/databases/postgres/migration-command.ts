@@ -31,7 +31,6 @@ import { ancestorFolders } from '../../../system/program.ts';
 import { codeCacheFolder } from '../../nodejs/code-cache.ts';
 import { type InitialContent, type Migration, type MigrationCommand, migrationError } from './content.ts';
 import { PostgresInstance } from './installed/instance.ts';
-import { problemWith } from './server-choice.ts';
 
 interface Job extends Required<MigrationCommand> {
   /** The name of the dependency. */
@@ -80,9 +79,7 @@ export async function dumpMigrated(
     if (existsSync(cached)) {
       return { source: cached, sql: readFileSync(cached, 'utf8') };
     }
-    if (image !== null && problemWith('container') !== null) {
-      throw migrationError(command, 'it needs a real server', 'Install PostgreSQL, or start Docker on this machine.');
-    }
+
     const dump = await PostgresInstance.dump(content, image, (address) => runCommand(job, address));
     // The project is hashed again, because the command may have built it.
     const migration = { source: dumpFile(), sql: dump.replace(unportableLine, '') };

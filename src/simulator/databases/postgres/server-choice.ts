@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { UsageError } from '../../../base/errors.ts';
+import { ChaosError, UsageError } from '../../../base/errors.ts';
+import { getOrCreate } from '../../../base/multimap.ts';
 import type { ServerRequest } from '../../../system/definition.ts';
 import { findPrograms } from './installed/programs.ts';
 
@@ -8,8 +9,9 @@ export const postgresServers = ['installed', 'container'] as const;
 export type PostgresServerKind = (typeof postgresServers)[number];
 
 /**
- * The server trusts every client, so its port is published only on the loopback address. The client
- * `docker` is asked because a spec is resolved synchronously.
+ * Throws `no-postgres` unless Docker runs on this machine: the server trusts every client, so its
+ * port is published only on the loopback address. This uses the `docker` command instead of the
+ * engine's API, because a run's options are resolved synchronously.
  */
 function requireLocalEngine(): void {
   const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(process.env['DOCKER_HOST'] ?? '');
@@ -17,71 +19,92 @@ function requireLocalEngine(): void {
     return;
   }
   const problem = isRemote ? 'DOCKER_HOST names another machine' : '`docker version` fails';
-  throw new UsageError('no-postgres', `the server 'container' of postgres() needs Docker here, but ${problem}`, {
+  throw new ChaosError('no-postgres', `the server 'container' of postgres() needs Docker here, but ${problem}`, {
     remedy: "Start Docker on this machine, or install PostgreSQL and use postgres({ server: 'installed' }).",
   });
 }
 
-/** Each function throws a UsageError if this machine lacks that kind of server. */
+/** Each function throws `no-postgres` if this machine lacks that kind of server. */
 const requireServer: Readonly<Record<PostgresServerKind, () => unknown>> = {
   installed: findPrograms,
   container: requireLocalEngine,
 };
-const availability = new Map<PostgresServerKind, UsageError | null>();
+const missingServerErrors = new Map<PostgresServerKind, ChaosError | null>();
 
 /**
  * Returns why a kind of server cannot be used here, or null. The answer is kept, so that all runs
  * of a swarm get the same kind.
  */
-export function problemWith(kind: PostgresServerKind): UsageError | null {
-  if (!availability.has(kind)) {
+function missingServerError(kind: PostgresServerKind): ChaosError | null {
+  return getOrCreate(missingServerErrors, kind, () => {
     try {
       requireServer[kind]();
-      availability.set(kind, null);
+      return null;
     } catch (error) {
-      if (!(error instanceof UsageError)) {
-        throw error;
+      if (error instanceof ChaosError) {
+        return error;
       }
-      availability.set(kind, error);
+      throw error;
     }
-  }
-  return availability.get(kind) ?? null;
+  });
 }
 
 /**
- * Chooses the kind of server for a run. Throws a UsageError if the `pinned` or the recorded kind is
- * missing, or would get a fault wrong.
+ * Returns the `required` kind of server, or else the first that this machine has. Throws
+ * `no-postgres`, which says how to get one, if it is missing.
+ */
+export function findPostgresServer(required: PostgresServerKind | undefined): PostgresServerKind {
+  if (required !== undefined) {
+    const error = missingServerError(required);
+    if (error !== null) {
+      throw error;
+    }
+    return required;
+  }
+
+  const available = postgresServers.find((kind) => missingServerError(kind) === null);
+  if (available === undefined) {
+    const reasons = postgresServers.map((kind) => missingServerError(kind)?.message);
+    throw new ChaosError('no-postgres', `no PostgreSQL server is available: ${reasons.join('; ')}`, {
+      remedy:
+        'Install PostgreSQL (apt install postgresql), which need not be running. Or start Docker on this machine.',
+    });
+  }
+  return available;
+}
+
+/**
+ * Chooses the kind of server for a run. `pinned` is the kind that the system asks for. Throws a
+ * UsageError if a replay would get another kind than its run had, or if a fault cannot be
+ * simulated. Throws `no-postgres` if the server is missing.
  */
 export function choosePostgresServer(
   { name, faults, recorded }: ServerRequest,
-  pinned: PostgresServerKind | undefined,
-  isDurable: boolean,
+  { pinned, isDurable }: { readonly pinned: PostgresServerKind | undefined; readonly isDurable: boolean },
 ): PostgresServerKind {
-  const wanted = pinned ?? postgresServers.find((kind) => kind === recorded);
-  if (recorded !== undefined && recorded !== wanted) {
-    throw new UsageError('no-replay', `the run used the server '${recorded}' for ${name}, not '${wanted ?? 'any'}'`, {
+  const recordedKind = postgresServers.find((kind) => kind === recorded);
+  if (recorded !== undefined && recordedKind === undefined) {
+    throw new UsageError('no-replay', `the run used the server '${recorded}' for ${name}, which postgres() lacks`, {
+      remedy: 'Use the version of raft-chaos that stored the run, or start a new run.',
+    });
+  }
+  const required = pinned ?? recordedKind;
+  if (recorded !== undefined && recorded !== required) {
+    throw new UsageError('no-replay', `the run used the server '${recorded}' for ${name}, not '${required}'`, {
       remedy: `Another kind of server gives another history. Use postgres({ server: '${recorded}' }), or start a new run.`,
     });
   }
-  // A real server has its files on the real disk. That is right for a plain crash, if every commit
-  // is synced.
-  const wrong = faults.find(
-    ({ name: fault, options }) =>
-      fault === 'disk' || (fault === 'power' && 'call' in options) || (!isDurable && ['kill', 'power'].includes(fault)),
-  );
-  if (wrong !== undefined) {
-    throw new UsageError(
-      'not-simulated',
-      `the nemesis ${wrong.name} needs a simulated disk, which ${name} does not use`,
-      {
-        remedy: 'Use `--backend docker`, or omit that nemesis.',
-      },
-    );
+
+  // The server has its files on the real disk, so a simulated crash loses nothing. That is right
+  // only for a plain kill or power cut, and only if the server syncs every commit.
+  for (const fault of faults) {
+    const isCrashPoint = fault.name === 'power' && 'call' in fault.options;
+    const losesCommits = !isDurable && ['kill', 'power'].includes(fault.name);
+    if (fault.name === 'disk' || isCrashPoint || losesCommits) {
+      const message = `the nemesis ${fault.name} needs a simulated disk, which ${name} does not use`;
+      throw new UsageError('not-simulated', message, { remedy: 'Use `--backend docker`, or omit that nemesis.' });
+    }
   }
-  const kind = wanted ?? postgresServers.find((candidate) => problemWith(candidate) === null) ?? 'installed';
-  const problem = problemWith(kind);
-  if (problem !== null) {
-    throw problem;
-  }
-  return kind;
+
+  return findPostgresServer(required);
 }

@@ -4,7 +4,7 @@ import { closeSync, constants, existsSync, openSync, readdirSync, realpathSync, 
 import { rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { delimiter, dirname, join } from 'node:path';
-import { UsageError } from '../../../../base/errors.ts';
+import { ChaosError } from '../../../../base/errors.ts';
 import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgram } from './host.ts';
 
 /**
@@ -29,7 +29,7 @@ const watchdogScript = `ulimit -c 0; exec 4<&0
 (read _ <&4 || { kill -QUIT $$; pkill -CONT -P $$; }) >/dev/null 2>&1 &`;
 
 /**
- * Returns the folder with PostgreSQL's server programs. Throws a UsageError if none of `folders`
+ * Returns the folder with PostgreSQL's server programs. Throws `no-postgres` if none of `folders`
  * has a version that is new enough.
  */
 export function findPrograms(folders: readonly string[] = defaultSearchPath()): string {
@@ -45,7 +45,7 @@ export function findPrograms(folders: readonly string[] = defaultSearchPath()): 
     }
     problem = `${program} has version ${version}`;
   }
-  throw new UsageError(
+  throw new ChaosError(
     'no-postgres',
     `the server 'installed' of postgres() needs PostgreSQL ${minVersion} or newer, but ${problem}`,
     {

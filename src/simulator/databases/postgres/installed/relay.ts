@@ -63,7 +63,7 @@ export class PostgresRelay {
   constructor(deps: RelayDeps) {
     this.#deps = deps;
     const listening = deps.sockets.listen(deps.port, (socket) => {
-      const connection: PostgresConnection = new PostgresConnection(socket, deps.machine.clock, {
+      const connection: PostgresConnection = new PostgresConnection(socket, {
         onStartup: (parameters) => this.#enqueue(() => this.#open(connection, parameters)),
         onRequest: (request) => this.#enqueue(() => this.#onRequest(connection, request)),
         onCancel: (pid) => this.#enqueue(() => this.#interrupt(this.#findWaiter(pid), lockWaitErrors.user)),
@@ -286,7 +286,7 @@ export class PostgresRelay {
       backend.send([encodeMessage('S')]);
       const notifications = (await backend.readResponse()).filter((item) => messageType(item) !== 'Z');
       if (notifications.length > 0) {
-        connection.send(Buffer.concat(notifications), false);
+        connection.send(Buffer.concat(notifications));
       }
     }
   }
@@ -311,7 +311,7 @@ export class PostgresRelay {
       throw new Error('COPY FROM STDIN is only simulated as a separate simple query');
     }
     if (forwarded.length > 0) {
-      connection.send(Buffer.concat(forwarded), false);
+      connection.send(Buffer.concat(forwarded));
     }
     if (backend.isClosed) {
       connection.end();

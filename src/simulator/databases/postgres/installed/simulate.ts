@@ -13,7 +13,7 @@ import { PostgresRelay } from './relay.ts';
  * The files are on the real disk. After a kill or a power cut, the server recovers from a real
  * crash in which it has lost no commit.
  */
-export async function simulateRealPostgres(
+export async function simulatePostgres(
   machine: SimulatedMachine,
   { port, settings, isDurable, content }: ServerConfig,
   image: string | null,
