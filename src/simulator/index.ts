@@ -39,7 +39,8 @@ export { httpRequestClient } from '../base/real/request-client.ts';
 export { httpRequestServer } from '../base/real/request-server.ts';
 export type { VirtualClock } from './world/clock.ts';
 export { lostTransmission } from './world/connection.ts';
-export type { DiskOutcome, MemoryDisk, MemoryDiskOptions } from './world/disk.ts';
+export type { MemoryDisk, MemoryDiskOptions } from './world/disk.ts';
+export type { DiskOutcome } from './world/disk-scheduler.ts';
 export type { DiskOperation } from './world/file-calls.ts';
 export type { MemoryNetwork, MemoryNetworkOptions } from './world/network.ts';
 export {

@@ -1,3 +1,12 @@
+// Virtual time: a queue of events, and a loop that jumps from each to the next.
+//
+// Simulated code also uses promises, whose continuations only Node.js can run. So the loop works in
+// turns, each of which is one `setImmediate` callback. A turn runs events until one of them may
+// have queued a continuation, and then returns to Node.js. This keeps two invariants:
+//
+// - Events run in the order of their times, and then of their scheduling.
+// - The continuations of an event finish before the next event, so real timing decides nothing.
+
 import { assert } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/ports/clock.ts';
@@ -54,18 +63,11 @@ export interface VirtualClock extends Clock {
  * event.
  */
 export function virtualClock(): VirtualClock {
-  const queue = new EventQueue();
-  let now = 0;
-  let eventCount = 0;
-  let hasPendingContinuations = true;
-  /** Functions to call at the current virtual time, each in its own turn of Node's event loop. */
-  const pendingTurns: (() => (() => void) | null)[] = [];
-  let turnCleanup: (() => void) | null = null;
-  let holdCount = 0;
-  /** Schedules more turns of Node's event loop. Null while the clock is not running. */
-  let resumeLoop: (() => void) | null = null;
+  const loop = new VirtualEventLoop();
+  const { queue, promise } = loop;
+  const trueTime = new HostTime();
 
-  const nowNs = (): number => now;
+  const nowNs = (): number => loop.nowNs;
   const setProcessTimer = (
     process: VirtualProcess | null,
     time: HostTime,
@@ -73,97 +75,142 @@ export function virtualClock(): VirtualClock {
     callback: () => void,
   ): Timer => {
     assert(Number.isFinite(delayMs) && delayMs >= 0, () => `timer delay must be finite and >= 0, got ${delayMs}`);
-    return queue.push(time.timerDueNs(process?.nowNs ?? now, delayMs), process, callback);
+    return queue.push(time.timerDueNs(process?.nowNs ?? loop.nowNs, delayMs), process, callback);
   };
   const schedule = (delayNs: number, action: () => void): void => {
     invariant(Number.isSafeInteger(delayNs) && delayNs >= 0, () => `delayNs must be an integer >= 0, got ${delayNs}`);
-    queue.push(now + delayNs, null, action);
+    queue.push(loop.nowNs + delayNs, null, action);
   };
-  const promise: Clock['promise'] = (executor) =>
+
+  return {
+    nowNs,
+    wallMs: () => trueTime.wallMs(loop.nowNs),
+    setTimer: (delayMs, callback) => setProcessTimer(null, trueTime, delayMs, callback),
+    soon: (callback) => void queue.push(loop.nowNs, null, callback),
+    promise,
+    schedule,
+    startProcess: (name, time = trueTime, onUncaught) => {
+      const process = new VirtualProcess(
+        name,
+        { nowNs, schedule, soon: (entry) => loop.runInOwnTurn(entry) },
+        onUncaught ?? null,
+      );
+      const processClock: Clock = {
+        nowNs: () => time.nowNs(process.nowNs),
+        wallMs: () => time.wallMs(process.nowNs),
+        setTimer: (delayMs, callback) => setProcessTimer(process, time, delayMs, callback),
+        soon: (callback) => void queue.push(loop.nowNs, process, callback),
+        promise,
+      };
+      return { process, clock: processClock };
+    },
+    run: (untilNs = Number.POSITIVE_INFINITY) => loop.run(untilNs),
+    drive: (scenario, untilNs = Number.POSITIVE_INFINITY) => loop.drive(scenario, untilNs),
+    hold: () => loop.hold(),
+    eventCount: () => loop.eventCount,
+  };
+}
+
+/** Work that needs a turn to itself. It returns a function to call after that turn, or null. */
+type TurnEntry = () => (() => void) | null;
+
+/** Runs the events of a virtual clock. `VirtualClock` documents `run`, `drive` and `hold`. */
+class VirtualEventLoop {
+  readonly queue = new EventQueue();
+  nowNs = 0;
+  eventCount = 0;
+  #hasPendingContinuations = true;
+  readonly #pendingTurns: TurnEntry[] = [];
+  #turnCleanup: (() => void) | null = null;
+  #holdCount = 0;
+  /** Schedules more turns of Node's event loop. Null while the clock is not running. */
+  #resumeLoop: (() => void) | null = null;
+
+  /** Creates a promise whose continuations run before the event after the one that settles it. */
+  readonly promise: Clock['promise'] = (executor) =>
     new Promise((resolve, reject) => {
       executor(
         (value) => {
-          hasPendingContinuations = true;
+          this.#hasPendingContinuations = true;
           resolve(value);
         },
         (reason) => {
-          hasPendingContinuations = true;
+          this.#hasPendingContinuations = true;
           reject(reason);
         },
       );
     });
 
-  const endTurn = (): void => {
-    const cleanup = turnCleanup;
-    turnCleanup = null;
-    cleanup?.();
-  };
+  /** Calls `entry` at the current virtual time, before any further event. */
+  runInOwnTurn(entry: TurnEntry): void {
+    this.#pendingTurns.push(entry);
+  }
 
-  /**
-   * Runs simulated events for one turn of Node's event loop. Returns early if promise continuations
-   * or `process.nextTick` callbacks may be pending, so that Node runs them before the next event.
-   * Returns true if `shouldStop` returned true or no event is left up to `untilNs`.
-   */
-  const runTurn = (untilNs: number, shouldStop: () => boolean): boolean => {
-    endTurn();
-    for (let count = 0; count < maxEventsPerTurn && holdCount === 0; count++) {
-      if (hasPendingContinuations) {
-        hasPendingContinuations = false;
-        return false;
-      }
-      if (pendingTurns.length > 0) {
-        turnCleanup = pendingTurns.shift()?.() ?? null;
-        return false;
-      }
-      if (shouldStop()) {
-        return true;
-      }
-      const event = queue.peek();
-      if (event === undefined || event.timeNs > untilNs) {
-        return true;
-      }
-      queue.pop();
-      now = event.timeNs;
-      eventCount += 1;
-      if (event.process === null) {
-        event.action?.();
-      } else {
-        event.process.deliverEvent(event);
-      }
+  async run(untilNs: number): Promise<void> {
+    await this.#runEvents(untilNs, () => false);
+    if (Number.isFinite(untilNs)) {
+      this.nowNs = Math.max(this.nowNs, untilNs);
     }
-    return false;
-  };
+  }
+
+  async drive<T>(promise: Promise<T>, untilNs: number): Promise<T> {
+    let settled = false;
+    const settle = (): void => {
+      settled = true;
+    };
+    void promise.then(settle, settle);
+    this.#hasPendingContinuations = true;
+
+    await this.#runEvents(untilNs, () => settled);
+    if (!settled) {
+      throw unsettledError(this.queue.size);
+    }
+    return promise;
+  }
+
+  hold(): () => void {
+    this.#holdCount += 1;
+    return () => {
+      this.#holdCount -= 1;
+      if (this.#holdCount === 0) {
+        this.#resumeLoop?.();
+      }
+    };
+  }
 
   /** Runs the events up to `untilNs`, or until `shouldStop` returns true. */
-  const runEvents = (untilNs: number, shouldStop: () => boolean): Promise<void> => {
-    assert(resumeLoop === null, 'the virtual clock is already running');
+  #runEvents(untilNs: number, shouldStop: () => boolean): Promise<void> {
+    assert(this.#resumeLoop === null, 'the virtual clock is already running');
     return new Promise((resolve, reject) => {
       let scheduledTurns = 0;
       const end = (settle: () => void): void => {
-        resumeLoop = null;
-        endTurn();
+        this.#resumeLoop = null;
+        this.#endTurn();
         settle();
       };
+
       const turn = (): void => {
         scheduledTurns -= 1;
-        if (resumeLoop !== scheduleTurns || holdCount > 0) {
+        // The rest of a batch does nothing once this run has ended, or while time is on hold.
+        if (this.#resumeLoop !== scheduleTurns || this.#holdCount > 0) {
           return;
         }
         try {
           // The last turn of a batch runs no events and only cleans up after the previous one. Node
           // may handle real I/O next, which must not run in the context of a simulated process.
           if (scheduledTurns === 0) {
-            endTurn();
-          } else if (runTurn(untilNs, shouldStop)) {
+            this.#endTurn();
+          } else if (this.#runTurn(untilNs, shouldStop)) {
             end(resolve);
           }
         } catch (error) {
           end(() => reject(error));
         }
-        if (resumeLoop === scheduleTurns) {
+        if (this.#resumeLoop === scheduleTurns) {
           scheduleTurns();
         }
       };
+
       const scheduleTurns = (): void => {
         // Do not add event loop turns to a batch in progress. Node would handle real I/O between
         // the old and new turns, with no cleanup turn before it.
@@ -174,64 +221,54 @@ export function virtualClock(): VirtualClock {
           setImmediate(turn);
         }
       };
-      resumeLoop = scheduleTurns;
+
+      this.#resumeLoop = scheduleTurns;
       scheduleTurns();
     });
-  };
+  }
 
-  const trueTime = new HostTime();
-  return {
-    nowNs,
-    wallMs: () => trueTime.wallMs(now),
-    setTimer: (delayMs, callback) => setProcessTimer(null, trueTime, delayMs, callback),
-    soon: (callback) => void queue.push(now, null, callback),
-    promise,
-    schedule,
-    startProcess: (name, time = trueTime, onUncaught) => {
-      const process = new VirtualProcess(
-        name,
-        { nowNs, schedule, soon: (entry) => void pendingTurns.push(entry) },
-        onUncaught ?? null,
-      );
-      const processClock: Clock = {
-        nowNs: () => time.nowNs(process.nowNs),
-        wallMs: () => time.wallMs(process.nowNs),
-        setTimer: (delayMs, callback) => setProcessTimer(process, time, delayMs, callback),
-        soon: (callback) => void queue.push(now, process, callback),
-        promise,
-      };
-      return { process, clock: processClock };
-    },
-    run: async (untilNs = Number.POSITIVE_INFINITY) => {
-      await runEvents(untilNs, () => false);
-      if (Number.isFinite(untilNs)) {
-        now = Math.max(now, untilNs);
+  /**
+   * Runs simulated events for one turn of Node's event loop. Returns early if promise continuations
+   * or `process.nextTick` callbacks may be pending, so that Node runs them before the next event.
+   * Returns true if `shouldStop` returned true or no event is left up to `untilNs`.
+   */
+  #runTurn(untilNs: number, shouldStop: () => boolean): boolean {
+    this.#endTurn();
+    for (let count = 0; count < maxEventsPerTurn && this.#holdCount === 0; count++) {
+      if (this.#hasPendingContinuations) {
+        this.#hasPendingContinuations = false;
+        return false;
       }
-    },
-    drive: async (promise, untilNs = Number.POSITIVE_INFINITY) => {
-      let settled = false;
-      const settle = (): void => {
-        settled = true;
-      };
-      void promise.then(settle, settle);
-      hasPendingContinuations = true;
-      await runEvents(untilNs, () => settled);
-      if (!settled) {
-        throw unsettledError(queue.size);
+      if (this.#pendingTurns.length > 0) {
+        this.#turnCleanup = this.#pendingTurns.shift()?.() ?? null;
+        return false;
       }
-      return promise;
-    },
-    hold: () => {
-      holdCount += 1;
-      return () => {
-        holdCount -= 1;
-        if (holdCount === 0) {
-          resumeLoop?.();
-        }
-      };
-    },
-    eventCount: () => eventCount,
-  };
+
+      if (shouldStop()) {
+        return true;
+      }
+      const event = this.queue.peek();
+      if (event === undefined || event.timeNs > untilNs) {
+        return true;
+      }
+
+      this.queue.pop();
+      this.nowNs = event.timeNs;
+      this.eventCount += 1;
+      if (event.process === null) {
+        event.action?.();
+      } else {
+        event.process.deliverEvent(event);
+      }
+    }
+    return false;
+  }
+
+  #endTurn(): void {
+    const cleanup = this.#turnCleanup;
+    this.#turnCleanup = null;
+    cleanup?.();
+  }
 }
 
 /**

@@ -1,3 +1,12 @@
+// The connections of the simulated network. Each has two ends, and a `Pipe` for each direction:
+//
+//   client end --- outbound pipe ---> server end
+//   client end <-- outbound pipe ---- server end
+//
+// An end is what a process holds: an `Endpoint` for the port `Network`, or a `SocketEnd`
+// (sockets.ts) for `Sockets`. Pipes stand for the kernel's TCP, so they keep working while a
+// process is paused. Whatever the process itself must see goes through `process.deliver`.
+
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
@@ -43,6 +52,12 @@ export interface NetworkLayer {
  * step, which opens the connection at the server), `end` (a graceful close) or `reset`.
  */
 export type Segment = Uint8Array | 'establish' | 'end' | 'reset';
+
+/**
+ * How an end leaves its connection. `graceful` sends the pending data and notifies the peer, as the
+ * kernel does for a dead process. `silent` sends nothing more, as in a power failure.
+ */
+export type DetachMode = 'graceful' | 'silent';
 
 /**
  * One end of a connection, as seen by its pipes. A pipe carries one direction of the connection.
@@ -134,7 +149,7 @@ export class Endpoint implements Connection, PipeEnd {
     if (this.state === 'closed') {
       return;
     }
-    this.detach(true);
+    this.detach('graceful');
     this.outbound.wire.schedule(0, () => this.process.deliver(() => this.#events?.closed(null)));
   }
 
@@ -156,14 +171,12 @@ export class Endpoint implements Connection, PipeEnd {
 
   /** Handles the next segment from the peer. */
   receive(segment: Segment): void {
-    if (typeof segment === 'string') {
-      if (segment === 'end') {
-        this.process.deliver(() => this.destroy(null));
-      } else {
-        this.#establish();
-      }
-    } else {
+    if (typeof segment !== 'string') {
       this.process.deliver(() => this.#deliverBytes(segment));
+    } else if (segment === 'end') {
+      this.process.deliver(() => this.destroy(null));
+    } else {
+      this.#establish();
     }
   }
 
@@ -172,22 +185,18 @@ export class Endpoint implements Connection, PipeEnd {
     if (this.state === 'closed') {
       return;
     }
-    this.detach(false);
+    this.detach('silent');
     this.#events?.closed(error);
   }
 
-  /**
-   * Detaches the connection from its process without notifying the process. If `graceful` is true,
-   * pending data is still sent and the stream is closed gracefully, as the kernel does for a dead
-   * process. Otherwise pending data is discarded, as in a power failure.
-   */
-  detach(graceful: boolean): void {
+  /** Detaches the connection from its process without notifying the process. */
+  detach(mode: DetachMode): void {
     const wasOpen = this.state === 'open';
     this.state = 'closed';
     for (const endpoints of this.#ownerSets) {
       endpoints.delete(this);
     }
-    if (graceful && wasOpen) {
+    if (mode === 'graceful' && wasOpen) {
       this.outbound.send('end');
     } else {
       this.outbound.drop();
@@ -215,6 +224,7 @@ export class Endpoint implements Connection, PipeEnd {
     if (split > 0) {
       this.#events.received(bytes.subarray(0, split));
     }
+    // The process may have closed the connection when it saw the first part.
     if (this.#isOpen()) {
       this.#events.received(split > 0 ? bytes.subarray(split) : bytes);
     }
@@ -276,9 +286,13 @@ export class Pipe {
   }
 
   send(segment: Segment): void {
-    if (this.#state === 'dropped' || (this.#state === 'flowing' && this.#trySend(segment))) {
+    if (this.#state === 'dropped') {
       return;
     }
+    if (this.#state === 'flowing' && this.#trySend(segment)) {
+      return;
+    }
+
     this.#sendQueue.push(segment);
     this.bufferedBytes += sizeOf(segment);
     if (this.#state === 'flowing') {
@@ -354,6 +368,7 @@ export class Pipe {
   #trySend(segment: Segment): boolean {
     const { degradation, cutCount } = this.#link;
     if (degradation !== null && typeof segment !== 'string') {
+      // A fault may reset the connection at a response.
       if (cutCount === 0 && this.sender?.isServer === true) {
         const earlierCount = degradation === this.#firstDegradation ? this.#responseCount++ : 0;
         const offset = degradation.sampleResetOffset(segment, earlierCount);
@@ -365,6 +380,7 @@ export class Pipe {
         return this.#sendDegraded(segment, degradation);
       }
     }
+
     const transitNs = this.#transmitInOrder(segment);
     if (transitNs === lostTransmission) {
       return false;
@@ -414,6 +430,7 @@ export class Pipe {
     if (transitNs === lostTransmission) {
       return false;
     }
+
     const { reorderDelayNs, duplicateDelayNs } = delays;
     this.wire.schedule(transitNs, () =>
       reorderDelayNs > 0 ? this.#deliverLate(message, reorderDelayNs) : this.#onArrival(message),
@@ -469,6 +486,7 @@ export class Pipe {
       }
       return;
     }
+
     receiver.receive(segment);
     const acknowledged = this.wire.transmit(this.#reverseLink, 'acknowledge', 0) !== lostTransmission;
     if (acknowledged) {
@@ -529,7 +547,11 @@ export class Pipe {
     if (delayNs === lostTransmission) {
       this.#backOff();
     } else {
-      this.wire.schedule(delayNs, () => this.#state === 'stalled' && this.#flush());
+      this.wire.schedule(delayNs, () => {
+        if (this.#state === 'stalled') {
+          this.#flush();
+        }
+      });
     }
   }
 

@@ -75,6 +75,8 @@ export class EventQueue {
     if (last === event) {
       return;
     }
+
+    // The last event fills the gap, and may belong either above or below it.
     const freedIndex = event.heapIndex;
     if (freedIndex > 0 && isBefore(last, this.#heap[(freedIndex - 1) >> 1]!)) {
       this.#siftUp(freedIndex, last);
@@ -83,7 +85,7 @@ export class EventQueue {
     }
   }
 
-  /** Sifts `event` up from the vacant index `freedIndex` until the heap order is restored. */
+  /** Sifts `event` up from the vacant `startIndex` until the heap order is restored. */
   #siftUp(startIndex: number, event: VirtualEvent): void {
     const heap = this.#heap;
     let index = startIndex;
@@ -101,7 +103,7 @@ export class EventQueue {
     event.heapIndex = index;
   }
 
-  /** Sifts `event` down from the vacant index `freedIndex` until the heap order is restored. */
+  /** Sifts `event` down from the vacant `startIndex` until the heap order is restored. */
   #siftDown(startIndex: number, event: VirtualEvent): void {
     const heap = this.#heap;
     let index = startIndex;

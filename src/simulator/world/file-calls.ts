@@ -1,3 +1,7 @@
+// Operations on the file tree, which the ports `Disk` and `FileSystem` share. They take effect
+// immediately, and throw errors with the codes that Linux gives. A path is a list of segments, and
+// `checkSpace` throws if the disk is full.
+
 import { ChaosError } from '../../base/errors.ts';
 import type { DiskOperationKind } from '../../base/ports/conditions.ts';
 import { splitDiskPath } from '../../base/ports/disk-path.ts';
@@ -28,9 +32,7 @@ export function fileOperation<T>(
   return { kind, path, byteCount, effect };
 }
 
-// The functions below implement the `Disk` calls on the file tree. They take effect immediately and
-// throw errors with OS error codes.
-
+/** Returns the file at a path, and creates it if it is missing. */
 export function openFile(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): StoredFile {
   const { directory, name } = parentOf(root, segments);
   const existing = directory.get(name);
@@ -53,6 +55,7 @@ export function readFile(root: StoredDirectory, segments: readonly string[]): Ui
   return existing === undefined ? null : existing.content();
 }
 
+/** Creates a directory and its missing parents, like `mkdir -p`. */
 export function makeDirectory(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): void {
   let current = root;
   for (const name of segments) {
@@ -60,11 +63,9 @@ export function makeDirectory(root: StoredDirectory, segments: readonly string[]
     if (existing instanceof StoredFile) {
       throw new ChaosError('EEXIST', 'file already exists');
     }
-    if (existing === undefined) {
-      checkSpace();
-    }
     const next = existing ?? new StoredDirectory();
     if (existing === undefined) {
+      checkSpace();
       current.applyChange((entries) => entries.set(name, next));
     }
     current = next;
@@ -79,6 +80,7 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
   if (replaced === moved) {
     return;
   }
+
   if (moved instanceof StoredDirectory) {
     if (isWithin(from, to)) {
       throw new ChaosError('EINVAL', 'cannot move a directory into itself');
@@ -97,6 +99,7 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
     }
     throw new ChaosError('EISDIR', 'cannot overwrite a directory with a file');
   }
+
   if (source.directory === target.directory) {
     // A rename within one directory is a single atomic change, so a power loss leaves either the
     // old name or the new one.
@@ -106,6 +109,7 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
     });
     return;
   }
+
   // When a directory is moved, adding its new name must not become durable without the removal of
   // the old one. Otherwise a power loss could leave the directory with two names.
   const unlinkChangeCount = source.directory.changeCount + 1;
@@ -113,6 +117,7 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
     moved instanceof StoredDirectory ? () => source.directory.markSynced(unlinkChangeCount) : undefined;
   target.directory.applyChange((entries) => entries.set(target.name, moved), beforeSync);
   const linkChangeCount = target.directory.changeCount;
+
   // Before the removal of the old name becomes durable, make the new name durable. Otherwise a
   // power loss could leave the file with no name at all.
   source.directory.applyChange(

@@ -1,3 +1,9 @@
+// The port `FileSystem` on a simulated disk: POSIX calls with descriptors and metadata, for
+// programs that know nothing of the simulator, such as Node.js services and Redis.
+//
+// A call has two moments. When it is made, it becomes a `FileOperation`. When the disk lets that
+// take effect (disk-scheduler.ts), it checks its arguments and changes the file tree.
+
 import { type Callback, ChaosError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
@@ -114,7 +120,7 @@ export interface FileSystemDeps {
 
 /** Creates one process's view of the file system. File descriptors do not outlive the process. */
 export function memoryFileSystem({ store, clock, runSync, runAsync, checkSpace }: FileSystemDeps): FileSystem {
-  const operations = createOperations(store, clock, checkSpace);
+  const operations: Operations = new ProcessFiles(store, clock, checkSpace);
   return {
     callSync: (name, ...args) => runSync(operations[name](...args)),
     callAsync: (name, args, done) => runAsync(operations[name](...args), done),
@@ -122,181 +128,240 @@ export function memoryFileSystem({ store, clock, runSync, runAsync, checkSpace }
   };
 }
 
-function createOperations(store: FileStore, clock: Clock, checkSpace: () => void): Operations {
-  const { root } = store;
-  const descriptors = new Map<number, Descriptor>();
-  const getDescriptor = (fd: number): Descriptor => {
-    const descriptor = descriptors.get(fd);
+/** The lowest descriptor after those of standard input, output and error. */
+const firstFd = 3;
+
+/** The open files of one process, and the operation for each of its calls. */
+class ProcessFiles implements Operations {
+  readonly #store: FileStore;
+  readonly #root: StoredDirectory;
+  readonly #clock: Clock;
+  readonly #checkSpace: () => void;
+  readonly #descriptors = new Map<number, Descriptor>();
+
+  constructor(store: FileStore, clock: Clock, checkSpace: () => void) {
+    this.#store = store;
+    this.#root = store.root;
+    this.#clock = clock;
+    this.#checkSpace = checkSpace;
+  }
+
+  open(path: string, flags: OpenFlags): FileOperation<number> {
+    return fileOperation('open', path, () => {
+      const names = splitPath(path);
+      const existing = names.length === 0 ? this.#root : parentOf(this.#root, names).directory.get(names.at(-1) ?? '');
+      if (existing === undefined && !flags.create) {
+        throw new ChaosError('ENOENT', 'no such file');
+      }
+      if (existing !== undefined && flags.create && flags.exclusive) {
+        throw new ChaosError('EEXIST', 'file already exists');
+      }
+      if (existing instanceof StoredDirectory && (flags.write || flags.create)) {
+        throw new ChaosError('EISDIR', 'is a directory');
+      }
+
+      const inode = existing ?? this.#createFile(path, flags.mode);
+      if (flags.orderedWrites === true && inode instanceof StoredFile) {
+        inode.preservesOrder = true;
+      }
+      if (flags.truncate && inode instanceof StoredFile && inode.size > 0) {
+        inode.applyChange({ kind: 'truncate', length: 0 });
+        this.#markModified(inode);
+      }
+
+      let fd = firstFd;
+      while (this.#descriptors.has(fd)) {
+        fd += 1;
+      }
+      this.#descriptors.set(fd, { inode, flags, path, position: 0 });
+      return fd;
+    });
+  }
+
+  close(fd: number): FileOperation<void> {
+    return fileOperation('close', this.#pathOf(fd), () => {
+      this.#getDescriptor(fd);
+      this.#descriptors.delete(fd);
+    });
+  }
+
+  read(fd: number, position: number | null, length: number): FileOperation<Uint8Array> {
+    return fileOperation('read', this.#pathOf(fd), () => {
+      const file = this.#getDescriptor(fd);
+      if (!file.flags.read) {
+        throw new ChaosError('EBADF', 'the file is not open for reading');
+      }
+      if (file.inode instanceof StoredDirectory) {
+        throw new ChaosError('EISDIR', 'is a directory');
+      }
+
+      const start = position ?? file.position;
+      const bytes = file.inode.content(start, start + length);
+      if (position === null) {
+        file.position += bytes.length;
+      }
+      return bytes;
+    });
+  }
+
+  write(fd: number, position: number | null, bytes: Uint8Array): FileOperation<number> {
+    const copy = bytes.slice();
+    const effect = (): number => {
+      const file = this.#getDescriptor(fd);
+      const { inode, flags } = file;
+      if (!flags.write || inode instanceof StoredDirectory) {
+        throw new ChaosError('EBADF', 'the file is not open for writing');
+      }
+
+      const start = flags.append ? inode.size : (position ?? file.position);
+      if (copy.length > 0) {
+        if (start + copy.length > inode.size) {
+          this.#checkSpace();
+        }
+        inode.applyChange({ kind: 'write', position: start, bytes: copy });
+        if (flags.sync) {
+          inode.markSynced(inode.changeCount);
+        }
+        this.#markModified(inode);
+      }
+      if (position === null) {
+        file.position = start + copy.length;
+      }
+      return copy.length;
+    };
+
+    const kind = this.#descriptors.get(fd)?.flags.sync === true ? 'fdatasync' : 'write';
+    return fileOperation(kind, this.#pathOf(fd), effect, copy.length);
+  }
+
+  truncate(fd: number, length: number): FileOperation<void> {
+    return fileOperation('truncate', this.#pathOf(fd), () => {
+      const { inode, flags } = this.#getDescriptor(fd);
+      if (!flags.write || inode instanceof StoredDirectory) {
+        throw new ChaosError('EINVAL', 'the file is not open for writing');
+      }
+      if (length > inode.size) {
+        this.#checkSpace();
+      }
+      inode.applyChange({ kind: 'truncate', length });
+      this.#markModified(inode);
+    });
+  }
+
+  sync(fd: number): FileOperation<void> {
+    // The sync covers only changes made before it was called.
+    const inode = this.#descriptors.get(fd)?.inode;
+    const changeCount = inode?.changeCount ?? 0;
+    const syncKind = inode instanceof StoredDirectory ? 'sync-directory' : 'fdatasync';
+    return {
+      // A sync with nothing to flush is fast, so simulate it as a cheap `list` operation.
+      kind: inode?.isClean ? 'list' : syncKind,
+      path: this.#pathOf(fd),
+      byteCount: 0,
+      effect: () => {
+        this.#getDescriptor(fd);
+        inode?.markSynced(changeCount);
+      },
+      onError: () => {
+        if (inode instanceof StoredFile) {
+          inode.markSyncFailed(changeCount);
+        }
+      },
+    };
+  }
+
+  status(file: string | number): FileOperation<FileStatus> {
+    return fileOperation('list', this.#pathOf(file), () => this.#store.statusOf(this.#locate(file)));
+  }
+
+  setStatus(file: string | number, changes: Partial<FileStatus>): FileOperation<void> {
+    return fileOperation('list', this.#pathOf(file), () =>
+      this.#store.set(this.#locate(file), { ...changes, ctimeMs: this.#clock.wallMs() }),
+    );
+  }
+
+  list(path: string): FileOperation<ReturnType<FileSyscalls['list']>> {
+    return fileOperation('list', path, () => {
+      const directory = findDirectory(this.#root, splitPath(path));
+      return directory.list().map((name) => ({ name, isDirectory: directory.get(name) instanceof StoredDirectory }));
+    });
+  }
+
+  makeDirectory(path: string, mode: number): FileOperation<void> {
+    return fileOperation('make-directory', path, () => {
+      if (splitPath(path).length === 0) {
+        throw new ChaosError('EEXIST', 'the root directory already exists');
+      }
+      const directory = new StoredDirectory();
+      this.#updateParent(path, () => addEntry(this.#root, splitPath(path), directory, this.#checkSpace));
+      this.#markCreated(directory, mode);
+    });
+  }
+
+  removeDirectory(path: string): FileOperation<void> {
+    return fileOperation('remove', path, () =>
+      this.#updateParent(path, () => removeDirectory(this.#root, splitPath(path))),
+    );
+  }
+
+  remove(path: string): FileOperation<void> {
+    return fileOperation('remove', path, () => this.#updateParent(path, () => remove(this.#root, splitPath(path))));
+  }
+
+  rename(from: string, to: string): FileOperation<void> {
+    return fileOperation('rename', from, () =>
+      this.#updateParent(from, () => this.#updateParent(to, () => rename(this.#root, splitPath(from), splitPath(to)))),
+    );
+  }
+
+  link(from: string, to: string): FileOperation<void> {
+    return fileOperation('rename', from, () => {
+      const file = findInode(this.#root, splitPath(from));
+      this.#updateParent(to, () => link(this.#root, file, splitPath(to), this.#checkSpace));
+    });
+  }
+
+  /** Throws EBADF unless the descriptor is open. */
+  #getDescriptor(fd: number): Descriptor {
+    const descriptor = this.#descriptors.get(fd);
     if (descriptor === undefined) {
       throw new ChaosError('EBADF', 'bad file descriptor');
     }
     return descriptor;
-  };
-  const locate = (file: string | number): Inode =>
-    typeof file === 'number' ? getDescriptor(file).inode : findInode(root, splitPath(file));
-  const pathOf = (file: string | number): string =>
-    typeof file === 'number' ? (descriptors.get(file)?.path ?? '') : file;
-  const markModified = (inode: Inode): void => {
-    const writtenMs = clock.wallMs();
-    store.set(inode, { mtimeMs: writtenMs, ctimeMs: writtenMs });
-  };
-  const markCreated = (inode: Inode, mode: number): void => {
-    const ms = clock.wallMs();
-    store.set(inode, { mode, atimeMs: ms, mtimeMs: ms, ctimeMs: ms, birthtimeMs: ms });
-  };
+  }
+
+  #locate(file: string | number): Inode {
+    return typeof file === 'number' ? this.#getDescriptor(file).inode : findInode(this.#root, splitPath(file));
+  }
+
+  #pathOf(file: string | number): string {
+    return typeof file === 'number' ? (this.#descriptors.get(file)?.path ?? '') : file;
+  }
+
+  #markModified(inode: Inode): void {
+    const writtenMs = this.#clock.wallMs();
+    this.#store.set(inode, { mtimeMs: writtenMs, ctimeMs: writtenMs });
+  }
+
+  #markCreated(inode: Inode, mode: number): void {
+    const ms = this.#clock.wallMs();
+    this.#store.set(inode, { mode, atimeMs: ms, mtimeMs: ms, ctimeMs: ms, birthtimeMs: ms });
+  }
+
   /**
    * Calls `change`, which adds or removes a directory entry, and then updates the timestamps of the
    * directory containing `path`.
    */
-  const updateParent = (path: string, change: () => void): void => {
-    const { directory } = parentOf(root, splitPath(path));
+  #updateParent(path: string, change: () => void): void {
+    const { directory } = parentOf(this.#root, splitPath(path));
     change();
-    markModified(directory);
-  };
-  const create = (path: string, mode: number): StoredFile => {
-    const file = new StoredFile();
-    updateParent(path, () => addEntry(root, splitPath(path), file, checkSpace));
-    markCreated(file, mode);
-    return file;
-  };
+    this.#markModified(directory);
+  }
 
-  return {
-    open: (path, flags) =>
-      fileOperation('open', path, (): number => {
-        const names = splitPath(path);
-        const existing = names.length === 0 ? root : parentOf(root, names).directory.get(names.at(-1) ?? '');
-        if (existing === undefined && !flags.create) {
-          throw new ChaosError('ENOENT', 'no such file');
-        }
-        if (existing !== undefined && flags.create && flags.exclusive) {
-          throw new ChaosError('EEXIST', 'file already exists');
-        }
-        if (existing instanceof StoredDirectory && (flags.write || flags.create)) {
-          throw new ChaosError('EISDIR', 'is a directory');
-        }
-        const inode = existing ?? create(path, flags.mode);
-        if (flags.orderedWrites === true && inode instanceof StoredFile) {
-          inode.preservesOrder = true;
-        }
-        if (flags.truncate && inode instanceof StoredFile && inode.size > 0) {
-          inode.applyChange({ kind: 'truncate', length: 0 });
-          markModified(inode);
-        }
-        let fd = 3;
-        while (descriptors.has(fd)) {
-          fd += 1;
-        }
-        descriptors.set(fd, { inode, flags, path, position: 0 });
-        return fd;
-      }),
-    close: (fd) =>
-      fileOperation('close', pathOf(fd), (): void => {
-        getDescriptor(fd);
-        descriptors.delete(fd);
-      }),
-    read: (fd, position, length) =>
-      fileOperation('read', pathOf(fd), (): Uint8Array => {
-        const file = getDescriptor(fd);
-        if (!file.flags.read) {
-          throw new ChaosError('EBADF', 'the file is not open for reading');
-        }
-        if (file.inode instanceof StoredDirectory) {
-          throw new ChaosError('EISDIR', 'is a directory');
-        }
-        const start = position ?? file.position;
-        const bytes = file.inode.content(start, start + length);
-        if (position === null) {
-          file.position += bytes.length;
-        }
-        return bytes;
-      }),
-    write: (fd, position, bytes) => {
-      const copy = bytes.slice();
-      const effect = (): number => {
-        const file = getDescriptor(fd);
-        const { inode, flags } = file;
-        if (!flags.write || inode instanceof StoredDirectory) {
-          throw new ChaosError('EBADF', 'the file is not open for writing');
-        }
-        const start = flags.append ? inode.size : (position ?? file.position);
-        if (copy.length > 0) {
-          if (start + copy.length > inode.size) {
-            checkSpace();
-          }
-          inode.applyChange({ kind: 'write', position: start, bytes: copy });
-          if (flags.sync) {
-            inode.markSynced(inode.changeCount);
-          }
-          markModified(inode);
-        }
-        if (position === null) {
-          file.position = start + copy.length;
-        }
-        return copy.length;
-      };
-      const kind = descriptors.get(fd)?.flags.sync === true ? 'fdatasync' : 'write';
-      return fileOperation(kind, pathOf(fd), effect, copy.length);
-    },
-    truncate: (fd, length) =>
-      fileOperation('truncate', pathOf(fd), (): void => {
-        const { inode, flags } = getDescriptor(fd);
-        if (!flags.write || inode instanceof StoredDirectory) {
-          throw new ChaosError('EINVAL', 'the file is not open for writing');
-        }
-        if (length > inode.size) {
-          checkSpace();
-        }
-        inode.applyChange({ kind: 'truncate', length });
-        markModified(inode);
-      }),
-    sync: (fd) => {
-      // The sync covers only changes made before it was called.
-      const inode = descriptors.get(fd)?.inode;
-      const changeCount = inode?.changeCount ?? 0;
-      return {
-        // A sync with nothing to flush is fast, so simulate it as a cheap `list` operation.
-        kind: inode?.isClean ? 'list' : inode instanceof StoredDirectory ? 'sync-directory' : 'fdatasync',
-        path: pathOf(fd),
-        byteCount: 0,
-        effect: () => {
-          getDescriptor(fd);
-          inode?.markSynced(changeCount);
-        },
-        onError: () => {
-          if (inode instanceof StoredFile) {
-            inode.markSyncFailed(changeCount);
-          }
-        },
-      };
-    },
-    status: (file) => fileOperation('list', pathOf(file), () => store.statusOf(locate(file))),
-    setStatus: (file, changes) =>
-      fileOperation('list', pathOf(file), () => store.set(locate(file), { ...changes, ctimeMs: clock.wallMs() })),
-    list: (path) =>
-      fileOperation('list', path, () => {
-        const directory = findDirectory(root, splitPath(path));
-        return directory.list().map((name) => ({ name, isDirectory: directory.get(name) instanceof StoredDirectory }));
-      }),
-    makeDirectory: (path, mode) =>
-      fileOperation('make-directory', path, (): void => {
-        if (splitPath(path).length === 0) {
-          throw new ChaosError('EEXIST', 'the root directory already exists');
-        }
-        const directory = new StoredDirectory();
-        updateParent(path, () => addEntry(root, splitPath(path), directory, checkSpace));
-        markCreated(directory, mode);
-      }),
-    removeDirectory: (path) =>
-      fileOperation('remove', path, () => updateParent(path, () => removeDirectory(root, splitPath(path)))),
-    remove: (path) => fileOperation('remove', path, () => updateParent(path, () => remove(root, splitPath(path)))),
-    rename: (from, to) =>
-      fileOperation('rename', from, () =>
-        updateParent(from, () => updateParent(to, () => rename(root, splitPath(from), splitPath(to)))),
-      ),
-    link: (from, to) =>
-      fileOperation('rename', from, (): void => {
-        const file = findInode(root, splitPath(from));
-        updateParent(to, () => link(root, file, splitPath(to), checkSpace));
-      }),
-  };
+  #createFile(path: string, mode: number): StoredFile {
+    const file = new StoredFile();
+    this.#updateParent(path, () => addEntry(this.#root, splitPath(path), file, this.#checkSpace));
+    this.#markCreated(file, mode);
+    return file;
+  }
 }

@@ -1,3 +1,12 @@
+// The contents of a simulated disk, and what a power loss does to them.
+//
+// Each file and directory has a cached state, which processes see, a durable state, and a list of
+// the changes that have not been synced. A sync applies those changes to the durable state. A power
+// loss applies a random subset of them, and then replaces the cached state with the durable one.
+//
+// A file's name belongs to its directory. So a new file can vanish even though it was synced, and a
+// renamed file can be empty even though its directory was synced.
+
 import { assert } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { DiskImage } from '../../base/ports/file-system.ts';
@@ -5,6 +14,9 @@ import type { Random } from '../../base/random.ts';
 
 /** The sector size in bytes. A power loss keeps or loses each sector atomically. */
 export const sectorBytes = 512;
+
+/** The chances that an unsynced change survives. A power loss picks one per file and directory. */
+const survivalPercents = [0, 50, 100];
 
 /**
  * A simulated file, with both its cached and its durable contents. On a power loss, one of three
@@ -113,11 +125,19 @@ export class StoredFile {
     if (this.#isUnmodified) {
       return;
     }
-    const keepPercent = random.pick([0, 50, 100]);
+
+    const keepPercent = random.pick(survivalPercents);
     const changes = this.#takeUnsynced(this.changeCount).map(splitIntoSectors);
-    let prefixLength = this.preservesOrder && keepPercent === 50 ? random.integer(0, changes.flat().length) : null;
-    const survives = (): boolean =>
-      prefixLength === null ? random.integer(1, 100) <= keepPercent : prefixLength-- > 0;
+    const keepsPrefix = this.preservesOrder && keepPercent === 50;
+    let prefixLength = keepsPrefix ? random.integer(0, changes.flat().length) : 0;
+    const survives = (): boolean => {
+      if (!keepsPrefix) {
+        return random.integer(1, 100) <= keepPercent;
+      }
+      prefixLength -= 1;
+      return prefixLength >= 0;
+    };
+
     for (const parts of changes) {
       let survivorCount = 0;
       for (const part of parts) {
@@ -133,6 +153,7 @@ export class StoredFile {
         loss.torn += 1;
       }
     }
+
     this.#cached = new GrowableBytes(this.#durable.content());
   }
 
@@ -347,7 +368,7 @@ export class StoredDirectory {
     if (this.#isUnmodified) {
       return;
     }
-    const keepPercent = random.pick([0, 50, 100]);
+    const keepPercent = random.pick(survivalPercents);
     for (const change of this.#unsynced) {
       if (random.integer(1, 100) > keepPercent) {
         continue;
@@ -382,6 +403,8 @@ export class StoredDirectory {
  */
 export function losePower(root: StoredDirectory, random: Random): PowerLossStats {
   const loss = { lost: 0, torn: 0 };
+
+  // Collect the whole tree: the loop also visits what it adds.
   const all = new Set<Inode>([root]);
   for (const inode of all) {
     if (inode instanceof StoredDirectory) {
@@ -391,6 +414,7 @@ export function losePower(root: StoredDirectory, random: Random): PowerLossStats
     }
   }
   const directories = [...all].filter((inode) => inode instanceof StoredDirectory);
+
   // Choose the survivors in all directories before discarding anything. Keeping one half of a
   // cross-directory rename can force the other half to be kept too.
   const survivors = new Set<DirectoryChange>();
@@ -400,6 +424,7 @@ export function losePower(root: StoredDirectory, random: Random): PowerLossStats
   for (const directory of directories) {
     directory.losePower(survivors, loss);
   }
+
   for (const inode of all) {
     if (inode instanceof StoredFile) {
       inode.losePower(random, loss);

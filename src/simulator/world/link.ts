@@ -11,6 +11,7 @@ import {
 import type { Random } from '../../base/random.ts';
 import { sampleDelayNs } from './delays.ts';
 
+/** A link with limited bandwidth drops new messages while its queue is longer than this. */
 const maxQueueDelayNs = 500e6;
 /**
  * The possible upper bounds on a reordered message's delay, in nanoseconds. Each message picks a
@@ -51,6 +52,15 @@ export class VirtualLink {
     this.from = from;
     this.to = to;
     this.random = random;
+  }
+
+  cut(): void {
+    this.cutCount += 1;
+  }
+
+  heal(): void {
+    assert(this.cutCount > 0, () => `cannot heal link ${this.from} to ${this.to}: it is not cut`);
+    this.cutCount -= 1;
   }
 
   degrade(fault: string, condition: LinkCondition): void {

@@ -28,6 +28,7 @@ export class VirtualProcess {
   enter: EventWrapper | null = null;
   /** The functions to call when the process is killed. */
   readonly exitListeners: (() => void)[] = [];
+  /** `resuming` means working off the events that were queued during a pause or a blocking call. */
   #state: 'running' | 'paused' | 'resuming' | 'dead' = 'running';
   #queuedEvents: (() => void)[] = [];
   /**

@@ -1,9 +1,17 @@
+// The port `Sockets`: TCP sockets as Linux shows them to a program, with backpressure, half-open
+// connections and keepalive. Bytes take this path:
+//
+//   write() -> #unsent -> pipe (connection.ts) -> the peer's #unread -> its `received` event
+//
+// They leave `#unsent` only while the pipe and the peer's `#unread` together have room. So a reader
+// that pauses eventually blocks the writer.
+
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
 import { ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { type Address, formatAddress } from '../../base/ports/network.ts';
 import type { Socket, SocketEvents, Sockets } from '../../base/ports/sockets.ts';
-import type { HostListener, Pipe, PipeEnd, Segment } from './connection.ts';
+import type { DetachMode, HostListener, Pipe, PipeEnd, Segment } from './connection.ts';
 import { invariant } from './invariant.ts';
 import type { VirtualProcess } from './process.ts';
 
@@ -52,18 +60,21 @@ export class SocketTable {
     if (this.listeners.has(requestedPort)) {
       return fail('EADDRINUSE', 'the port is in use');
     }
+
     const port = requestedPort === 0 ? this.#allocatePort() : requestedPort;
     const local = { host: this.#host, port };
     const isOpen = (): boolean => this.listeners.get(port) === listener;
     // The listener may have been closed before the client completed the handshake.
     const acceptIfOpen = (socket: SocketEnd): void => (isOpen() ? accept(socket) : socket.close('reset'));
     const listener: HostListener<SocketEnd> = {
-      createServerEnd: (outbound, client) => new SocketEnd(outbound, process, this, local, client.local, acceptIfOpen),
+      createServerEnd: (outbound, client) =>
+        new SocketEnd({ outbound, process, table: this, local, remote: client.local, accept: acceptIfOpen }),
     };
     this.listeners.set(port, listener);
     if (scope === 'everywhere') {
       this.publicListeners.set(port, listener);
     }
+
     const close = (): void => {
       if (!isOpen()) {
         return;
@@ -77,7 +88,8 @@ export class SocketTable {
   /** Creates the client end of a connection. */
   client(outbound: Pipe, process: VirtualProcess, remote: Address): SocketEnd {
     const port = this.#allocatePort();
-    const client = new SocketEnd(outbound, process, this, { host: this.#host, port }, remote, null);
+    const local = { host: this.#host, port };
+    const client = new SocketEnd({ outbound, process, table: this, local, remote, accept: null });
     this.#clients.set(port, client);
     return client;
   }
@@ -97,15 +109,12 @@ export class SocketTable {
     }
   }
 
-  /**
-   * Removes all sockets. If `graceful` is true, the peers are notified, as they would be by the
-   * kernel when a process dies.
-   */
-  closeAll(graceful: boolean): void {
+  /** Removes all listeners and sockets. */
+  closeAll(mode: DetachMode): void {
     this.listeners.clear();
     this.publicListeners.clear();
     for (const socket of [...this.#sockets]) {
-      socket.detach(graceful);
+      socket.detach(mode);
     }
   }
 
@@ -125,6 +134,20 @@ export class SocketTable {
 }
 
 type SocketEventKind = 'received' | 'ended' | 'failed' | 'drained';
+
+interface SocketEndOptions {
+  readonly outbound: Pipe;
+  readonly process: VirtualProcess;
+  readonly table: SocketTable;
+  readonly local: Address;
+  readonly remote: Address;
+  readonly accept: ((socket: SocketEnd) => void) | null;
+}
+
+interface KeepAlive {
+  /** How long a connection must be silent before it is probed. */
+  readonly idleNs: number;
+}
 
 /** One end of a connection. Models both the program's socket and the kernel state behind it. */
 export class SocketEnd implements Socket, PipeEnd {
@@ -173,17 +196,10 @@ export class SocketEnd implements Socket, PipeEnd {
    * The keepalive setting, or null if it is off. A timer belongs to one such object, and ends when
    * that is replaced.
    */
-  #keepAlive: { readonly idleNs: number } | null = null;
+  #keepAlive: KeepAlive | null = null;
   #receivedNs = 0;
 
-  constructor(
-    outbound: Pipe,
-    process: VirtualProcess,
-    table: SocketTable,
-    local: Address,
-    remote: Address,
-    accept: ((socket: SocketEnd) => void) | null,
-  ) {
+  constructor({ outbound, process, table, local, remote, accept }: SocketEndOptions) {
     this.outbound = outbound;
     this.process = process;
     this.#table = table;
@@ -244,31 +260,35 @@ export class SocketEnd implements Socket, PipeEnd {
     }
     const setting = idleMs === null ? null : { idleNs: idleMs * 1e6 };
     this.#keepAlive = setting;
-    if (setting === null) {
+    if (setting !== null) {
+      this.outbound.wire.schedule(setting.idleNs, () => this.#checkKeepAlive(setting, 0));
+    }
+  }
+
+  /**
+   * Probes the peer if the connection has been silent for long enough, and plans the next check.
+   */
+  #checkKeepAlive(setting: KeepAlive, lostProbes: number): void {
+    if (this.#keepAlive !== setting || this.#isClosed || this.state === 'closed') {
       return;
     }
+
     const { wire } = this.outbound;
-    const wait = (delayNs: number, lostProbes = 0): void => wire.schedule(delayNs, () => check(lostProbes));
-    const check = (lostProbes: number): void => {
-      if (this.#keepAlive !== setting || this.#isClosed || this.state === 'closed') {
-        return;
-      }
-      const remainingNs = Math.max(this.#receivedNs, this.outbound.acknowledgedNs) + setting.idleNs - wire.nowNs();
-      // As in Linux, unacknowledged data is left to the retransmission timeout.
-      const isProbed = remainingNs <= 0 && this.state === 'open' && !this.outbound.isStalled;
-      const outcome = isProbed ? this.outbound.probe() : null;
-      if (outcome === 'reset') {
-        this.receive('reset');
-      } else if (outcome !== 'lost') {
-        wait(remainingNs > 0 ? remainingNs : setting.idleNs);
-      } else if (lostProbes < maxProbes) {
-        wait(probeIntervalNs, lostProbes + 1);
-      } else {
-        this.outbound.reset();
-        this.destroy(new ChaosError('ETIMEDOUT', `${this.#name}: no response to keepalive probes`));
-      }
-    };
-    wait(setting.idleNs);
+    const remainingNs = Math.max(this.#receivedNs, this.outbound.acknowledgedNs) + setting.idleNs - wire.nowNs();
+    // As in Linux, unacknowledged data is left to the retransmission timeout.
+    const isProbed = remainingNs <= 0 && this.state === 'open' && !this.outbound.isStalled;
+    const outcome = isProbed ? this.outbound.probe() : null;
+
+    if (outcome === 'reset') {
+      this.receive('reset');
+    } else if (outcome !== 'lost') {
+      wire.schedule(remainingNs > 0 ? remainingNs : setting.idleNs, () => this.#checkKeepAlive(setting, 0));
+    } else if (lostProbes < maxProbes) {
+      wire.schedule(probeIntervalNs, () => this.#checkKeepAlive(setting, lostProbes + 1));
+    } else {
+      this.outbound.reset();
+      this.destroy(new ChaosError('ETIMEDOUT', `${this.#name}: no response to keepalive probes`));
+    }
   }
 
   close(mode?: 'reset'): void {
@@ -280,6 +300,7 @@ export class SocketEnd implements Socket, PipeEnd {
     this.#unsent.length = 0;
     this.bufferedBytes = 0;
     this.#table.remove(this);
+
     if (state === 'connecting') {
       this.#discard();
     } else if (state === 'open' && (mode === 'reset' || this.#unread.length > 0)) {
@@ -289,13 +310,9 @@ export class SocketEnd implements Socket, PipeEnd {
     }
   }
 
-  /**
-   * Detaches the socket from its dead process. Pass true for `graceful` if only the process died:
-   * the kernel then closes the connection. Pass false if the host lost power: the peer is then not
-   * notified.
-   */
-  detach(graceful: boolean): void {
-    if (graceful) {
+  /** Detaches the socket from its dead process. */
+  detach(mode: DetachMode): void {
+    if (mode === 'graceful') {
       this.close();
     } else {
       this.#discard();
@@ -480,16 +497,18 @@ export class SocketEnd implements Socket, PipeEnd {
     const unread = this.#unread;
     let count = 1;
     let byteCount = unread[0]!.length;
-    for (let next = unread[1]; next !== undefined && byteCount + next.length <= maxChunkBytes; next = unread[count]) {
-      byteCount += next.length;
+    while (count < unread.length && byteCount + unread[count]!.length <= maxChunkBytes) {
+      byteCount += unread[count]!.length;
       count += 1;
     }
     let bytes = count === 1 ? unread.shift()! : concatBytes(unread.splice(0, count));
+
     const split = this.outbound.wire.pickSplitOffset(byteCount);
     if (split > 0) {
       unread.unshift(bytes.subarray(split));
       bytes = bytes.subarray(0, split);
     }
+
     const peer = this.#peer!;
     peer.#inFlightBytes -= bytes.length;
     peer.#send();

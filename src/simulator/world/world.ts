@@ -1,3 +1,10 @@
+// The entry point of the simulator: hosts that share one virtual clock (clock.ts) and one network
+// (network.ts). Each host has a disk (disk.ts), its own view of time (host-time.ts), and at most
+// one process (process.ts).
+//
+// Each link and each disk draws from its own fork of the seed, so that activity on one does not
+// shift the random numbers of another.
+
 import { assert, present } from '../../base/assert.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
@@ -118,6 +125,7 @@ function memoryHost(
   const time = new HostTime();
   let process: VirtualProcess | null = null;
   const runningProcess = (): VirtualProcess => present(process, `no process is running on ${name}`);
+
   return {
     name,
     disk,
@@ -126,6 +134,7 @@ function memoryHost(
       const started = clock.startProcess(name, time, onUncaught);
       process = started.process;
       network.powerOn(name);
+
       const port = network.host(name, process);
       return {
         clock: started.clock,
@@ -146,6 +155,7 @@ function memoryHost(
         },
       };
     },
+
     crash: () => {
       runningProcess().kill();
       process = null;
@@ -160,6 +170,7 @@ function memoryHost(
     },
     pause: () => runningProcess().pause(),
     resume: () => runningProcess().resume(),
+
     setClock: (change) => time.change(clock.nowNs(), change),
     readClock: () => ({ nowNs: time.nowNs(clock.nowNs()), wallMs: time.wallMs(clock.nowNs()) }),
     wallSkewMs: () => time.wallMs(clock.nowNs()) - clock.wallMs(),

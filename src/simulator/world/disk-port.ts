@@ -1,0 +1,137 @@
+import { assert } from '../../base/assert.ts';
+import { type Callback, ChaosError } from '../../base/errors.ts';
+import type { DiskOperationKind } from '../../base/ports/conditions.ts';
+import { type Disk, type DiskFile, directoryInUse, writeThenSync } from '../../base/ports/disk.ts';
+import { splitDiskPath } from '../../base/ports/disk-path.ts';
+import type { DiskExecutor } from './disk-scheduler.ts';
+import { fileAt, fileOperation, makeDirectory, openFile, readFile, remove, rename, splitPath } from './file-calls.ts';
+import { find, findDirectory, type StoredDirectory, type StoredFile } from './file-tree.ts';
+import type { VirtualProcess } from './process.ts';
+
+/** Maps each locked directory to the process holding the lock. */
+export type Locks = Map<StoredDirectory, { readonly process: VirtualProcess }>;
+
+interface DiskPortDeps {
+  readonly root: StoredDirectory;
+  readonly process: VirtualProcess;
+  readonly locks: Locks;
+  readonly perform: DiskExecutor;
+  /** Throws if the disk is full. */
+  readonly checkSpace: () => void;
+}
+
+/**
+ * Implements `Disk` for one process. Each method hands `perform` an effect on the file tree, which
+ * runs later, when the call completes. An error that the effect throws goes to the call's callback.
+ */
+export function diskPort({ root, process, locks, perform, checkSpace }: DiskPortDeps): Disk {
+  const call = <T>(kind: DiskOperationKind, path: string, done: Callback<T>, effect: () => T): void =>
+    perform(fileOperation(kind, path, effect), done);
+
+  return {
+    open: (path, done, access) =>
+      call('open', path, done, () => {
+        if (access === 'read' && fileAt(root, path) === null) {
+          throw new ChaosError('ENOENT', 'no such file');
+        }
+        return createDiskFile(openFile(root, splitPath(path), checkSpace), path, perform, checkSpace);
+      }),
+    readFile: (path, done) => call('read', path, done, () => readFile(root, splitPath(path))),
+    list: (path, done) => call('list', path, done, () => findDirectory(root, splitPath(path)).list()),
+    makeDirectory: (path, done) =>
+      call('make-directory', path, done, () => makeDirectory(root, splitPath(path), checkSpace)),
+    rename: (from, to, done) => call('rename', from, done, () => rename(root, splitPath(from), splitPath(to))),
+    remove: (path, done) => call('remove', path, done, () => remove(root, splitPath(path))),
+
+    syncDirectory: (path, done) => {
+      // The sync covers only changes made before it was called.
+      const names = splitDiskPath(path);
+      const directory = names.ok ? find(root, names.value) : undefined;
+      const changeCount = directory?.changeCount ?? 0;
+      call('sync-directory', path, done, () => {
+        const inode = findDirectory(root, splitPath(path));
+        if (inode === directory) {
+          inode.markSynced(changeCount);
+        }
+      });
+    },
+
+    lock: (path, done) =>
+      call('lock', path, done, () => {
+        const directory = findDirectory(root, splitPath(path));
+        if (locks.get(directory)?.process.alive) {
+          throw directoryInUse(path);
+        }
+        const lock = { process };
+        locks.set(directory, lock);
+        const unlock = (): void => {
+          if (locks.get(directory) === lock) {
+            locks.delete(directory);
+          }
+        };
+        return { release: (onReleased) => call('lock', path, onReleased, unlock) };
+      }),
+  };
+}
+
+function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, checkSpace: () => void): DiskFile {
+  let closed = false;
+  const call = <T>(
+    kind: DiskOperationKind,
+    byteCount: number,
+    done: Callback<T>,
+    effect: () => T,
+    onError = () => {},
+  ): void => {
+    // A call that began before `close` still succeeds.
+    const wasClosed = closed;
+    const unlessClosed = (): T => {
+      if (wasClosed) {
+        throw new ChaosError('EBADF', 'the file is closed');
+      }
+      return effect();
+    };
+    perform({ kind, path, byteCount, effect: unlessClosed, onError }, done);
+  };
+
+  const diskFile: DiskFile = {
+    read: (position, length, done) => {
+      assert(Number.isSafeInteger(position) && position >= 0, () => `invalid file position: ${position}`);
+      call('read', 0, done, () => file.content(position, position + length));
+    },
+    write: (position, bytes, done) => {
+      assert(Number.isSafeInteger(position) && position >= 0, () => `invalid file position: ${position}`);
+      const written = bytes.slice();
+      call('write', written.length, done, () => {
+        if (written.length === 0) {
+          return;
+        }
+        if (position + written.length > file.size) {
+          checkSpace();
+        }
+        file.applyChange({ kind: 'write', position, bytes: written });
+      });
+    },
+    writeDurably: (position, bytes, done) => writeThenSync(diskFile, position, bytes, done),
+    truncate: (length, done) => {
+      assert(Number.isSafeInteger(length) && length >= 0, () => `invalid file length: ${length}`);
+      call('truncate', 0, done, () => file.applyChange({ kind: 'truncate', length }));
+    },
+    fdatasync: (done) => {
+      // The sync covers only bytes written before it was called.
+      const changeCount = file.changeCount;
+      call(
+        'fdatasync',
+        0,
+        done,
+        () => file.markSynced(changeCount),
+        () => file.markSyncFailed(changeCount),
+      );
+    },
+    close: (done) => {
+      call('close', 0, done, () => {});
+      closed = true;
+    },
+  };
+  return diskFile;
+}

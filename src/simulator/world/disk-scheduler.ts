@@ -1,0 +1,226 @@
+import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
+import type { DiskOperationKind } from '../../base/ports/conditions.ts';
+import { ProcessExitError } from '../../base/ports/event-loop.ts';
+import type { Random } from '../../base/random.ts';
+import type { VirtualClock } from './clock.ts';
+import { ActiveDiskFaults } from './disk-faults.ts';
+import type { DiskOperation, FileOperation } from './file-calls.ts';
+import type { VirtualProcess } from './process.ts';
+
+/** The simulated duration of one disk operation, and its error, if any. */
+export interface DiskOutcome {
+  readonly delayNs: number;
+  /** The OS error code if the operation fails without taking effect, otherwise null. */
+  readonly error: string | null;
+}
+
+/** Starts an asynchronous operation, and calls `done` in its process once it has completed. */
+export type DiskExecutor = <T>(operation: FileOperation<T>, done: Callback<T>) => void;
+
+interface PendingCall {
+  readonly isSlowed: boolean;
+  /** Applies the call's effect, without notifying the process. */
+  readonly finish: () => unknown;
+  /** Applies the effect and notifies the process, unless the call is no longer pending. */
+  readonly complete: () => void;
+}
+
+/** A kill that `killAtCall` has planned. */
+interface KillPoint {
+  callsLeft: number;
+  /** The kind and path of the call at which `callsLeft` reached zero. */
+  callName: string;
+  readonly kill: (callName: string) => void;
+}
+
+/** Calls that change nothing on the disk. */
+const readOnlyKinds: readonly DiskOperationKind[] = ['open', 'read', 'list', 'lock', 'close'];
+
+/**
+ * Gives a disk's operations their durations and errors. An asynchronous operation takes effect when
+ * it completes, so concurrent ones may overtake each other. A synchronous one takes effect at once,
+ * and then blocks its process for its duration.
+ */
+export class DiskScheduler {
+  readonly faults: ActiveDiskFaults;
+  readonly counters = { operations: 0, slowed: 0, slowedNs: 0, normalSyncs: 0, normalSyncsNs: 0 };
+  readonly errorCounts = { ENOSPC: 0, EIO: 0 };
+  readonly #clock: VirtualClock;
+  readonly #random: Random;
+  readonly #decide: (operation: DiskOperation) => DiskOutcome;
+  readonly #pendingCalls = new Set<PendingCall>();
+  readonly #injectedErrors = new WeakSet<Error>();
+  #killPoint: KillPoint | null = null;
+
+  /** `decide` gives the outcome that an operation has in the absence of faults. */
+  constructor(clock: VirtualClock, random: Random, decide: (operation: DiskOperation) => DiskOutcome) {
+    this.faults = new ActiveDiskFaults(random.fork('impairments'));
+    this.#clock = clock;
+    this.#random = random;
+    this.#decide = decide;
+  }
+
+  executorFor(process: VirtualProcess): DiskExecutor {
+    return (operation, done) => {
+      if (!process.alive || this.#isPastKillPoint(operation)) {
+        return;
+      }
+
+      const { durationNs, isSlowed, finish } = this.#startOperation(operation);
+      const startNs = this.#clock.nowNs();
+      const complete = (): void => {
+        if (!this.#pendingCalls.delete(call)) {
+          return;
+        }
+        this.#recordLatency(operation.kind, isSlowed, this.#clock.nowNs() - startNs);
+        const outcome = finish();
+        process.deliver(() => done(outcome));
+      };
+      const call: PendingCall = { isSlowed, finish, complete };
+      this.#pendingCalls.add(call);
+      this.#clock.schedule(durationNs, complete);
+    };
+  }
+
+  /** Throws the operation's error, or a ProcessExitError if the process is dead or dies in it. */
+  runSync<T>(process: VirtualProcess, operation: FileOperation<T>): T {
+    if (process.alive && this.#isPastKillPoint(operation)) {
+      this.#killIfDue();
+    }
+    if (!process.alive) {
+      throw new ProcessExitError('the process has exited');
+    }
+
+    const { durationNs, isSlowed, finish } = this.#startOperation(operation);
+    this.#recordLatency(operation.kind, isSlowed, durationNs);
+    process.block(durationNs);
+    const outcome = finish();
+    if (!outcome.ok) {
+      throw outcome.error;
+    }
+    return outcome.value;
+  }
+
+  /** Ends the calls of a dying process. Each takes effect with probability 1/2. */
+  abortPendingCalls(): void {
+    for (const { finish } of this.#pendingCalls) {
+      if (this.#random.integer(0, 1) === 1) {
+        finish();
+      }
+    }
+    this.#pendingCalls.clear();
+  }
+
+  /** See `MemoryDisk.killAtCall`. */
+  killAtCall(call: number, kill: KillPoint['kill']): () => void {
+    this.#killPoint = { callsLeft: call, callName: '', kill };
+    return () => {
+      this.#killPoint = null;
+    };
+  }
+
+  /** Ends a fault. If the disk is no longer slow, the calls that were slowed complete now. */
+  heal(fault: string): void {
+    this.faults.remove(fault);
+    if (!this.faults.isSlow) {
+      for (const { complete } of this.#slowedCalls()) {
+        this.#clock.schedule(0, complete);
+      }
+    }
+  }
+
+  isWaitingForSlowCall(): boolean {
+    return this.#slowedCalls().length > 0;
+  }
+
+  isInjectedError(error: Error): boolean {
+    for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
+      if (this.#injectedErrors.has(cause)) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  #slowedCalls(): readonly PendingCall[] {
+    return [...this.#pendingCalls].filter(({ isSlowed }) => isSlowed);
+  }
+
+  /** Decides an operation's duration and error. The returned `finish` applies its effect. */
+  #startOperation<T>(operation: FileOperation<T>) {
+    const decision = this.#decide(operation);
+    const { extraNs, error } = this.faults.sampleEffect(operation.kind);
+    this.counters.operations += 1;
+
+    const finish = (): Outcome<T> => {
+      const outcome = runOperation(operation, decision.error ?? error);
+      if (outcome.ok) {
+        return outcome;
+      }
+      const { code } = outcome.error;
+      if (code === 'ENOSPC' || code === 'EIO') {
+        this.errorCounts[code] += 1;
+        if (decision.error === null) {
+          this.#injectedErrors.add(outcome.error);
+        }
+      }
+      return outcome;
+    };
+    return { durationNs: decision.delayNs + extraNs, isSlowed: extraNs > 0, finish };
+  }
+
+  #recordLatency(kind: DiskOperationKind, isSlowed: boolean, ns: number): void {
+    if (isSlowed) {
+      this.counters.slowed += 1;
+      this.counters.slowedNs += ns;
+    } else if (isSync(kind)) {
+      this.counters.normalSyncs += 1;
+      this.counters.normalSyncsNs += ns;
+    }
+  }
+
+  /**
+   * Counts a mutating call, and returns true if it must have no effect because the call number set
+   * by `killAtCall` has been reached.
+   */
+  #isPastKillPoint({ kind, path }: DiskOperation): boolean {
+    if (this.#killPoint === null || readOnlyKinds.includes(kind)) {
+      return false;
+    }
+    this.#killPoint.callsLeft -= 1;
+    if (this.#killPoint.callsLeft === 0) {
+      this.#killPoint.callName = `${kind} of ${path}`;
+      this.#clock.schedule(0, () => this.#killIfDue());
+    }
+    return this.#killPoint.callsLeft <= 0;
+  }
+
+  #killIfDue(): void {
+    if (this.#killPoint === null || this.#killPoint.callsLeft > 0) {
+      return;
+    }
+    const { callName, kill } = this.#killPoint;
+    this.#killPoint = null;
+    kill(callName);
+  }
+}
+
+export function isSync(kind: DiskOperationKind): boolean {
+  return kind === 'fdatasync' || kind === 'sync-directory';
+}
+
+function runOperation<T>({ kind, path, effect, onError }: FileOperation<T>, error: string | null): Outcome<T> {
+  if (error !== null) {
+    onError?.();
+    return failure(new ChaosError(error, `${kind} ${path}: ${error}`));
+  }
+  try {
+    return success(effect());
+  } catch (error) {
+    if (!(error instanceof ChaosError)) {
+      throw error;
+    }
+    const { code, message, remedy } = error;
+    return failure(new ChaosError(code, `${kind} ${path}: ${message}`, { cause: error, remedy }));
+  }
+}

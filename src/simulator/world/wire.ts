@@ -1,0 +1,100 @@
+// The lowest layer of the simulated network, which decides the delay or loss of each transmission.
+// Connections see it as a `NetworkLayer`.
+
+import type { DelayDistribution } from '../../base/ports/conditions.ts';
+import type { Random } from '../../base/random.ts';
+import type { VirtualClock } from './clock.ts';
+import { lostTransmission, type NetworkLayer } from './connection.ts';
+import { sampleDelayNs } from './delays.ts';
+
+/** Linux's minimum retransmission timeout. */
+const initialRetransmitNs = 200e6;
+
+/**
+ * The latency between two sockets on the same host, in nanoseconds. It is constant, so simultaneous
+ * writes arrive simultaneously.
+ */
+const loopbackNs = 5_000;
+
+/** See `MemoryNetworkOptions`. */
+export interface WireSettings {
+  readonly latency: DelayDistribution;
+  readonly decide?: NetworkLayer['transmit'];
+  readonly splitOneIn: number;
+  readonly maxRetransmitMs: number;
+  readonly ackTimeoutMs: number;
+}
+
+/** The network as seen by `Network` connections. */
+export function createWire(
+  clock: VirtualClock,
+  random: Random,
+  settings: WireSettings,
+  isPowered: (host: string) => boolean,
+): NetworkLayer {
+  const sampleLatencyNs: NetworkLayer['transmit'] = (link, kind) =>
+    kind === 'acknowledge' ? 0 : sampleDelayNs(settings.latency, link.random);
+  const decide = settings.decide ?? sampleLatencyNs;
+
+  const transmit: NetworkLayer['transmit'] = (link, kind, byteCount) => {
+    const { traffic, degradation } = link;
+    if (!isPowered(link.from)) {
+      return lostTransmission;
+    }
+
+    traffic.sent += 1;
+    const delayNs = link.cutCount > 0 ? lostTransmission : decide(link, kind, byteCount);
+    if (delayNs === lostTransmission) {
+      traffic.dropped += 1;
+      return lostTransmission;
+    }
+
+    // Acknowledgements are modelled as instantaneous, so they are exempt from the delays that
+    // faults add.
+    if (degradation === null || kind === 'acknowledge') {
+      return delayNs;
+    }
+    return delayNs + degradation.extraDelayNs(clock.nowNs(), byteCount);
+  };
+
+  return {
+    nowNs: clock.nowNs,
+    schedule: clock.schedule,
+    transmit,
+    isPowered,
+    pickSplitOffset: (byteCount) => {
+      const shouldSplit = settings.splitOneIn > 0 && byteCount > 1 && random.integer(1, settings.splitOneIn) === 1;
+      return shouldSplit ? random.integer(1, byteCount - 1) : 0;
+    },
+    initialRetransmitNs,
+    maxRetransmitNs: settings.maxRetransmitMs * 1e6,
+    ackTimeoutNs: settings.ackTimeoutMs * 1e6,
+    retransmitsOnLoss: false,
+  };
+}
+
+/**
+ * The network as seen by `Sockets` connections. Unlike on `Network` connections, data dropped by
+ * a packet-loss fault is retransmitted. Traffic within one host is never affected by network
+ * faults.
+ */
+export function createSocketWire(wire: NetworkLayer): NetworkLayer {
+  return {
+    ...wire,
+    retransmitsOnLoss: true,
+    transmit: (link, kind, byteCount) => {
+      const { degradation } = link;
+      if (link.from === link.to) {
+        return kind === 'acknowledge' || kind === 'establish' ? 0 : loopbackNs;
+      }
+
+      const isExempt = degradation === null || link.cutCount > 0 || kind === 'acknowledge';
+      const reorderDelayNs = isExempt ? 0 : degradation.sampleSegmentDelayNs();
+      if (reorderDelayNs === null) {
+        return lostTransmission;
+      }
+      const delayNs = wire.transmit(link, kind, byteCount);
+      return delayNs === lostTransmission ? lostTransmission : delayNs + reorderDelayNs;
+    },
+  };
+}
