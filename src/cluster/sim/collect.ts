@@ -22,6 +22,7 @@ export function collectSimNode(
     mkdirSync(dirname(join(directory, name, path)), { recursive: true });
     writeFileSync(join(directory, name, path), content);
   };
+
   write('stdout.log', log);
   const origins = logOrigins.map(({ time, source }) => `${JSON.stringify({ time: time - originNs, source })}\n`);
   write('stdout.origins.jsonl', origins.join(''));
@@ -29,6 +30,7 @@ export function collectSimNode(
     write('crashes.json', JSON.stringify(crashOrigins));
   }
   write('trace.jsonl', node.wholeTrace());
+
   if (keepPattern === undefined || keepPattern.source === '^$') {
     return;
   }

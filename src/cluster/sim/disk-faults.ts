@@ -25,7 +25,7 @@ export function createDiskFaults(getNode: (name: string) => SimNode): DiskFaults
     flipBit: async (fault, name, fraction, bit) => {
       const node = getNode(name);
       const { flippedBits, host } = node;
-      const location = node.damage?.chooseByte(host.disk, fraction) ?? null;
+      const location = node.corruptionObserver?.chooseByte(host.disk, fraction) ?? null;
       if (location === null || !host.disk.flipBit(location.path, location.byte, bit)) {
         return null;
       }

@@ -46,6 +46,7 @@ export class LateWrites implements DatabaseFaults {
     if (faults.length === 0) {
       return null;
     }
+
     const nowMs = this.#clock.nowNs() / 1e6;
     if (nowMs >= this.#periodStartMs + this.#opTimeoutMs) {
       this.#periodStartMs = nowMs;
@@ -54,6 +55,7 @@ export class LateWrites implements DatabaseFaults {
     if (remainingMs <= 0) {
       return null;
     }
+
     const before = this.#random.pick(points);
     for (const fault of faults) {
       fault.counts = { ...fault.counts, [before]: fault.counts[before] + 1 };

@@ -42,6 +42,7 @@ export function tryConnect(
       connection.close();
       resolve('timeout');
     });
+
     const connection = network.connect(
       { host: to, port },
       {

@@ -1,3 +1,11 @@
+// The simulated backend: the port `Cluster`, implemented on the hosts of simulator/world.
+//
+// Each node and each dependency has a host of its own (sim-node.ts). Two more hosts take no faults:
+// one runs the clients, and the other sends the harness's status requests and test connections.
+//
+// Nothing happens unless `drive` is running the virtual clock. Every random choice derives from the
+// seed, so the same calls at the same virtual times give the same run.
+
 import { present } from '../../base/assert.ts';
 import { AbortedError, asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
 import { HttpErrors } from '../../base/http-errors.ts';
@@ -61,6 +69,7 @@ const clientHost = 'clients';
  * many were sent before.
  */
 const observerHost = 'observer';
+const observerSlotNs = 5e6;
 const readyPollMs = 50;
 /**
  * How long programs run on after a start with obstacles, to reach those in their first background
@@ -139,6 +148,7 @@ export class SimCluster implements Cluster {
   readonly #crashListeners: ((crash: NodeCrash) => void)[] = [];
   readonly #monitor: ClusterMonitor | null;
   readonly #ruleListeners: ((violation: RuleViolation) => void)[] = [];
+  readonly #stepListeners = new Set<(step: TriggerStep) => void>();
   #client: RequestClient | null = null;
   /** The client that sends status requests to the nodes. */
   #statusClient: RequestClient | null = null;
@@ -155,52 +165,24 @@ export class SimCluster implements Cluster {
 
   constructor(options: SimOptions) {
     const { system, nodes, seed, random: baseRandom = reseedableRandom(seed) } = options;
-    const { linkLatency, syncLatency, readLatency } = options;
+    const { syncLatency, readLatency } = options;
     this.system = system;
     this.nodes = [...nodes, ...dependenciesOf(system).keys()];
     this.#addresses = new Map(this.nodes.map((name) => [name, name]));
     this.#options = options;
+
     const random = baseRandom.timeSeeded(() => this.clock.nowNs());
     this.#random = random;
-    const decide = (link: VirtualLink, kind: TransmissionKind): number => {
-      if (kind === 'acknowledge') {
-        return 0;
-      }
-      const isObserver = link.from === observerHost || link.to === observerHost;
-      const slotRandom = (): Random =>
-        baseRandom.fork(`${link.from} ${link.to} ${Math.floor(this.clock.nowNs() / 5e6)}`);
-      return sampleDelayNs(linkLatency, isObserver ? slotRandom() : link.random);
-    };
-    this.#world = memoryWorld(random, { network: { decide }, disk: { syncLatency, readLatency } });
+    this.#world = memoryWorld(random, {
+      network: { decide: (link, kind) => this.#sampleLatencyNs(link, kind, baseRandom) },
+      disk: { syncLatency, readLatency },
+    });
     this.clock = this.#world.clock;
+
     this.#links = new LinkFaults(this.#world.network, () => this.#onFaultsChanged());
-    this.partitions = {
-      cut: async (fault, links) => this.#runningLinks().cut(fault, links),
-      heal: async (fault) => this.#runningLinks().heal(fault),
-      hasLink: () => true,
-      dropped: async () => this.#runningLinks().dropped(),
-      probe: () => this.#probe(),
-    };
-    this.network = {
-      degrade: async (fault, links, condition) => this.#runningLinks().degrade(fault, links, condition),
-      restore: async (fault) => this.#links.restore(fault),
-      traffic: async ({ from, to }) => this.#world.network.traffic(from, to),
-      echo: ({ from, to }, count, messageBytes) =>
-        sendEchoProbes(this.clock, this.#node(from).prober, this.#addressOf(to), { count, messageBytes }),
-    };
-    this.power = {
-      cut: async (name) => {
-        this.#node(name).cutPower();
-        return [];
-      },
-      cutBeforeCall: async (name, call, timeoutMs, others = []) => {
-        const stoppedAt = await this.#cutPowerBeforeCall(this.#node(name), call, timeoutMs);
-        for (const other of others) {
-          this.#node(other).cutPower();
-        }
-        return stoppedAt;
-      },
-    };
+    this.partitions = this.#createPartitionFaults();
+    this.network = this.#createNetworkFaults();
+    this.power = this.#createPowerFaults();
     this.disks = createDiskFaults((name) => this.#node(name));
     this.clocks = {
       set: async (name, change) => this.#node(name).setClock(change),
@@ -208,30 +190,16 @@ export class SimCluster implements Cluster {
     };
     this.addresses = { move: (name) => this.#move(name) };
     this.databases = new LateWrites(this.clock, random.fork('late writes'), options.opTimeoutMs ?? Infinity);
+
     for (const stub of stubsOf(system)) {
       const stubRandom = random.fork(`errors of ${stub}`);
       this.#httpErrors.set(stub, new HttpErrors(() => stubRandom.fraction()));
     }
-    const watchCluster = options.watched ? system.observer?.createMonitor : undefined;
-    const stepListeners = new Set<(step: TriggerStep) => void>();
-    const onStep = (step: TriggerStep): void => {
-      for (const listener of stepListeners) {
-        listener(step);
-      }
-    };
-    const maxLatencyMs = {
-      link: maxDelayMs(linkLatency),
-      disk: Math.max(maxDelayMs(syncLatency), maxDelayMs(readLatency)),
-    };
-    const watched = { nowMs: () => this.clock.nowNs() / 1e6, maxLatencyMs, options: options.systemOptions ?? {} };
-    const monitor =
-      watchCluster?.((violation) => this.#notify(this.#ruleListeners, violation), onStep, watched) ?? null;
-    const listen = (listener: (step: TriggerStep) => void) => {
-      stepListeners.add(listener);
-      return () => void stepListeners.delete(listener);
-    };
-    this.onStep = monitor && listen;
+
+    // Only a monitor sees inside the nodes, so steps and leaders are unknown without one.
+    const monitor = this.#createMonitor();
     this.#monitor = monitor;
+    this.onStep = monitor && ((listener: (step: TriggerStep) => void) => this.#addStepListener(listener));
     this.inspectLeader =
       monitor && (() => monitor.findLeader(this.nodes.filter((name) => this.#node(name).state === 'running')));
   }
@@ -241,11 +209,10 @@ export class SimCluster implements Cluster {
   }
 
   get plan(): ClusterInfo {
-    const planNode = (name: string) => ({
-      name,
-      host: this.#hostOf(name),
-      ...(this.system.program !== undefined && { address: this.#addressOf(name) }),
-    });
+    const planNode = (name: string) => {
+      const node = { name, host: this.#hostOf(name) };
+      return this.system.program === undefined ? node : { ...node, address: this.#addressOf(name) };
+    };
     const { nodes, seed, systemOptions = {} } = this.#options;
     const dependencies = this.nodes.slice(nodes.length).map(planNode);
     return { id: 'simulation', seed, nodes: nodes.map(planNode), dependencies, options: systemOptions };
@@ -263,15 +230,18 @@ export class SimCluster implements Cluster {
     for (const name of this.nodes) {
       this.#nodes.set(name, this.#createNode(name));
     }
+
     const serverNodes = this.#options.nodes;
     await this.#startPrograms();
     this.#isStarted = true;
     this.#onFaultsChanged();
+
     const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
     if (isReady !== undefined) {
       const testedNodes = serverNodes.map((name) => new TestedNode(name, this, clusterTimeoutMs));
       await this.#poll('the cluster', clusterTimeoutMs, () => isReady(testedNodes, this.plan));
     }
+
     const { version } = this.system;
     if (version === undefined) {
       return { simulated: true };
@@ -389,7 +359,7 @@ export class SimCluster implements Cluster {
   }
 
   async lastOutput(name: string): Promise<string> {
-    return lastLines(this.#node(name).log).split('\n').at(-1) ?? '';
+    return this.#node(name).lastLines().split('\n').at(-1) ?? '';
   }
 
   async connections(): Promise<readonly NodeConnection[]> {
@@ -467,12 +437,91 @@ export class SimCluster implements Cluster {
     this.#node(name).exitWithError(new Error('crashed'));
   }
 
+  #sampleLatencyNs(link: VirtualLink, kind: TransmissionKind, baseRandom: Random): number {
+    if (kind === 'acknowledge') {
+      return 0;
+    }
+    const { linkLatency } = this.#options;
+    if (link.from !== observerHost && link.to !== observerHost) {
+      return sampleDelayNs(linkLatency, link.random);
+    }
+    const slot = Math.floor(this.clock.nowNs() / observerSlotNs);
+    return sampleDelayNs(linkLatency, baseRandom.fork(`${link.from} ${link.to} ${slot}`));
+  }
+
+  #createPartitionFaults(): PartitionFaults {
+    return {
+      cut: async (fault, links) => this.#runningLinks().cut(fault, links),
+      heal: async (fault) => this.#runningLinks().heal(fault),
+      hasLink: () => true,
+      dropped: async () => this.#runningLinks().dropped(),
+      probe: () => this.#probe(),
+    };
+  }
+
+  #createNetworkFaults(): NetworkFaults {
+    return {
+      degrade: async (fault, links, condition) => this.#runningLinks().degrade(fault, links, condition),
+      restore: async (fault) => this.#links.restore(fault),
+      traffic: async ({ from, to }) => this.#world.network.traffic(from, to),
+      echo: ({ from, to }, count, messageBytes) =>
+        sendEchoProbes(this.clock, this.#node(from).prober, this.#addressOf(to), { count, messageBytes }),
+    };
+  }
+
+  #createPowerFaults(): PowerFaults {
+    return {
+      cut: async (name) => {
+        this.#node(name).cutPower();
+        return [];
+      },
+      cutBeforeCall: async (name, call, timeoutMs, others = []) => {
+        const stoppedAt = await this.#cutPowerBeforeCall(this.#node(name), call, timeoutMs);
+        for (const other of others) {
+          this.#node(other).cutPower();
+        }
+        return stoppedAt;
+      },
+    };
+  }
+
+  /**
+   * Creates the system's monitor of protocol rules. Null if it has none, or the run is unwatched.
+   */
+  #createMonitor(): ClusterMonitor | null {
+    const { system, watched, systemOptions = {}, linkLatency, syncLatency, readLatency } = this.#options;
+    const createMonitor = system.observer?.createMonitor;
+    if (!watched || createMonitor === undefined) {
+      return null;
+    }
+
+    const onViolation = (violation: RuleViolation): void => this.#notify(this.#ruleListeners, violation);
+    const onStep = (step: TriggerStep): void => {
+      for (const listener of this.#stepListeners) {
+        listener(step);
+      }
+    };
+    const maxLatencyMs = {
+      link: maxDelayMs(linkLatency),
+      disk: Math.max(maxDelayMs(syncLatency), maxDelayMs(readLatency)),
+    };
+    const nowMs = (): number => this.clock.nowNs() / 1e6;
+    return createMonitor(onViolation, onStep, { nowMs, maxLatencyMs, options: systemOptions }) ?? null;
+  }
+
+  /** Returns a function that removes the listener. */
+  #addStepListener(listener: (step: TriggerStep) => void): () => void {
+    this.#stepListeners.add(listener);
+    return () => void this.#stepListeners.delete(listener);
+  }
+
   /** Sets up the functions in a user's system definition to run in virtual time. */
   async #startClients(ports: HostPorts): Promise<void> {
     const { simulateClients } = this.system;
     if (simulateClients === undefined) {
       return;
     }
+
     const getPlan = (): ClusterInfo => this.plan;
     const fail = (error: Error): void => this.#fail(toClientError(error, this.#clientLog));
     const machine: SimulatedMachine = {
@@ -497,10 +546,12 @@ export class SimCluster implements Cluster {
         this.#clientLog += `${line}\n`;
       },
     };
+
     const { system, http } = await simulateClients(machine, this.clock);
     this.system = system;
     if (http !== null) {
-      [this.#client, this.#statusClient] = [http, http];
+      this.#client = http;
+      this.#statusClient = http;
     }
   }
 
@@ -516,10 +567,13 @@ export class SimCluster implements Cluster {
           throw obstacles.withSuspects(error);
         }
       });
+
     const { nodes } = this.#options;
     const workers = workersOf(this.system);
-    await start(this.nodes.slice(nodes.length).filter((name) => !workers.includes(name)));
+    const dependencies = this.nodes.slice(nodes.length);
+    await start(dependencies.filter((name) => !workers.includes(name)));
     await Promise.all([start(nodes), start(workers)]);
+
     if (obstacles.isEmpty) {
       return;
     }
@@ -536,7 +590,9 @@ export class SimCluster implements Cluster {
     // Wait slightly longer than a Node.js program's own startup timeout, whose error is more
     // useful: it names the ports that the program listens on.
     const starts = names.map((name) => startNode(this.#node(name), this.clock, timeoutMsOf(name) + readyPollMs));
-    await (names.some((name) => this.#options.nodes.includes(name)) ? awaitStarts(starts) : Promise.all(starts));
+    const hasNodes = names.some((name) => this.#options.nodes.includes(name));
+    await (hasNodes ? awaitStarts(starts) : Promise.all(starts));
+
     await Promise.all(
       names.map(async (name) => {
         const isReady = programOf(this.system, name).ready?.node;
@@ -565,6 +621,7 @@ export class SimCluster implements Cluster {
         },
       ),
     );
+
     if (isReady !== null) {
       return;
     }
@@ -599,6 +656,7 @@ export class SimCluster implements Cluster {
     });
   }
 
+  /** Restarts a node at a spare address. */
   async #move(name: string): Promise<void> {
     // Peers can only authenticate a member that has never connected by its configured address, so a
     // new member keeps it.
@@ -608,6 +666,7 @@ export class SimCluster implements Cluster {
     if (isNew) {
       return await this.restart(name);
     }
+
     this.#freeAddresses.push(this.#addressOf(name));
     const address = present(this.#freeAddresses.shift(), 'no spare IP address is left');
     this.#addresses.set(name, address);
@@ -622,11 +681,13 @@ export class SimCluster implements Cluster {
       system: programOf(system, name),
       plan: () => this.plan,
       random: this.#random,
+      serverKind: this.#options.servers?.[name],
       nextHttpError: (when) => this.#httpErrorsOf(name).nextStatus(when),
       nextWriteDelay: (points) => this.databases.nextDelay(name, points),
       clock: this.clock,
       isSupervised: isSupervised(system, name),
     };
+
     const onUnsupported = (error: Error): boolean => {
       if (!(error instanceof UsageError || error instanceof AbortedError)) {
         return this.#obstacles.add(name, error);
@@ -642,16 +703,10 @@ export class SimCluster implements Cluster {
       obstacles: this.#obstacles,
       onUnsupported,
       onFaultsChanged: () => this.#onFaultsChanged(),
+      onCrash: (crash) => this.#notify(this.#crashListeners, crash),
     };
-    const onCrash = (crash: NodeCrash): void => this.#notify(this.#crashListeners, crash);
-    const serverKind = this.#options.servers?.[name];
-    return new SimNode(
-      { ...program, serverKind },
-      this.#world.host(name),
-      this.#world.network.host(name),
-      observers,
-      onCrash,
-    );
+
+    return new SimNode(program, this.#world.host(name), this.#world.network.host(name), observers);
   }
 
   #onFaultsChanged(): void {

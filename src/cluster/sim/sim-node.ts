@@ -1,16 +1,24 @@
+// One machine of a simulated cluster, over all starts of its program.
+//
+// The disk, the log and the trace outlive a process. Callbacks of a process may still arrive after
+// its end, so they compare `startCount` with the value at their own start. `exitWithError` decides
+// what an exit means: a crash for the verdict, an expected effect of a fault, the end of a cron
+// job, or something that the simulator does not support.
+
 import { present } from '../../base/assert.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { Network } from '../../base/ports/network.ts';
 import type { Random } from '../../base/random.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
-import type { MemoryHost } from '../../simulator/world/world.ts';
+import type { HostPorts, MemoryHost } from '../../simulator/world/world.ts';
 import type { ClusterInfo, Dependency, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
 import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../system/observer.ts';
 import type { Obstacles } from '../../system/obstacles.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
+import { withoutHarnessFrames } from './harness-frames.ts';
 import { startProbeServer } from './prober.ts';
 
 const traceFile = '/data/trace.jsonl';
@@ -34,6 +42,7 @@ export interface SimulatedProgram {
   readonly isSupervised: boolean;
 }
 
+/** What a node reports to its cluster. */
 export interface Observers {
   /**
    * Returns the true time in nanoseconds for trace timestamps, since the node's own clock may be
@@ -43,6 +52,7 @@ export interface Observers {
   readonly monitor: ClusterMonitor | null;
   readonly onRareState: ((state: string) => void) | null;
   readonly warn: (gap: string) => void;
+  readonly onCrash: (crash: NodeCrash) => void;
   /** Called when `SimNode.isFaulty` may have changed. */
   readonly onFaultsChanged: () => void;
   readonly obstacles: Obstacles;
@@ -105,21 +115,13 @@ export class SimNode {
   readonly #supervisor = new Supervisor();
   readonly #program: SimulatedProgram;
   readonly #observers: Observers;
-  readonly #onCrash: (crash: NodeCrash) => void;
 
-  constructor(
-    program: SimulatedProgram,
-    host: MemoryHost,
-    prober: Network,
-    observers: Observers,
-    onCrash: (crash: NodeCrash) => void,
-  ) {
+  constructor(program: SimulatedProgram, host: MemoryHost, prober: Network, observers: Observers) {
     this.name = host.name;
     this.host = host;
     this.prober = prober;
     this.#program = program;
     this.#observers = observers;
-    this.#onCrash = onCrash;
     this.onFaultsChanged = observers.onFaultsChanged;
     startProbeServer(this.name, prober);
   }
@@ -129,8 +131,15 @@ export class SimNode {
    * changes no timer.
    */
   get isFaulty(): boolean {
-    const hasDiskFault = this.impairments.size + this.flippedBits.size > 0;
-    return this.state !== 'running' || this.#exitListeners.length > 0 || hasDiskFault || this.#clockRate !== 1;
+    return this.state !== 'running' || this.#isTerminating || this.#hasDiskFault || this.#clockRate !== 1;
+  }
+
+  get #isTerminating(): boolean {
+    return this.#exitListeners.length > 0;
+  }
+
+  get #hasDiskFault(): boolean {
+    return this.impairments.size + this.flippedBits.size > 0;
   }
 
   setClock(change: Parameters<MemoryHost['setClock']>[0]): void {
@@ -139,7 +148,7 @@ export class SimNode {
     this.onFaultsChanged();
   }
 
-  get damage(): CorruptionObserver | undefined {
+  get corruptionObserver(): CorruptionObserver | undefined {
     return this.#program.system.observer?.corruption;
   }
 
@@ -148,16 +157,16 @@ export class SimNode {
    * through `onCrash`, and rejects unless a supervisor gets the program up.
    */
   async start(): Promise<void> {
-    const { requestServer, requestClient, ...ports } = this.host.start((error) => {
+    const ports = this.host.start((error) => {
       this.#print(`uncaught ${error}`);
       this.exitWithError(error instanceof Error ? error : new Error(String(error)));
     });
-    const { clock } = ports;
     if (this.exitReason === 'power off') {
       startProbeServer(this.name, this.prober);
     }
-    const start = ++this.startCount;
-    this.#clock = clock;
+
+    this.startCount += 1;
+    this.#clock = ports.clock;
     this.#startNs = this.host.readClock().nowNs;
     this.isIdle = false;
     this.#traceStartBytes = this.host.disk.content(traceFile)?.length ?? 0;
@@ -166,21 +175,39 @@ export class SimNode {
     this.state = 'running';
     this.#flippedAtStart = [...this.flippedBits];
     this.onFaultsChanged();
+
+    const machine = this.#createMachine(ports);
+    try {
+      await this.#program.system.simulate?.(machine);
+    } catch (error) {
+      this.#print(`cannot start: ${(error as Error).message}`);
+      machine.exit(error as Error);
+      if (this.#pendingRestart === null) {
+        throw error;
+      }
+      await this.#pendingRestart;
+    }
+  }
+
+  /** Creates the view of this machine for the process that is starting. */
+  #createMachine({ requestServer, requestClient, ...ports }: HostPorts): SimulatedMachine {
+    const { traceTime, monitor, onRareState } = this.#observers;
+    const { node, system, plan, random, serverKind, nextWriteDelay } = this.#program;
+    const incarnation = this.startCount;
     const onError = (error: Error, origin?: CrashOrigin): void => {
-      if (this.startCount === start) {
+      if (this.startCount === incarnation) {
         this.exitWithError(error, origin);
       }
     };
-    const { traceTime, monitor, onRareState } = this.#observers;
-    const { node, system, plan, random, serverKind, nextWriteDelay } = this.#program;
     const append = (lines: string): void => {
       if (system.observer?.traceFile === undefined) {
         this.trace += lines;
       }
     };
-    const machine: SimulatedMachine = {
+
+    return {
       node,
-      incarnation: start,
+      incarnation,
       serverKind,
       get cluster() {
         return plan();
@@ -194,32 +221,29 @@ export class SimNode {
       nextHttpError: this.#program.nextHttpError,
       warn: this.#observers.warn,
       obstacles: this.#observers.obstacles,
-      runScoped: <Resource>(create: () => Resource, discard: (resource: Resource) => void) => {
-        if (this.#runResource !== null) {
-          return this.#runResource.value as Resource;
-        }
-        const value = create();
-        this.#runResource = { value, discard: () => discard(value) };
-        return value;
-      },
+      runScoped: (create, discard) => this.#getRunResource(create, discard),
       log: (line) => this.#print(line),
       trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#print.bind(this), exit: onError },
-      nodeObserver: monitor?.onNodeStart(this.name, clock, this.host.disk) ?? null,
+      nodeObserver: monitor?.onNodeStart(this.name, ports.clock, this.host.disk) ?? null,
       exit: (error) => onError(error),
       onTerminate: (handler) => {
         this.#shutdownHandler = handler;
       },
     };
-    try {
-      await system.simulate?.(machine);
-    } catch (error) {
-      this.#print(`cannot start: ${(error as Error).message}`);
-      onError(error as Error);
-      if (this.#pendingRestart === null) {
-        throw error;
-      }
-      await this.#pendingRestart;
+  }
+
+  #getRunResource<Resource>(create: () => Resource, discard: (resource: Resource) => void): Resource {
+    if (this.#runResource !== null) {
+      return this.#runResource.value as Resource;
     }
+    const value = create();
+    this.#runResource = { value, discard: () => discard(value) };
+    return value;
+  }
+
+  /** The end of the program's output, as it goes into the history. */
+  lastLines(): string {
+    return lastLines(withoutHarnessFrames(this.log));
   }
 
   /**
@@ -230,7 +254,8 @@ export class SimNode {
     if (this.state === 'dead' || this.#program.system.observer?.traceFile === undefined) {
       return this.trace;
     }
-    return `${this.trace}${new TextDecoder().decode(this.host.disk.content(traceFile)?.subarray(this.#traceStartBytes))}`;
+    const sinceStart = this.host.disk.content(traceFile)?.subarray(this.#traceStartBytes);
+    return this.trace + new TextDecoder().decode(sinceStart);
   }
 
   #print(text: string, source?: string): void {
@@ -278,6 +303,7 @@ export class SimNode {
     }
     this.#exitListeners.push(done);
     this.onFaultsChanged();
+
     const clock = present(this.#clock, 'no process is running');
     const { startCount } = this;
     const onExit = (error: Error | null): void => {
@@ -314,6 +340,7 @@ export class SimNode {
     if (this.state === 'dead') {
       return;
     }
+
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support.
     // That is not a bug in the system under test, so end the simulation with a usage error. The
     // same goes for a simulated database that cannot be used on this machine.
@@ -324,24 +351,27 @@ export class SimNode {
       this.#restartAfter(0);
       return;
     }
+
     // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash.
     // For a node written for the simulator (with `simulate`), an error is a crash even during
     // shutdown, unless the node has given up waiting for a disk that a fault has slowed.
-    const isDiskTimeout = this.damage?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
+    const isDiskTimeout =
+      this.corruptionObserver?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
     const mayFail = this.#program.system.program !== undefined || isDiskTimeout;
-    const isShuttingDown = this.#exitListeners.length > 0 && mayFail;
+    const isShuttingDown = this.#isTerminating && mayFail;
     const isExpected = isShuttingDown || this.#isCausedByDiskFault(error);
     const { exitCode = 1 } = error as { readonly exitCode?: number };
     this.stop(`exited with ${exitCode}`);
+
     const { intervalMs } = this.#program.system;
     if (intervalMs !== undefined && exitCode === 0 && !isShuttingDown) {
       this.#scheduleJob(intervalMs);
     } else if (!isExpected) {
       const restart = this.#scheduleRestart(exitCode);
-      const output = lastLines(this.log);
+      const crash: NodeCrash = { node: this.name, cause: 'itself', exitCode, output: this.lastLines() };
       this.crashOrigins.push(origin);
-      this.#onCrash({ node: this.name, cause: 'itself', exitCode, output, ...(restart !== null && { restart }) });
-    } else if (!isShuttingDown && this.impairments.size === 0 && this.flippedBits.size === 0) {
+      this.#observers.onCrash(restart === null ? crash : { ...crash, restart });
+    } else if (!isShuttingDown && !this.#hasDiskFault) {
       this.start().catch(() => undefined);
     }
   }
@@ -391,6 +421,9 @@ export class SimNode {
     const { disk } = this.host;
     const flippedBits = [...this.flippedBits];
     const allFlips = [...this.#flippedAtStart, ...flippedBits];
-    return disk.isInjectedError(error) || this.damage?.isExpectedError(error, allFlips, flippedBits, disk) === true;
+    return (
+      disk.isInjectedError(error) ||
+      this.corruptionObserver?.isExpectedError(error, allFlips, flippedBits, disk) === true
+    );
   }
 }
