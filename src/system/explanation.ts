@@ -63,12 +63,12 @@ export interface ExplanationStep {
    * The line of the user's code that took this step, as `file:line` relative to the project. Absent
    * if it is not known.
    */
-  readonly source?: string;
+  readonly source?: string | undefined;
   /**
    * The headers of an HTTP request or response, as names and values. Credentials are already
    * redacted.
    */
-  readonly headers?: readonly (readonly [name: string, value: string])[];
+  readonly headers?: readonly (readonly [name: string, value: string])[] | undefined;
 }
 
 /** The events that explain an anomaly. The page shows `steps`, which are in chronological order. */

@@ -11,6 +11,7 @@ export function traceSockets({ sockets, trace }: Pick<SimulatedMachine, 'sockets
   if (trace === null) {
     return sockets;
   }
+
   const traceSocket = (socket: Socket): Socket => {
     const sent = createTraceDecoder(trace, 'sent', socket);
     const received = createTraceDecoder(trace, 'received', socket);
@@ -29,6 +30,7 @@ export function traceSockets({ sockets, trace }: Pick<SimulatedMachine, 'sockets
       });
     return socket;
   };
+
   return {
     ...sockets,
     listen: (port, accept, scope) => sockets.listen(port, (socket) => accept(traceSocket(socket)), scope),

@@ -14,18 +14,18 @@ export interface TracedFileCall {
   readonly call: keyof FileSyscalls | 'empty' | 'write-sync';
   readonly path: string;
   /** The new path of a `rename` or `link`. */
-  readonly to?: string;
+  readonly to?: string | undefined;
   /** The number of bytes that were read or written, or the new length of a truncated file. */
-  readonly bytes?: number;
+  readonly bytes?: number | undefined;
   /**
    * The offset at which a write ended, unless it appended. For a read, the offset at which the file
    * ends, if that is known.
    */
-  readonly end?: number;
+  readonly end?: number | undefined;
   /** The end of the data that was read or written, if it is text. */
-  readonly text?: string;
+  readonly text?: string | undefined;
   /** The error code of a failed call, or `interrupted` if the process ended during the call. */
-  readonly error?: string;
+  readonly error?: string | undefined;
 }
 
 /** The state of a file that a node has changed, according to the trace. */
@@ -44,6 +44,9 @@ interface ChangedFile {
    */
   isAtRisk: boolean;
 }
+
+/** The importance of each kind of step, from 1 (essential) to 6 (routine). */
+const priorities = { dataLoss: 1, relevant: 2, suspectNode: 3, other: 5 } as const;
 
 /**
  * Describes the nodes' file operations for the explanation in the report. Files that a node only
@@ -77,50 +80,61 @@ export class FileCallExplainer {
    * it. Calls must be passed in chronological order.
    */
   explain(timeNs: number, traced: TracedFileCall): ExplanationStep | null {
-    const { node, call, path, to, text = '', error } = traced;
+    const { node, call, path, text = '', error } = traced;
     const tracked = this.#files.get(`${node} ${path}`);
     const file = tracked ?? { isUnsynced: false, isRelevant: false, isUnread: false, size: 0, isAtRisk: false };
     const isRelevant = file.isRelevant || this.#isRelevant(text);
-    const loss = call === 'open' || call === 'read' ? describeLoss(traced, file) : null;
-    const description = describeCall(traced, file, loss);
-    if (call === 'open' || call === 'read') {
-      // Programs read until they get nothing, so an empty read matters only if it is the first.
-      const isRoutine = error === undefined && (call === 'open' || (traced.bytes === 0 && !file.isUnread));
+    const isSuspect = this.#suspectNodes.includes(node);
+    const isReading = call === 'open' || call === 'read';
+    const loss = isReading ? describeLoss(traced, file) : null;
+    const step = { timeNs, kind: 'event', nodes: [node], text: describeCall(traced, file, loss) } as const;
+
+    if (isReading) {
+      const isOmitted = tracked === undefined || isRoutineRead(traced, file);
       file.isUnread = call === 'open';
-      if (tracked === undefined || isRoutine) {
+      if (isOmitted) {
         return null;
       }
-      if (loss !== null && (this.#suspectNodes.includes(node) || (file.isRelevant && !this.#isRelevant(text)))) {
-        return {
-          timeNs,
-          kind: 'event',
-          nodes: [node],
-          text: description,
-          priority: 1,
-          isViolation: true,
-          isDataLoss: true,
-        };
+      const lacksRelevantData = file.isRelevant && !this.#isRelevant(text);
+      if (loss !== null && (isSuspect || lacksRelevantData)) {
+        return { ...step, priority: priorities.dataLoss, isViolation: true, isDataLoss: true };
       }
     } else if (error === undefined || error === 'interrupted') {
-      if (call === 'empty' || call === 'write' || call === 'truncate') {
-        file.isUnsynced = true;
-      }
-      if (error === undefined) {
-        file.size = sizeAfter(traced, file.size);
-      }
-      file.isAtRisk = false;
-      if (call === 'sync' && error === undefined) {
-        file.isUnsynced = false;
-      }
+      this.#applyChange(traced, file);
       file.isRelevant = isRelevant && file.isUnsynced;
-      if (call === 'rename') {
-        this.#files.set(`${node} ${path}`, { ...file, isUnsynced: false, isRelevant: false, size: 0 });
-      }
-      this.#files.set(`${node} ${to ?? path}`, file);
     }
-    const priority = isRelevant || error === 'interrupted' ? 2 : this.#suspectNodes.includes(node) ? 3 : 5;
-    return { timeNs, kind: 'event', nodes: [node], text: description, priority, groupKey: `${node} ${call} ${path}` };
+
+    let priority: ExplanationStep['priority'] = isSuspect ? priorities.suspectNode : priorities.other;
+    if (isRelevant || error === 'interrupted') {
+      priority = priorities.relevant;
+    }
+    return { ...step, priority, groupKey: `${node} ${call} ${path}` };
   }
+
+  /** Updates what is known of a file after a call that has changed it, or may have. */
+  #applyChange(traced: TracedFileCall, file: ChangedFile): void {
+    const { node, call, path, to, error } = traced;
+    if (call === 'empty' || call === 'write' || call === 'truncate') {
+      file.isUnsynced = true;
+    }
+    if (error === undefined) {
+      file.size = sizeAfter(traced, file.size);
+    }
+    file.isAtRisk = false;
+    if (call === 'sync' && error === undefined) {
+      file.isUnsynced = false;
+    }
+
+    if (call === 'rename') {
+      this.#files.set(`${node} ${path}`, { ...file, isUnsynced: false, isRelevant: false, size: 0 });
+    }
+    this.#files.set(`${node} ${to ?? path}`, file);
+  }
+}
+
+/** Programs read until they get nothing, so an empty read matters only if it is the first. */
+function isRoutineRead({ call, bytes, error }: TracedFileCall, file: ChangedFile): boolean {
+  return error === undefined && (call === 'open' || (bytes === 0 && !file.isUnread));
 }
 
 function sizeAfter({ call, bytes = 0, end }: TracedFileCall, size: number): number {
@@ -132,7 +146,8 @@ function sizeAfter({ call, bytes = 0, end }: TracedFileCall, size: number): numb
 
 /** Returns a clause if the call proves that a power cut has shortened the file, or else null. */
 function describeLoss({ bytes, end, error }: TracedFileCall, { isAtRisk, isUnread, size }: ChangedFile): string | null {
-  const left = end ?? (error === 'ENOENT' || (isUnread && bytes === 0) ? 0 : size);
+  const isEmpty = error === 'ENOENT' || (isUnread && bytes === 0);
+  const left = end ?? (isEmpty ? 0 : size);
   if (!isAtRisk || left >= size) {
     return null;
   }
@@ -160,6 +175,7 @@ function describeCall(
     removeDirectory: `removes the directory ${path}`,
   };
   const action = `${node} ${actions[call] ?? `${call} ${path}`}`;
+
   if (error === 'interrupted') {
     return `${action} (interrupted by process exit)`;
   }
@@ -169,9 +185,12 @@ function describeCall(
   if (error !== undefined) {
     return `${action}, which fails: ${error}`;
   }
+
   const warnings: typeof actions = {
     rename: ' without having synced its contents',
     read: ', whose last changes were never synced',
   };
-  return `${action}${file.isUnsynced ? (warnings[call] ?? '') : ''}${text === '' ? '' : `: ${text}`}`;
+  const warning = file.isUnsynced ? (warnings[call] ?? '') : '';
+  const preview = text === '' ? '' : `: ${text}`;
+  return `${action}${warning}${preview}`;
 }

@@ -1,5 +1,50 @@
+// Reads and writes the messages of PostgreSQL's wire protocol:
+// https://www.postgresql.org/docs/current/protocol-message-formats.html
+
 /** A PostgreSQL protocol message: a type byte, a length and a body. */
 export type PostgresMessage = Buffer;
+
+/** The size of the type byte and the length, which is the offset of the body. */
+export const headerBytes = 5;
+
+/** The type bytes of a client's messages. */
+export const requestType = {
+  bind: 'B',
+  close: 'C',
+  copyDone: 'c',
+  copyFail: 'f',
+  describe: 'D',
+  execute: 'E',
+  flush: 'H',
+  parse: 'P',
+  query: 'Q',
+  sync: 'S',
+  terminate: 'X',
+};
+
+/** The type bytes of a server's messages. */
+export const replyType = {
+  backendKeyData: 'K',
+  bindComplete: '2',
+  closeComplete: '3',
+  commandComplete: 'C',
+  copyInResponse: 'G',
+  dataRow: 'D',
+  emptyQueryResponse: 'I',
+  error: 'E',
+  noData: 'n',
+  notice: 'N',
+  parseComplete: '1',
+  portalSuspended: 's',
+  readyForQuery: 'Z',
+  rowDescription: 'T',
+};
+
+/**
+ * The codes that a client's first message has in place of the protocol version, to ask for
+ * something other than a session.
+ */
+export const startupCodes = { cancel: 80_877_102, tls: 80_877_103, gss: 80_877_104 };
 
 /** Builds a message. Strings in the body are NUL-terminated. */
 export function encodeMessage(type: string, ...parts: readonly (string | Uint8Array)[]): PostgresMessage {
@@ -21,7 +66,7 @@ export function messageType(message: PostgresMessage): string {
 export function splitMessages(bytes: Buffer): { readonly messages: readonly PostgresMessage[]; readonly rest: Buffer } {
   const messages: PostgresMessage[] = [];
   let offset = 0;
-  while (offset + 5 <= bytes.length) {
+  while (offset + headerBytes <= bytes.length) {
     const end = offset + 1 + bytes.readInt32BE(offset + 1);
     if (end > bytes.length) {
       break;
@@ -33,9 +78,10 @@ export function splitMessages(bytes: Buffer): { readonly messages: readonly Post
 }
 
 /** Reads the NUL-terminated strings at the start of a message body. */
-export function readStrings(message: PostgresMessage, count: number, start = 5): readonly string[] {
+export function readStrings(message: PostgresMessage, count: number): readonly string[] {
   const strings: string[] = [];
-  for (let offset = start; strings.length < count; ) {
+  let offset = headerBytes;
+  while (strings.length < count) {
     const end = message.indexOf(0, offset);
     strings.push(message.toString('utf8', offset, end));
     offset = end + 1;
@@ -49,7 +95,8 @@ export function readStrings(message: PostgresMessage, count: number, start = 5):
  */
 export function readFields(message: PostgresMessage): ReadonlyMap<string, string> {
   const fields = new Map<string, string>();
-  for (let offset = 5; message[offset] !== 0 && offset < message.length; ) {
+  let offset = headerBytes;
+  while (offset < message.length && message[offset] !== 0) {
     const end = message.indexOf(0, offset);
     fields.set(String.fromCharCode(message[offset] ?? 0), message.toString('utf8', offset + 1, end));
     offset = end + 1;
@@ -59,14 +106,14 @@ export function readFields(message: PostgresMessage): ReadonlyMap<string, string
 
 export function encodeError(severity: 'ERROR' | 'FATAL', code: string, text: string): PostgresMessage {
   const fields = [`S${severity}`, `V${severity}`, `C${code}`, `M${text}`];
-  return encodeMessage('E', ...fields, Buffer.alloc(1));
+  return encodeMessage(replyType.error, ...fields, Buffer.alloc(1));
 }
 
 /** A row's column values, with SQL `NULL` as null. */
 export function readColumns(row: PostgresMessage): readonly (string | null)[] {
   const columns: (string | null)[] = [];
-  let offset = 7;
-  for (let remaining = row.readInt16BE(5); remaining > 0; remaining--) {
+  let offset = headerBytes + 2;
+  for (let remaining = row.readInt16BE(headerBytes); remaining > 0; remaining--) {
     const length = row.readInt32BE(offset);
     offset += 4;
     columns.push(length < 0 ? null : row.toString('utf8', offset, offset + length));

@@ -1,14 +1,19 @@
 import {
+  headerBytes,
   messageType,
   type PostgresMessage,
   readColumns,
   readFields,
   readStrings,
+  replyType,
+  requestType,
   splitMessages,
+  startupCodes,
 } from './postgres-messages.ts';
 
 /** The maximum length of a statement or response in a trace, in characters. */
 const maxSummaryChars = 200;
+const maxSummaryRows = 5;
 
 /**
  * The major protocol version in a client's startup message. Encryption and cancel requests put a
@@ -35,6 +40,7 @@ export class PostgresDecoder {
    */
   static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): PostgresDecoder | null {
     const isClient = bytes.length >= 8 && isStartupCode(bytes.readInt32BE(4));
+    // A server begins by refusing encryption (`N`), or with an authentication message (`R`).
     const isServer = /^(?:N$|N?R\0\0\0)/.test(bytes.toString('latin1', 0, 5));
     return isClient || isServer ? new PostgresDecoder(isClient, onMessage) : null;
   }
@@ -90,42 +96,46 @@ export class PostgresDecoder {
 
   #handleRequest(message: PostgresMessage): void {
     const type = messageType(message);
-    if (type === 'P') {
+    if (type === requestType.parse) {
       const [name = '', sql = ''] = readStrings(message, 2);
       this.#statements.set(name, sql);
     }
-    if (type === 'Q') {
+    if (type === requestType.query) {
       const [sql = ''] = readStrings(message, 1);
       this.#call ??= sql;
       this.#summaries.push(sql);
     }
-    if (type === 'B') {
+    if (type === requestType.bind) {
       const [portal = '', name = ''] = readStrings(message, 2);
-      const values = readBindValues(message, 7 + Buffer.byteLength(portal) + Buffer.byteLength(name));
+      const values = readBindValues(message, headerBytes + Buffer.byteLength(`${portal}\0${name}\0`));
       const sql = this.#statements.get(name) ?? name;
       this.#call ??= sql;
       this.#summaries.push(sql.replace(/\$(\d+)/g, (_, index) => values[Number(index) - 1] ?? 'null'));
     }
-    if ((type === 'Q' || type === 'S') && this.#summaries.length > 0) {
+
+    if ((type === requestType.query || type === requestType.sync) && this.#summaries.length > 0) {
       this.#emit(this.#summaries.splice(0).join('; '));
     }
   }
 
   #handleResponse(message: PostgresMessage): void {
     const type = messageType(message);
-    if (type === 'D' && this.#rows.length < 5) {
+    if (type === replyType.dataRow && this.#rows.length < maxSummaryRows) {
       this.#rows.push(readColumns(message).join(', '));
     }
-    if (type === 'C') {
+    if (type === replyType.commandComplete) {
+      const [tag = ''] = readStrings(message, 1);
       const rows = this.#rows.splice(0);
-      this.#summaries.push(`${readStrings(message, 1)[0]}${rows.length === 0 ? '' : `: ${rows.join('; ')}`}`);
+      this.#summaries.push(rows.length === 0 ? tag : `${tag}: ${rows.join('; ')}`);
     }
-    if (type === 'E') {
+    if (type === replyType.error) {
       const fields = readFields(message);
       this.#summaries.push(`${fields.get('V')} ${fields.get('C')}: ${fields.get('M')}`);
     }
-    if (type === 'Z' && this.#summaries.length > 0) {
-      this.#emit(`OK ${this.#summaries.splice(0).join('; ')}`.replace(/^OK (?=ERROR)/, ''));
+
+    if (type === replyType.readyForQuery && this.#summaries.length > 0) {
+      const summary = this.#summaries.splice(0).join('; ');
+      this.#emit(summary.startsWith('ERROR') ? summary : `OK ${summary}`);
     }
   }
 
@@ -140,7 +150,7 @@ export class PostgresDecoder {
  * PostgreSQL client. It must be a protocol version or an encryption request.
  */
 function isStartupCode(code: number): boolean {
-  return code >> 16 === protocolVersion || code === 80_877_103 || code === 80_877_104;
+  return code >> 16 === protocolVersion || code === startupCodes.tls || code === startupCodes.gss;
 }
 
 /**
@@ -148,10 +158,12 @@ function isStartupCode(code: number): boolean {
  * portal and statement names.
  */
 function readBindValues(bind: PostgresMessage, start: number): readonly string[] {
+  // There may be no format codes (all values are text), one for all values, or one for each.
   const formatCount = bind.readInt16BE(start);
   let offset = start + 2 + 2 * formatCount;
   const isBinary = (index: number): boolean =>
     formatCount > 0 && bind.readInt16BE(start + 2 + 2 * (formatCount === 1 ? 0 : index)) === 1;
+
   const count = bind.readInt16BE(offset);
   offset += 2;
   return Array.from({ length: count }, (_, index) => {

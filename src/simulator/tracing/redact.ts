@@ -1,8 +1,19 @@
+// Removes credentials from what goes into traces and reports, which people pass around. They are
+// recognized by the name of their field, or by a well-known shape, so an unusual one may be missed.
+
 export const redacted = '[redacted]';
 
 /** Matches the names of headers, parameters and fields that hold credentials. */
-const secretName =
-  /auth(?!ors?\b|ority)|cookie|token|secret|passw|pass[-_]?(phrase|code)|pwd|credential|signature|session|jwt|[cx]srf|hmac|(api|access|private|subscription|app|admin|master|client|license|functions)[-_]?key|(^|[-_.])(sig|pass|pw|sid)$/i;
+const secretName = new RegExp(
+  [
+    String.raw`auth(?!ors?\b|ority)|cookie|token|secret|credential|signature|session|jwt|[cx]srf|hmac`,
+    'passw|pass[-_]?(phrase|code)|pwd',
+    '(api|access|private|subscription|app|admin|master|client|license|functions)[-_]?key',
+    // These are so short that they count only as the last word of a name.
+    '(^|[-_.])(sig|pass|pw|sid)$',
+  ].join('|'),
+  'i',
+);
 
 /**
  * Matches names that look like those of credentials, but whose values are often the clue to a bug.
@@ -16,6 +27,7 @@ function isSecret(name: string, value: string): boolean {
   if (harmlessName.test(name)) {
     return false;
   }
+  // `dbPass` becomes `db-Pass`, which tells it from `bypass`.
   const words = name.replaceAll(/(?<=[a-z])(?=Pass$)/g, '-');
   return secretName.test(words) || (/(^|[-_])key$/i.test(name) && value.length >= minApiKeyChars);
 }
@@ -37,18 +49,26 @@ export function redactHeader(name: string, value: string): string {
 }
 
 /**
- * Removes the credentials from URLs, forms and JSON in a text, which may be cut off. Traces and
- * reports are passed around, so they must have none.
+ * The user and password in a URL. They may contain `/` and `@`, but `http://host:80/@ann` has none.
  */
+const urlCredentials = /(?<=:\/\/)([^\s/:"[]*:(?!(?<=https?:\/\/[^\s/]*)\d+[/?])[^\s"]*|[^\s/"]+)@/g;
+/** `name=value` in a query string, a form or a cookie. */
+const parameter = /(?<=^|[?&;#\s])(([\w.%[\]-]{1,64})=)([^&?\s"]+)/g;
+const authorization = /\b(Bearer|Basic) [\w.~+/=-]{8,}/g;
+/** A JSON Web Token, or a key for Stripe, GitHub or Slack. */
+const wellKnownToken = /\beyJ[\w-]{8,}\.[\w.-]*|\b([sr]k_(live|test)_|gh[opsu]_|xox[abp]-)[\w-]{8,}/g;
+/** `"name":` in JSON. Its quotation marks may be escaped. */
+const jsonFieldStart = /(\\*")([^"\\]{1,64})\1\s*:\s*/g;
+
+/** Removes the credentials from URLs, forms and JSON in a text, which may be cut off. */
 export function redact(text: string): string {
   const redactValue = (match: string, prefix: string, name: string, value: string): string =>
     isSecret(name, value) ? `${prefix}${redacted}` : match;
-  // A URL's password may contain `/` and `@`, but `http://host:80/@ann` has none.
   return redactJson(text)
-    .replaceAll(/(?<=:\/\/)([^\s/:"[]*:(?!(?<=https?:\/\/[^\s/]*)\d+[/?])[^\s"]*|[^\s/"]+)@/g, `${redacted}@`)
-    .replaceAll(/(?<=^|[?&;#\s])(([\w.%[\]-]{1,64})=)([^&?\s"]+)/g, redactValue)
-    .replaceAll(/\b(Bearer|Basic) [\w.~+/=-]{8,}/g, `$1 ${redacted}`)
-    .replaceAll(/\beyJ[\w-]{8,}\.[\w.-]*|\b([sr]k_(live|test)_|gh[opsu]_|xox[abp]-)[\w-]{8,}/g, redacted);
+    .replaceAll(urlCredentials, `${redacted}@`)
+    .replaceAll(parameter, redactValue)
+    .replaceAll(authorization, `$1 ${redacted}`)
+    .replaceAll(wellKnownToken, redacted);
 }
 
 /**
@@ -57,10 +77,12 @@ export function redact(text: string): string {
 function redactJson(text: string): string {
   let result = '';
   let end = 0;
-  for (const { 0: field, 1: quote = '', 2: name = '', index } of text.matchAll(/(\\*")([^"\\]{1,64})\1\s*:\s*/g)) {
-    const start = index + field.length;
+  for (const match of text.matchAll(jsonFieldStart)) {
+    const [field, quote = '', name = ''] = match;
+    const start = match.index + field.length;
     const value = leadingJsonValue(text.slice(start), quote);
-    if (index < end || name === 'key' || !isSecretSetting(name, value.trim())) {
+    const isInRedactedValue = match.index < end;
+    if (isInRedactedValue || name === 'key' || !isSecretSetting(name, value.trim())) {
       continue;
     }
     result += `${text.slice(end, start)}${quote}${redacted}${quote}`;
@@ -70,13 +92,14 @@ function redactJson(text: string): string {
 }
 
 /**
- * `quote` delimits strings: a quotation mark, after the backslashes that escape it at this level of
- * quoting.
+ * Returns the JSON value with which `text` begins. `quote` delimits its strings: `"` in plain JSON,
+ * `\"` in JSON that is quoted once, and so on.
  */
 function leadingJsonValue(text: string, quote: string): string {
   let depth = 0;
   let isInString = false;
   for (const { 0: token, index } of text.matchAll(/\\*"|[[\]{},]/g)) {
+    // With any other number of backslashes, a quotation mark is part of a string.
     if (token.endsWith('"') && token.length % (2 * quote.length) === quote.length) {
       isInString = !isInString;
     }

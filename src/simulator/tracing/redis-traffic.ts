@@ -42,11 +42,17 @@ export class RedisDecoder {
         return;
       }
       this.#buffer = this.#buffer.subarray(value.end);
-      const text = this.#isClient ? value.text.slice(1, -1) : `OK ${value.text}`.replace(/^OK (?=OK$|ERROR)/, '');
+
+      // A command is an array, and is shown without its brackets.
+      const text = this.#isClient ? value.text.slice(1, -1) : describeReply(value.text);
       const redacted = text.replace(/^(auth|(?:hello|migrate) .*?\bauth2?) .*/i, '$1 [redacted]');
       this.#onMessage(redacted.slice(0, maxSummaryChars), this.#isClient ? redisCall(text) : undefined);
     }
   }
+}
+
+function describeReply(text: string): string {
+  return text === 'OK' || text.startsWith('ERROR') ? text : `OK ${text}`;
 }
 
 /** The text by which a command is recognized: its name and the start of its first argument. */
@@ -55,7 +61,10 @@ export function redisCall(command: string): string {
   return `${name.toLowerCase()} ${/^[!-~]{0,40}/.exec(argument)}`;
 }
 
-/** Parses the value at offset `start`. Returns null if the value is incomplete. */
+/**
+ * Parses the RESP value at offset `start`. Returns null if the value is incomplete. For example,
+ * `*2\r\n$3\r\nGET\r\n$1\r\nk\r\n` becomes `[GET k]`.
+ */
 function parseValue(bytes: Buffer, start: number): ParsedValue | null {
   const lineEnd = bytes.indexOf('\r\n', start);
   if (lineEnd < 0) {
@@ -64,12 +73,15 @@ function parseValue(bytes: Buffer, start: number): ParsedValue | null {
   const kind = bytes.toString('latin1', start, start + 1);
   const line = bytes.toString('utf8', start + 1, lineEnd);
   const end = lineEnd + 2;
+
   if (kind === '-') {
     return { text: `ERROR ${line}`, end };
   }
   if (kind === '_' || line === '-1') {
     return { text: 'nil', end };
   }
+
+  // Bulk strings, verbatim strings and bulk errors begin with their length.
   if ('$=!'.includes(kind)) {
     const length = Number(line);
     if (bytes.length < end + length + 2) {
@@ -79,6 +91,8 @@ function parseValue(bytes: Buffer, start: number): ParsedValue | null {
     const printable = text.replaceAll(/[^\p{L}\p{N}\p{P}\p{S}]+/gu, ' ').trim();
     return { text: length > maxArgumentChars ? `${printable}...` : printable, end: end + length + 2 };
   }
+
+  // Arrays, sets, pushes and maps begin with a count. Any other value is just its line.
   if (!'*~>%'.includes(kind)) {
     return { text: line, end };
   }

@@ -1,3 +1,10 @@
+// Names the two SQL statements whose race explains an anomaly, from the traced traffic alone. This
+// is a heuristic for reports, and never changes a verdict. The typical find is a lost update:
+//
+//   n1: SELECT stock FROM items WHERE id = 7        the read
+//   n2: UPDATE items SET stock = 4 WHERE id = 7     the missed write, which commits in between
+//   n1: UPDATE items SET stock = 4 WHERE id = 7     the write that depends on the read
+
 import { mayHaveChangedData, type Transmission } from './traffic-cause.ts';
 
 /** A SQL statement that the database has answered. */
@@ -50,12 +57,14 @@ function toStatement(request: Transmission, later: readonly Transmission[]): rea
   }
   const { text } = message;
   const [, table] = /^(?:select\b.*?\bfrom|insert into|update|delete from) ([\w."]+)/i.exec(text) ?? [];
+
   // A statement is inside a transaction if its connection ends one before it begins one.
   const boundary = later.find(
     (next) =>
       next.message.from === message.from && /^(begin|start|commit|end|rollback(?! to))\b/i.test(next.message.text),
   );
   const commit = boundary === undefined || /^(begin|start)/i.test(boundary.message.text) ? request : boundary;
+
   const isCommitted = /^OK (?!ROLLBACK)/.test(commit.response?.message.text ?? '');
   const hasChanged = isCommitted && !isSelect(text) && mayHaveChangedData(request);
   return [{ request, text, table, response, committedNs: hasChanged ? (commit.response?.sentNs ?? null) : null }];
@@ -69,8 +78,17 @@ function touchSameRow(one: Statement, other: Statement): boolean {
   if (one.table !== other.table || one.request.receiver !== other.request.receiver) {
     return false;
   }
-  const [literal, otherLiteral] = [one, other].map(({ text }) => /\bwhere\b.*?('[^']*'|\b\d+\b)/i.exec(text)?.[1]);
-  return otherLiteral === undefined ? other.text.includes(literal ?? '') : (literal ?? otherLiteral) === otherLiteral;
+  const literal = firstWhereLiteral(one);
+  const otherLiteral = firstWhereLiteral(other);
+  if (literal === undefined) {
+    return true;
+  }
+  // An INSERT has no WHERE, so look for the literal among its values.
+  return otherLiteral === undefined ? other.text.includes(literal) : literal === otherLiteral;
+}
+
+function firstWhereLiteral({ text }: Statement): string | undefined {
+  return /\bwhere\b.*?('[^']*'|\b\d+\b)/i.exec(text)?.[1];
 }
 
 function describeDeadlock(victim: Statement, rivals: readonly Statement[]): string | null {
@@ -84,19 +102,21 @@ function describeDeadlock(victim: Statement, rivals: readonly Statement[]): stri
 
 function describeMissedWrite(read: Statement, rivals: readonly Statement[], all: readonly Statement[]): string | null {
   // A write with a subquery reads when it arrives, but may be answered much later.
-  const isLone = !isSelect(read.text);
-  if (isLone && !/\bselect\b/i.test(read.text)) {
+  const isAlsoWrite = !isSelect(read.text);
+  if (isAlsoWrite && !/\bselect\b/i.test(read.text)) {
     return null;
   }
-  const readNs = isLone ? (read.request.arrivedNs ?? 0) : read.response.sentNs;
-  const own = isLone ? read : findWriteAfter(read, all);
-  const untilNs = own?.committedNs;
-  if (own === undefined || untilNs == null) {
+
+  const readNs = isAlsoWrite ? (read.request.arrivedNs ?? 0) : read.response.sentNs;
+  const dependentWrite = isAlsoWrite ? read : findWriteAfter(read, all);
+  const untilNs = dependentWrite?.committedNs;
+  if (dependentWrite === undefined || untilNs == null) {
     return null;
   }
+
   const missed = rivals.find(
     ({ request, committedNs }) =>
-      request.message.from !== own.request.message.from &&
+      request.message.from !== dependentWrite.request.message.from &&
       committedNs !== null &&
       committedNs > readNs &&
       committedNs <= untilNs,
@@ -104,7 +124,10 @@ function describeMissedWrite(read: Statement, rivals: readonly Statement[], all:
   if (missed === undefined) {
     return null;
   }
-  const ending = isLone ? 'while it is in progress' : `between that read and the commit of ${quote(own)}`;
+
+  const ending = isAlsoWrite
+    ? 'while it is in progress'
+    : `between that read and the commit of ${quote(dependentWrite)}`;
   return `${quote(read)} overlaps with ${quote(missed)}, which commits ${ending}`;
 }
 

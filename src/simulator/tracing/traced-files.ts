@@ -30,36 +30,16 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
   if (trace === undefined || trace === null) {
     return files;
   }
-  const openFiles = new Map<unknown, OpenFile>();
-  const record = ({ name, args }: Call, result: unknown, error?: string): void => {
-    const [first, second, third] = args;
-    const file: OpenFile | undefined =
-      name === 'open' ? { path: String(first), flags: second as OpenFlags, offset: 0 } : openFiles.get(first);
-    if (name === 'status' && file !== undefined && error === undefined) {
-      file.size = (result as FileStatus).bytes;
+
+  const describer = new CallDescriber();
+  const record = (call: Call, result: unknown, error?: string): void => {
+    const description = describer.describe(call, result, error);
+    if (description !== null) {
+      const entry: TracedFileCall = { time: trace.nowNs(), what: 'file', node, ...description };
+      trace.append(`${JSON.stringify(entry)}\n`);
     }
-    if (untracedCalls.has(name)) {
-      return;
-    }
-    if (name === 'open' && file !== undefined && error === undefined) {
-      openFiles.set(result, file);
-    }
-    const isTruncating = name === 'open' && file?.flags.truncate === true;
-    const data = name === 'write' ? third : result;
-    const entry: TracedFileCall = {
-      time: trace.nowNs(),
-      what: 'file',
-      node,
-      path: file?.path ?? String(first),
-      call: isTruncating ? 'empty' : name === 'write' && file?.flags.sync === true ? 'write-sync' : name,
-      ...((name === 'rename' || name === 'link') && { to: String(second) }),
-      ...(name === 'truncate' && { bytes: Number(second) }),
-      ...(data instanceof Uint8Array && { bytes: data.length, text: previewText(data) }),
-      ...(data instanceof Uint8Array && file !== undefined && advance(file, { name, args }, data.length)),
-      ...(error !== undefined && { error }),
-    };
-    trace.append(`${JSON.stringify(entry)}\n`);
   };
+
   // A call that is pending when the process exits may still take effect, so it must be traced.
   const pendingCalls = new Set<Call>();
   machine.eventLoop.onEnd(() => {
@@ -68,6 +48,7 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
     }
     pendingCalls.clear();
   });
+
   return {
     provide: files.provide,
     callSync: (name, ...args) => {
@@ -102,17 +83,67 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
   };
 }
 
-/** Follows the offset of a read or write, and returns what the call shows of the file's size. */
-function advance(file: OpenFile, { name, args: [, position, length] }: Call, bytes: number): { end?: number } {
+/** Describes calls for the trace. Most name only a descriptor, so this follows the open files. */
+class CallDescriber {
+  readonly #openFiles = new Map<unknown, OpenFile>();
+
+  /** Returns null for a call that is not traced. */
+  describe(call: Call, result: unknown, error?: string): Omit<TracedFileCall, 'time' | 'what' | 'node'> | null {
+    const { name, args } = call;
+    const file = this.#fileOf(call);
+    if (file !== undefined && error === undefined) {
+      if (name === 'open') {
+        this.#openFiles.set(result, file);
+      } else if (name === 'status') {
+        file.size = (result as FileStatus).bytes;
+      }
+    }
+    if (untracedCalls.has(name)) {
+      return null;
+    }
+
+    const subject = { path: file?.path ?? String(args[0]), call: tracedName(name, file) };
+    if (name === 'rename' || name === 'link') {
+      return { ...subject, to: String(args[1]), error };
+    }
+    if (name === 'truncate') {
+      return { ...subject, bytes: Number(args[1]), error };
+    }
+    const data = name === 'write' ? args[2] : result;
+    if (data instanceof Uint8Array) {
+      const end = file && advance(file, call, data.length);
+      return { ...subject, bytes: data.length, text: previewText(data), end, error };
+    }
+    return { ...subject, error };
+  }
+
+  #fileOf({ name, args }: Call): OpenFile | undefined {
+    if (name !== 'open') {
+      return this.#openFiles.get(args[0]);
+    }
+    const [path, flags] = args as Parameters<FileSyscalls['open']>;
+    return { path, flags, offset: 0 };
+  }
+}
+
+function tracedName(name: Call['name'], file: OpenFile | undefined): TracedFileCall['call'] {
+  if (name === 'open' && file?.flags.truncate === true) {
+    return 'empty';
+  }
+  return name === 'write' && file?.flags.sync === true ? 'write-sync' : name;
+}
+
+/** Follows the offset of a read or write, and returns the `end` for its trace entry. */
+function advance(file: OpenFile, { name, args: [, position, length] }: Call, bytes: number): number | undefined {
   const end = Number(position ?? file.offset) + bytes;
   if (position === null) {
     file.offset = end;
   }
   if (name === 'write') {
-    return file.flags.append ? {} : { end };
+    return file.flags.append ? undefined : end;
   }
-  const size = file.size ?? (bytes < Number(length) && !file.flags.append ? end : undefined);
-  return size === undefined ? {} : { end: size };
+  const hasReachedEnd = bytes < Number(length) && !file.flags.append;
+  return file.size ?? (hasReachedEnd ? end : undefined);
 }
 
 /**

@@ -1,3 +1,6 @@
+// Finds the request to blame for a duplicated or lost element, such as a retry after a lost
+// response. It goes by the summaries of traffic.ts, and blames nothing if no known pattern fits.
+
 import type { TracedMessage } from './traffic.ts';
 
 /** A message, and what became of it. Times are in nanoseconds since the run began. */
@@ -20,6 +23,12 @@ export interface TrafficCause {
   readonly clause: string;
 }
 
+/** A request that was sent again, and its first attempt. */
+interface Repetition {
+  readonly first: Transmission;
+  readonly repeat: Transmission;
+}
+
 /** Matches the requests that only read, in HTTP, SQL and Redis. */
 const readRequest =
   /^(head|options|select|show|[hm]?get(all)?|h?exists|sm?ismember|smembers|[lxz](rev)?range\w*|lpos|lindex|zscore|[hlx]len|[sz]card|[hsz]?scan|p?ttl|watch)\b/i;
@@ -38,13 +47,14 @@ export function isWrite({ message }: Transmission): boolean {
 export function findDuplicateCause(writes: readonly Transmission[]): TrafficCause | null {
   const repeats = findRepeats(writes.filter(mayHaveChangedData));
   // A retry comes first, because it also repeats all that its receiver does for it.
-  const retry = repeats.find((repeat) => !isAnsweredBefore(...repeat));
+  const retry = repeats.find(({ first, repeat }) => !isAnsweredBefore(first, repeat));
   // A request that is repeated after it succeeded may well be harmless, so it is not blamed.
-  const [first, request] = retry ?? repeats.find(([{ response }]) => /^5\d\d/.test(response?.message.text ?? '')) ?? [];
-  if (first === undefined || request === undefined) {
+  const afterServerError = repeats.find(({ first }) => /^5\d\d/.test(first.response?.message.text ?? ''));
+  const blamed = retry ?? afterServerError;
+  if (blamed === undefined) {
     return null;
   }
-  return { request, clause: ` a second time: ${describeAttempt(first, request)}` };
+  return { request: blamed.repeat, clause: ` a second time: ${describeAttempt(blamed.first, blamed.repeat)}` };
 }
 
 /**
@@ -56,7 +66,10 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
   if (last === undefined) {
     return null;
   }
-  const [first] = findRepeats(writes).find(([earlier, later]) => later === last && mayHaveChangedData(earlier)) ?? [];
+
+  // The sender may have given up because its retry ran into the effect of its own first attempt.
+  const repetition = findRepeats(writes).find(({ first, repeat }) => repeat === last && mayHaveChangedData(first));
+  const first = repetition?.first;
   const answer = last.response?.message.text ?? '';
   if (first !== undefined && noEffect.test(answer) && !isAnsweredBefore(first, last)) {
     return {
@@ -64,6 +77,8 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
       clause: ` a second time, gets ${answer}, and writes nothing more: ${describeAttempt(first, last)}`,
     };
   }
+
+  // Or the last write was lost or refused, and never retried.
   if (last.arrivedNs === null) {
     return { request: last, clause: ', and does not send it again' };
   }
@@ -81,12 +96,12 @@ export function mayHaveChangedData({ arrivedNs, response }: Transmission): boole
  * Pairs each request with the first equal one to the same receiver. Long identifiers and timestamps
  * may differ between attempts.
  */
-function findRepeats(requests: readonly Transmission[]): (readonly [first: Transmission, repeat: Transmission])[] {
+function findRepeats(requests: readonly Transmission[]): Repetition[] {
   const shapeOf = ({ receiver, message }: Transmission): string =>
     `${receiver} ${message.text.replaceAll(/[\da-f][\da-fTZ:.-]{11,}/g, '#')}`;
   return requests.flatMap((request) => {
     const first = requests.find((other) => shapeOf(other) === shapeOf(request));
-    return first === undefined || first === request ? [] : [[first, request] as const];
+    return first === undefined || first === request ? [] : [{ first, repeat: request }];
   });
 }
 

@@ -1,3 +1,10 @@
+// Turns the traces of simulated programs into the steps of an anomaly's explanation.
+//
+// Events arrive in the order of time. Each `sent` is paired with its `received`, and each request
+// with its response, into a `Transmission`. A message is relevant if it mentions the subject of the
+// anomaly: its element, or else the keys of its operations. At the end, traffic-cause.ts and
+// sql-races.ts look for the request to blame.
+
 import { unescape as decodeUrl } from 'node:querystring';
 import { getOrCreate } from '../../base/multimap.ts';
 import { isRecord, tryParseJson } from '../../base/value-checks.ts';
@@ -34,6 +41,9 @@ const sqlStatement = /^(select|insert|update|delete from|begin|start|commit|end|
 
 /** How many of the last statements before an anomaly are searched for a race. */
 const maxStatements = 1000;
+
+/** The importance of each kind of step, from 1 (essential) to 6 (routine). */
+const priorities = { cause: 1, relevant: 2, request: 4, response: 6 } as const;
 
 class TrafficExplainer implements TraceExplainer {
   readonly #focus: AnomalyFocus;
@@ -99,10 +109,12 @@ class TrafficExplainer implements TraceExplainer {
         response.sentNs <= (completion?.time ?? 0) &&
         /^(2\d\d|OK)/.test(response.message.text),
     );
+
     const hasValue = matchesAny(isRead(invocation) ? [] : wordsOf(invocation.value));
     const withValue = answered.filter(({ message }) => hasValue(message.text));
     const nodes = new Set((withValue.length > 0 ? withValue : answered).map(({ receiver }) => receiver));
     const [node] = nodes;
+
     // The node that was asked may have responded in a protocol that is not decoded, such as TLS.
     const isDoubtful = this.#clientRequests.some(({ message }) => unknownData.test(message.text));
     return nodes.size === 1 && !isDoubtful ? node : undefined;
@@ -126,12 +138,16 @@ class TrafficExplainer implements TraceExplainer {
     for (const transmission of new Set([...this.#suspects, ...lost])) {
       this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
     }
-    const race = cause || this.#focus.anomaly.kind === '' ? null : findSqlRace(this.#statements);
+
+    if (cause || this.#focus.anomaly.kind === '') {
+      return;
+    }
+    const race = findSqlRace(this.#statements);
     if (race === null) {
       return;
     }
     const { receiver, sentNs } = race.request;
-    const step = { kind: 'event', priority: 1, isCited: true, isViolation: true } as const;
+    const step = { kind: 'event', priority: priorities.cause, isCited: true, isViolation: true } as const;
     this.#onStep({ ...step, timeNs: sentNs, nodes: [receiver], text: race.text });
   }
 
@@ -156,19 +172,31 @@ class TrafficExplainer implements TraceExplainer {
     if (request !== undefined) {
       request.response = sent;
     }
+
     // Omit messages to and from clients, because the explanation already shows the clients'
     // operations.
     if (!this.#nodes.includes(sent.receiver)) {
       return;
     }
     getOrCreate(this.#inFlight, `${from} ${to}`, () => []).push(sent);
-    if (timeNs <= this.#focus.untilNs && sqlStatement.test(text) && this.#statements.push(sent) > maxStatements) {
-      this.#statements.shift();
-    }
-    if (timeNs < this.#focus.fromNs || timeNs > this.#focus.untilNs || isResponse(text)) {
+    if (timeNs > this.#focus.untilNs) {
       return;
     }
-    if (unknownData.test(text)) {
+
+    if (sqlStatement.test(text)) {
+      this.#statements.push(sent);
+      if (this.#statements.length > maxStatements) {
+        this.#statements.shift();
+      }
+    }
+    if (timeNs >= this.#focus.fromNs && !isResponse(text)) {
+      this.#noteRequestDuringAnomaly(sent);
+    }
+  }
+
+  #noteRequestDuringAnomaly(sent: Transmission): void {
+    // Data that cannot be decoded may contain the subject.
+    if (unknownData.test(sent.message.text)) {
       this.#isPassedOn = true;
     }
     if (!sent.isRelevant || !isWrite(sent)) {
@@ -189,6 +217,7 @@ class TrafficExplainer implements TraceExplainer {
     if (!isResponse(message.text) && !unknownData.test(message.text)) {
       getOrCreate(this.#unanswered, connection, () => []).push(received);
     }
+
     if (this.#nodes.includes(received.sender)) {
       if (!this.#suspects.includes(received)) {
         this.#addStep(received);
@@ -199,7 +228,8 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   #createTransmission(sentNs: number, message: TracedMessage, request?: Transmission): Transmission {
-    const [sender = '', receiver = ''] = [message.from, message.to].map((endpoint) => endpoint.replace(/:\d+$/, ''));
+    const sender = hostOf(message.from);
+    const receiver = hostOf(message.to);
     // A status or a row count is no mention of a number.
     const content = message.text.replace(/^(\d+|OK [A-Z][A-Z \d]*)/, '');
     const isRelevant = request?.isRelevant === true || this.#isRelevant(content);
@@ -210,7 +240,8 @@ class TrafficExplainer implements TraceExplainer {
   #addStep({ message, sender, receiver, sentNs, arrivedNs, isRelevant }: Transmission, causeClause?: string): void {
     const { text, source, headers } = message;
     const verb = isResponse(text) ? 'responds to' : 'sends';
-    this.#onStep({
+    const usualPriority = isResponse(text) ? priorities.response : priorities.request;
+    const step: ExplanationStep = {
       timeNs: arrivedNs ?? sentNs,
       sentNs,
       from: sender,
@@ -218,12 +249,16 @@ class TrafficExplainer implements TraceExplainer {
       isCited: isRelevant,
       kind: arrivedNs === null ? 'lost' : 'message',
       text: `${sender} ${verb} ${receiver} ${text}${arrivedNs === null ? ' (not delivered)' : ''}${causeClause ?? ''}`,
-      priority: isRelevant ? 2 : isResponse(text) ? 6 : 4,
-      ...(source !== undefined && { source }),
-      ...(headers !== undefined && { headers }),
-      ...(causeClause !== undefined && { isViolation: true, priority: 1 }),
-    });
+      priority: isRelevant ? priorities.relevant : usualPriority,
+      source,
+      headers,
+    };
+    this.#onStep(causeClause === undefined ? step : { ...step, isViolation: true, priority: priorities.cause });
   }
+}
+
+function hostOf(endpoint: string): string {
+  return endpoint.replace(/:\d+$/, '');
 }
 
 function isResponse(text: string): boolean {

@@ -93,23 +93,27 @@ export class TrafficDecoder {
     const text = this.#head + bytes.toString('latin1', 0, maxHeaderBytes);
     const [, method, path, status] = /^(?:([A-Z]+) (\S+) HTTP\/1|HTTP\/1\.\d (\d{3}))/.exec(text) ?? [];
     const isHttp = (method ?? status) !== undefined;
-    const headerBytes = text.indexOf('\r\n\r\n') + 4;
+    const blankLineIndex = text.indexOf('\r\n\r\n');
+    const isComplete = blankLineIndex >= 0;
+
     this.#head = '';
-    if (isHttp && headerBytes < 4 && text.length < maxHeaderBytes) {
-      // The headers are not complete yet.
+    if (isHttp && !isComplete && text.length < maxHeaderBytes) {
       this.#head = text;
       return emptyBuffer;
     }
-    if (!isHttp || headerBytes < 4) {
+    if (!isHttp || !isComplete) {
       this.#onMessage(`${bytes.length} bytes`);
       return emptyBuffer;
     }
+
+    const headerBytes = blankLineIndex + '\r\n\r\n'.length;
     const head = text.slice(0, headerBytes);
     const rest = bytes.subarray(headerBytes - bufferedLength);
     const length = /\r\ncontent-length: *(\d+)/i.exec(head)?.[1];
     // The body length is unknown for a response without `Content-Length` and for any message with
     // `Transfer-Encoding`. The trace treats the data received so far as the whole body.
     const isLengthUnknown = length === undefined && (status !== undefined || /\r\ntransfer-encoding: */i.test(head));
+
     this.#summary = method === undefined ? `${status} ` : `${method} ${path} `;
     this.#request = method === undefined ? [] : [`${method} ${path}`, parseHeaders(head)];
     this.#remainingBodyBytes = isLengthUnknown ? rest.length : Number(length ?? 0);

@@ -5,21 +5,21 @@ import {
   messageType,
   type PostgresMessage,
   readStrings,
+  replyType,
+  requestType,
   splitMessages,
+  startupCodes,
 } from '../../tracing/postgres-messages.ts';
 import { isCopyFromStdin } from './statements.ts';
 
-/**
- * Request codes that a client sends in place of the protocol version to ask for something other
- * than a session.
- */
-const requestCodes = { cancel: 80_877_102, tls: 80_877_103, gss: 80_877_104 } as const;
-
-/**
- * The message types that trigger a server response: `Query`, `Sync`, `Flush`, `CopyDone` and
- * `CopyFail`.
- */
-const requestEndTypes = ['Q', 'S', 'H', 'c', 'f'];
+/** The messages that trigger a server response. */
+const requestEndTypes = [
+  requestType.query,
+  requestType.sync,
+  requestType.flush,
+  requestType.copyDone,
+  requestType.copyFail,
+];
 
 export interface PostgresEvents {
   /**
@@ -114,9 +114,11 @@ export class PostgresConnection {
     const length = bytes.readInt32BE(0);
     const version = bytes.readInt32BE(4);
     this.#buffer = bytes.subarray(length);
-    if (version === requestCodes.tls || version === requestCodes.gss) {
+
+    if (version === startupCodes.tls || version === startupCodes.gss) {
+      // Refuse encryption. The client then sends another startup message.
       this.#socket.write(Buffer.from('N'));
-    } else if (version === requestCodes.cancel) {
+    } else if (version === startupCodes.cancel) {
       this.#events.onCancel(bytes.readInt32BE(8));
     } else {
       this.#hasStarted = true;
@@ -132,21 +134,22 @@ export class PostgresConnection {
 
   #handleMessage(request: PostgresMessage): void {
     const type = messageType(request);
-    if (type === 'X') {
+    if (type === requestType.terminate) {
       this.#isClosed = true;
       this.#socket.close();
       this.#events.onClose();
       return;
     }
+
     this.#request.push(request);
     if (!requestEndTypes.includes(type)) {
       return;
     }
-    if (type === 'Q' && isCopyFromStdin(readStrings(request, 1)[0] ?? '')) {
+    if (type === requestType.query && isCopyFromStdin(readStrings(request, 1)[0] ?? '')) {
       // For `COPY ... FROM STDIN`, the client sends its data only after receiving `CopyInResponse`.
       // Send that response from here, and hold back the query until the data has arrived. The
       // server then receives both together.
-      this.#socket.write(encodeMessage('G', Buffer.from([0, 0, 0])));
+      this.#socket.write(encodeMessage(replyType.copyInResponse, Buffer.from([0, 0, 0])));
       return;
     }
     this.#events.onRequest(this.#request.splice(0));

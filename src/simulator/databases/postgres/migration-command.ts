@@ -63,6 +63,7 @@ export async function dumpMigrated(
   if (!existsSync(job.cwd)) {
     throw migrationError(command, `there is no folder ${job.cwd}`, 'Fix `cwd`.');
   }
+
   const cache = codeCacheFolder();
   if (cache === null) {
     throw migrationError(command, 'there is no private folder for its result', 'Set TMPDIR to one.');
@@ -73,6 +74,7 @@ export async function dumpMigrated(
   const folder = join(cache, `migrations-${jobHash.slice(0, 16)}`);
   mkdirSync(folder, { recursive: true });
   const dumpFile = (): string => join(folder, `${withoutWatchdog(() => hashProject(job.cwd))}.sql`);
+
   const lock = await awaitLock(folder);
   try {
     const cached = dumpFile();
@@ -91,7 +93,7 @@ export async function dumpMigrated(
 }
 
 async function awaitLock(folder: string): Promise<DirectoryLock> {
-  for (; ; await sleep(100)) {
+  for (;;) {
     const outcome = await new Promise<Outcome<DirectoryLock>>((done) => lockDirectory(folder, done));
     if (outcome.ok) {
       return outcome.value;
@@ -99,6 +101,7 @@ async function awaitLock(folder: string): Promise<DirectoryLock> {
     if (outcome.error.code !== 'directory-in-use') {
       throw outcome.error;
     }
+    await sleep(100);
   }
 }
 
@@ -126,11 +129,13 @@ function hashFolder(folder: string, hash: Hash, visited = new Set<string>()): Ha
     return hash.update(realPath);
   }
   visited.add(realPath);
+
   const names = readdirSync(folder).filter((name) => !ignoredName.test(name));
   // A folder with this name holds the harness's results, unless it is part of the source.
   if (basename(folder) === 'runs' && !names.some((name) => /\.([cm]?[jt]s|sql|prisma)$/.test(name))) {
     return hash;
   }
+
   for (const name of names) {
     const path = join(folder, name);
     if (!isReadable(path)) {
@@ -170,6 +175,7 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
     pipeline(socket, connect(server), socket, () => undefined);
   });
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
+
   const env = commandEnvironment(job, (proxy.address() as AddressInfo).port);
   // The standard input closes when the command or this process ends. The first line then kills
   // whatever the command has left running.
@@ -183,10 +189,13 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
   if (status === 0 && isConnected) {
     return;
   }
+
   const ending = child.killed ? `it did not end within ${timeoutMs / 1000} s` : `it exited with status ${status}`;
+  const connection = isConnected ? '' : `, without connecting to ${job.host}`;
+  const plainOutput = stripVTControlCharacters(output).trim() || 'none';
   throw migrationError(
     job.command,
-    `${ending}${isConnected ? '' : `, without connecting to ${job.host}`}. Output: ${stripVTControlCharacters(output).trim() || 'none'}`,
+    `${ending}${connection}. Output: ${plainOutput}`,
     `It runs in ${job.cwd} with the system's environment, and reaches only ${job.host}. Adjust \`command\`, \`cwd\` or \`environment\` in \`migrations\`.`,
   );
 }
@@ -208,10 +217,30 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
   for (const [name, value] of Object.entries(environment)) {
     env[name] = value.replace(urlStart, `$<start>127.0.0.1:${port}`);
   }
-  // Drivers also take the host and port from separate variables, or from a configuration file. Any
-  // other address may be a real database, queue or payment service from `.env`, so it is refused.
-  // Tools such as tsx need their own Unix sockets.
-  const redirect = `import { Socket } from 'node:net';
+
+  const preload = `data:text/javascript;base64,${btoa(redirectModule(host, port))}`;
+
+  return {
+    ...env,
+    // libpq prefers these two to PGHOST.
+    PGHOSTADDR: undefined,
+    PGSERVICE: undefined,
+    PGHOST: '127.0.0.1',
+    PGPORT: String(port),
+    PATH: [...ancestorFolders(cwd).map((folder) => join(folder, 'node_modules', '.bin')), env['PATH']].join(delimiter),
+    NODE_OPTIONS: `--import=${preload} ${env['NODE_OPTIONS'] ?? ''}`,
+  };
+}
+
+/**
+ * The source of a module that redirects a Node.js program's PostgreSQL connections to `port`.
+ *
+ * Drivers also take the host and port from separate variables, or from a configuration file. Any
+ * other address may be a real database, queue or payment service from `.env`, so it is refused.
+ * Tools such as tsx need their own Unix sockets.
+ */
+function redirectModule(host: string, port: number): string {
+  return `import { Socket } from 'node:net';
     const { connect } = Socket.prototype;
     Socket.prototype.connect = function (...args) {
       const [first, second] = args.flat();
@@ -226,16 +255,6 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
       //# sourceURL=raft-chaos-redirect
       return connect.call(this, ${port}, '127.0.0.1', args.flat().find((arg) => typeof arg === 'function'));
     };`;
-  return {
-    ...env,
-    // libpq prefers these two to PGHOST.
-    PGHOSTADDR: undefined,
-    PGSERVICE: undefined,
-    PGHOST: '127.0.0.1',
-    PGPORT: String(port),
-    PATH: [...ancestorFolders(cwd).map((folder) => join(folder, 'node_modules', '.bin')), env['PATH']].join(delimiter),
-    NODE_OPTIONS: `--import=data:text/javascript;base64,${btoa(redirect)} ${env['NODE_OPTIONS'] ?? ''}`,
-  };
 }
 
 function urlNamesInEnvFiles(cwd: string): readonly string[] {

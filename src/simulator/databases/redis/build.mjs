@@ -84,12 +84,14 @@ function prepare() {
     cpSync(join(sourceFolder, name), join(folder, 'src', name));
   }
   cpSync(join(sourceFolder, 'posix.h'), join(folder, 'posix.h'));
+
   for (const name of ['dlfcn', 'netdb', 'pthread', 'setjmp', 'syslog', 'termios', 'sys/wait']) {
     mkdirSync(join(folder, name, '..'), { recursive: true });
     writeFileSync(join(folder, `${name}.h`), '#include "posix.h"\n');
   }
   const release = ['GIT_SHA1', 'GIT_DIRTY', 'BUILD_ID'].map((name) => `#define REDIS_${name} "0"\n`);
   writeFileSync(join(folder, 'src/release.h'), release.join(''));
+
   for (const [name, from, to] of [...sourcePatches, ...widthPatches]) {
     const file = join(folder, name);
     const text = readFileSync(file, 'utf8');
@@ -98,6 +100,7 @@ function prepare() {
     }
     writeFileSync(file, text.replaceAll(from, to));
   }
+
   for (const directory of ['src', 'deps/lua/src']) {
     for (const name of readdirSync(join(folder, directory)).filter((file) => /\.[ch]$/.test(file))) {
       const file = join(folder, directory, name);
@@ -115,6 +118,7 @@ async function compile() {
     ...lua.map((name) => `deps/lua/src/${name}`),
     'deps/hdr_histogram/hdr_histogram.c',
   ];
+
   const compiled = files.map((_, number) => `${number}.o`);
   const queue = [...files.entries()];
   const worker = async () => {
@@ -123,6 +127,7 @@ async function compile() {
     }
   };
   await Promise.all(Array.from({ length: availableParallelism() }, worker));
+
   const libraries = ['signal', 'process-clocks', 'mman', 'getpid'].map((name) => `-lwasi-emulated-${name}`);
   const exported = ['__main_argc_argv', '__stack_pointer', 'malloc'].map((name) => `-Wl,--export=${name}`);
   const linkerFlags = ['-Wl,--allow-undefined', '-Wl,--export-table', '-Wl,--strip-debug', '-Wl,-z,stack-size=1048576'];

@@ -1,3 +1,9 @@
+// Runs Redis, compiled to WebAssembly by build.mjs, as a process of a simulated machine.
+//
+// Redis has no event loop of its own here. Whenever a socket is ready or its timer is due, `#run`
+// calls its export `turn`. It reaches files and clocks through wasi.ts, and everything that WASI
+// lacks (sockets, `fork`, background syncs and `longjmp`) through `#hostFunctions`.
+
 import { readFileSync } from 'node:fs';
 import { present } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
@@ -162,6 +168,7 @@ export class RedisProcess {
       imports[module] ??= {};
       imports[module][name] = implemented[name] ?? (noopImports.has(name) ? () => 0 : unsupported);
     }
+
     const redis = new webAssembly.Instance(program, imports).exports as unknown as RedisExports;
     wasi.memory = redis.memory;
     return redis;
@@ -274,6 +281,15 @@ export class RedisProcess {
    */
   #startChild(purpose: number): number {
     const calls: RecordedCall[] = [];
+    const status = this.#runChild(purpose, calls);
+    this.#replayChild(calls, status);
+    return fakePid;
+  }
+
+  /**
+   * Runs a copy of Redis to its end, and adds its disk calls to `calls`. Returns its exit status.
+   */
+  #runChild(purpose: number, calls: RecordedCall[]): number {
     const { clock, random, log } = this.#machine;
     const wasi = new Wasi({ clock, random, print: log, files: { callSync: recordCalls(calls) } });
     for (const [fd, stream] of this.#wasi.openFiles) {
@@ -283,15 +299,22 @@ export class RedisProcess {
     const { buffer } = this.#redis.memory;
     child.memory.grow((buffer.byteLength - child.memory.buffer.byteLength) / pageBytes);
     new Uint8Array(child.memory.buffer).set(new Uint8Array(buffer));
-    let status = 0;
+
     try {
       child.run_child(purpose);
+      return 0;
     } catch (error) {
       if (!(error instanceof ProgramExit)) {
         throw error;
       }
-      status = error.status;
+      return error.status;
     }
+  }
+
+  /**
+   * Performs a child's disk calls. It then exits with `status`, unless one fails or it is killed.
+   */
+  #replayChild(calls: RecordedCall[], status: number): void {
     const end = (exitStatus: number): void => {
       this.#childStatus = exitStatus << 8;
       this.#killChild = () => undefined;
@@ -301,6 +324,7 @@ export class RedisProcess {
       isStopped = true;
       end(killedStatus);
     };
+
     /** Maps the placeholder descriptors that the child saw to the real ones. */
     const descriptors = new Map<unknown, number>();
     const replayNextCall = (): void => {
@@ -316,18 +340,17 @@ export class RedisProcess {
         if (isStopped) {
           return;
         }
-        if (outcome.ok && name === 'open') {
-          descriptors.set(result, outcome.value as number);
-        }
-        if (outcome.ok) {
-          replayNextCall();
-        } else {
+        if (!outcome.ok) {
           end(1);
+          return;
         }
+        if (name === 'open') {
+          descriptors.set(result, Number(outcome.value));
+        }
+        replayNextCall();
       });
     };
     replayNextCall();
-    return fakePid;
   }
 }
 
@@ -352,9 +375,17 @@ function recordCalls(calls: RecordedCall[]): SimulatedMachine['files']['callSync
     if (name === 'read' || name === 'status') {
       throw new ChaosError('ENOSYS', 'a Redis child process cannot read');
     }
-    const [, , bytes] = args as readonly unknown[];
-    const result = name === 'open' ? calls.length : name === 'write' ? (bytes as Uint8Array).length : undefined;
-    calls.push({ name, args: name === 'write' ? [args[0], args[1], (bytes as Uint8Array).slice()] : args, result });
+
+    if (name === 'write') {
+      const [fd, position, bytes] = args as Parameters<FileSyscalls['write']>;
+      // Copy the bytes, because the child may reuse its buffer.
+      calls.push({ name, args: [fd, position, bytes.slice()], result: bytes.length });
+      return bytes.length as never;
+    }
+
+    // The index of an `open` call stands for the descriptor that it will return.
+    const result = name === 'open' ? calls.length : undefined;
+    calls.push({ name, args, result });
     return result as never;
   };
 }

@@ -24,6 +24,7 @@ export function wrapSocket(socket: Socket, onReady: () => void): OpenConnection 
   let hasEnded = false;
   let failure: ChaosError | null = null;
   let isClosed = false;
+
   socket.observe({
     opened: () => undefined,
     received: (bytes) => {
@@ -46,6 +47,7 @@ export function wrapSocket(socket: Socket, onReady: () => void): OpenConnection 
       onReady();
     },
   });
+
   return {
     local: socket.local,
     remote: socket.remote,

@@ -49,7 +49,10 @@ export class ProgramExit extends Error {
 /** The root directory's descriptor. The C library opens all paths relative to it. */
 const rootFd = 3;
 const fileTypes = { directory: 3, file: 4, characters: 2 } as const;
+/** Bits in the `oflags`, `fdflags` and `rights` arguments of `path_open`. */
 const flags = { create: 1, exclusive: 4, truncate: 8, append: 1, sync: 0x12, read: 2n, write: 0x40n } as const;
+const whence = { start: 0, current: 1 } as const;
+const wallClockId = 0;
 
 type SystemCall = (...args: never[]) => number;
 
@@ -119,12 +122,21 @@ export class Wasi {
     }
   }
 
+  /**
+   * The system calls, under their WASI names. Each returns an error number, or 0. Paths and results
+   * are passed as addresses in the program's memory.
+   */
   readonly calls: Readonly<Record<string, SystemCall>> = {
-    environ_sizes_get: (count: number, size: number) => this.#writeU32(count, 0) || this.#writeU32(size, 0),
+    environ_sizes_get: (count: number, size: number) => {
+      this.#writeU32(count, 0);
+      this.#writeU32(size, 0);
+      return 0;
+    },
     environ_get: () => 0,
     clock_time_get: (clock: number, _precision: bigint, result: number) => {
       const { nowNs, wallMs } = this.#machine.clock;
-      this.view.setBigUint64(result, clock === 0 ? BigInt(wallMs()) * 1_000_000n : BigInt(nowNs()), true);
+      const timeNs = clock === wallClockId ? BigInt(wallMs()) * 1_000_000n : BigInt(nowNs());
+      this.view.setBigUint64(result, timeNs, true);
       return 0;
     },
     proc_exit: (status: number) => {
@@ -135,7 +147,10 @@ export class Wasi {
       if (fd !== rootFd) {
         return errno.EBADF;
       }
-      return this.#writeU32(result, 0) || this.#writeU32(result + 4, 1);
+      // The tag of a directory, and the length of its name.
+      this.#writeU32(result, 0);
+      this.#writeU32(result + 4, '/'.length);
+      return 0;
     },
     fd_prestat_dir_name: (_fd: number, path: number) => {
       this.view.setUint8(path, '/'.charCodeAt(0));
@@ -194,8 +209,10 @@ export class Wasi {
       this.tryCall(() => this.#files('truncate', this.#diskFd(fd), Number(size))),
     fd_fdstat_set_flags: () => 0,
     fd_fdstat_get: (fd: number, result: number) => {
-      const type = fd < rootFd ? fileTypes.characters : fd === rootFd ? fileTypes.directory : fileTypes.file;
-      this.bytes(result, 24).fill(0).set([type]);
+      // Eight bytes with the type and no flags, and then sixteen that grant all rights.
+      this.bytes(result, 8)
+        .fill(0)
+        .set([fileTypeOf(fd)]);
       this.bytes(result + 8, 16).fill(0xff);
       return 0;
     },
@@ -214,11 +231,11 @@ export class Wasi {
     return this.#machine.files.callSync;
   }
 
-  #writeU32(pointer: number, value: number): 0 {
+  #writeU32(pointer: number, value: number): void {
     this.view.setUint32(pointer, value, true);
-    return 0;
   }
 
+  /** Returns an absolute path, without empty or `.` segments. */
   #readPath(pointer: number, length: number): string {
     return `/${new TextDecoder().decode(this.bytes(pointer, length))}`.replace(/\/\.?(?=\/|$)/g, '') || '/';
   }
@@ -259,6 +276,7 @@ export class Wasi {
       // start if the log has a gap.
       orderedWrites: appends,
     });
+
     let position = 0;
     return {
       fd,
@@ -273,7 +291,13 @@ export class Wasi {
         return written;
       },
       seek: (offset, from) => {
-        position = offset + (from === 0 ? 0 : from === 1 ? position : this.#files('status', fd).bytes);
+        if (from === whence.start) {
+          position = offset;
+        } else if (from === whence.current) {
+          position += offset;
+        } else {
+          position = this.#files('status', fd).bytes + offset;
+        }
         return position;
       },
       close: () => this.#files('close', fd),
@@ -290,6 +314,7 @@ export class Wasi {
   #writeFilestat(file: string | number, result: number): void {
     const { isDirectory, inode, bytes, atimeMs, mtimeMs, ctimeMs } = this.#files('status', file);
     const { view } = this;
+    // The device, the inode, the type, the number of links and the size.
     const fields = [1, inode, isDirectory ? fileTypes.directory : fileTypes.file, 1, bytes];
     const times = [atimeMs, mtimeMs, ctimeMs].map((ms) => ms * 1e6);
     for (const [index, field] of [...fields, ...times].entries()) {
@@ -305,6 +330,13 @@ export class Wasi {
     }
     return bytes.length;
   }
+}
+
+function fileTypeOf(fd: number): number {
+  if (fd < rootFd) {
+    return fileTypes.characters;
+  }
+  return fd === rootFd ? fileTypes.directory : fileTypes.file;
 }
 
 function requireMethod<Method>(method: Method | undefined): Method {

@@ -2,16 +2,40 @@ import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import {
   encodeInt32,
   encodeMessage,
+  headerBytes,
   messageType,
   type PostgresMessage,
   readColumns,
   readFields,
+  replyType,
+  requestType,
   splitMessages,
 } from '../../../tracing/postgres-messages.ts';
 import type { PostgresHost } from './host.ts';
 import { sleepCode } from './virtual-sql.ts';
 
 const protocolVersion = 3 << 16;
+
+/** The requests of the extended protocol that get a reply of their own. */
+const answeredRequests = [
+  requestType.parse,
+  requestType.bind,
+  requestType.close,
+  requestType.describe,
+  requestType.execute,
+];
+
+/** The replies that complete one of those requests. */
+const completions = [
+  replyType.parseComplete,
+  replyType.bindComplete,
+  replyType.closeComplete,
+  replyType.rowDescription,
+  replyType.noData,
+  replyType.commandComplete,
+  replyType.emptyQueryResponse,
+  replyType.portalSuspended,
+];
 
 /** A real connection to the server, and the backend process that serves it. */
 export class PostgresBackend {
@@ -59,7 +83,8 @@ export class PostgresBackend {
       this.isClosed = true;
       this.#finishResponse();
     });
-    this.#isFinalReply = (type) => type === 'Z';
+
+    this.#isFinalReply = (type) => type === replyType.readyForQuery;
     this.#socket.write(encodeMessage('', encodeInt32(protocolVersion), ...[...parameters].flat(), ''));
   }
 
@@ -68,24 +93,34 @@ export class PostgresBackend {
     if (this.isClosed) {
       return;
     }
+
     const types = messages.map(messageType);
-    if (types.at(-1) === 'H') {
-      // No message marks the end of the response to a `Flush`. Each message before it gets one
-      // final reply, unless one of them fails.
-      let pendingReplies = this.#isSkipping ? 0 : types.filter((type) => 'PBCDE'.includes(type)).length;
-      this.status = null;
-      const isFinalReply = (type: string): boolean => {
-        if ('123TnCIs'.includes(type)) {
-          pendingReplies -= 1;
-        }
-        this.#isSkipping = type === 'E';
-        return pendingReplies === 0 || this.#isSkipping;
-      };
-      this.#isFinalReply = pendingReplies === 0 ? null : isFinalReply;
+    if (types.at(-1) === requestType.flush) {
+      this.#expectRepliesToFlush(types);
     } else {
-      this.#isFinalReply = (type) => type === 'Z' || (type === 'G' && !types.includes('Q'));
+      // Only a simple query comes together with its COPY data (see PostgresConnection).
+      const lacksCopyData = !types.includes(requestType.query);
+      this.#isFinalReply = (type) =>
+        type === replyType.readyForQuery || (type === replyType.copyInResponse && lacksCopyData);
     }
     this.#host.afterPending(() => this.#socket.write(Buffer.concat(messages)));
+  }
+
+  /**
+   * No message marks the end of the response to a `Flush`. Each request before it gets one
+   * completion, unless one of them fails, so those are counted.
+   */
+  #expectRepliesToFlush(types: readonly string[]): void {
+    let pendingReplies = this.#isSkipping ? 0 : types.filter((type) => answeredRequests.includes(type)).length;
+    this.status = null;
+    const isFinalReply = (type: string): boolean => {
+      if (completions.includes(type)) {
+        pendingReplies -= 1;
+      }
+      this.#isSkipping = type === replyType.error;
+      return pendingReplies === 0 || this.#isSkipping;
+    };
+    this.#isFinalReply = pendingReplies === 0 ? null : isFinalReply;
   }
 
   /**
@@ -120,16 +155,16 @@ export class PostgresBackend {
 
   /** Runs SQL and resolves to its rows. Rejects on the first error. */
   async query(sql: string): Promise<readonly (readonly (string | null)[])[]> {
-    this.send([encodeMessage('Q', sql)]);
+    this.send([encodeMessage(requestType.query, sql)]);
     const messages = await this.readResponse();
-    const error = messages.find((message) => messageType(message) === 'E');
+    const error = messages.find((message) => messageType(message) === replyType.error);
     if (error !== undefined) {
       throw new Error(readFields(error).get('M'));
     }
     if (this.isClosed) {
       throw new Error('the server has closed the connection');
     }
-    return messages.filter((message) => messageType(message) === 'D').map(readColumns);
+    return messages.filter((message) => messageType(message) === replyType.dataRow).map(readColumns);
   }
 
   /** Ends the session. Resolves once the process has exited, so that its locks are free. */
@@ -138,7 +173,7 @@ export class PostgresBackend {
       return;
     }
     this.#isFinalReply = () => false;
-    this.#host.afterPending(() => this.#socket.write(encodeMessage('X')));
+    this.#host.afterPending(() => this.#socket.write(encodeMessage(requestType.terminate)));
     await this.readResponse();
   }
 
@@ -154,15 +189,15 @@ export class PostgresBackend {
     this.#buffer = rest;
     for (const message of messages) {
       const type = messageType(message);
-      if (type === 'N' && readFields(message).get('C') === sleepCode) {
+      if (type === replyType.notice && readFields(message).get('C') === sleepCode) {
         this.sleepMs = Number(readFields(message).get('M'));
         continue;
       }
-      if (type === 'K') {
-        this.pid = message.readInt32BE(5);
+      if (type === replyType.backendKeyData) {
+        this.pid = message.readInt32BE(headerBytes);
       }
-      if (type === 'Z') {
-        this.status = message.toString('latin1', 5);
+      if (type === replyType.readyForQuery) {
+        this.status = message.toString('latin1', headerBytes);
         this.#isSkipping = false;
       }
       this.#messages.push(message);

@@ -74,8 +74,16 @@ export function rejectConfinedError(message: string): void {
  * like dynamic SQL.
  */
 const quotedPattern = new RegExp(
-  String.raw`--.*|/\*[\s\S]*?\*/|(?<name>"[^"]*")|(?<code>(?:\b(?:as|do|plpgsql|execute|format)|:=)(?:[\s(]|--.*\n|/\*[^*]*\*/)*)?` +
-    String.raw`(?:\be'(?<escaped>(?:[^'\\]|\\[\s\S]|'')*)'|'(?<plain>[^']*(?:''[^']*)*)'|(?<quote>\$(?:[a-z_]\w*)?\$)(?<body>[\s\S]*?)\k<quote>)`,
+  [
+    // A comment, or a quoted identifier.
+    String.raw`--.*|/\*[\s\S]*?\*/|(?<name>"[^"]*")|`,
+    // Or else a string, perhaps after a keyword that makes it code.
+    String.raw`(?<code>(?:\b(?:as|do|plpgsql|execute|format)|:=)(?:[\s(]|--.*\n|/\*[^*]*\*/)*)?`,
+    // The string is e'...', '...' or $tag$...$tag$.
+    String.raw`(?:\be'(?<escaped>(?:[^'\\]|\\[\s\S]|'')*)'`,
+    "|'(?<plain>[^']*(?:''[^']*)*)'",
+    String.raw`|(?<quote>\$(?:[a-z_]\w*)?\$)(?<body>[\s\S]*?)\k<quote>)`,
+  ].join(''),
   'gi',
 );
 /** Matches what lies between two concatenated strings, as in `'COPY ' || name || ' TO '`. */
@@ -92,6 +100,9 @@ export function rejectServerSideCopy(sql: string): void {
   if (!/\bcopy\b/i.test(sql)) {
     return;
   }
+
+  // Blank out comments and quoted text, in which `COPY` means nothing. Quoted code is checked on
+  // its own.
   const bare = sql.replace(quotedPattern, (_, ...rest) => {
     const { name, code, escaped, plain, body } = rest.at(-1) as Readonly<Record<string, string | undefined>>;
     const text = body ?? (escaped ?? plain)?.replaceAll(/['\\]'/g, "'");

@@ -14,6 +14,13 @@ const ports = [5432, 5433, 5434, 5435, 5436, 5437];
 /** Debian's packages put the programs in a folder that is not on the PATH. */
 const setUpScript = `for bin in /usr/lib/postgresql/*/bin; do PATH=$PATH:$bin; done; ulimit -c 0; cd /tmp`;
 
+/** A port of the container, and the port of this machine's loopback address that leads to it. */
+interface PortMapping {
+  readonly port: number;
+  readonly published: number;
+}
+
+/** The shell reports on each command with a line `ID STATUS TEXT`. */
 interface Reply {
   readonly status: number;
   readonly text: string;
@@ -27,16 +34,13 @@ interface Reply {
 export class ContainerHost implements PostgresHost {
   readonly folder = '/tmp';
   readonly #shell: Socket;
-  /**
-   * The unused ports of the container, each with the port of this machine's loopback address at
-   * which it is published.
-   */
-  readonly #freePorts: (readonly [inner: number, published: number])[];
+  readonly #freePorts: PortMapping[];
+  /** The callbacks for the replies that are due, by ID. */
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   #lastId = 0;
   #pending: Promise<unknown> = Promise.resolve();
 
-  private constructor(shell: Socket, output: PassThrough, freePorts: (readonly [number, number])[]) {
+  private constructor(shell: Socket, output: PassThrough, freePorts: PortMapping[]) {
     this.#shell = shell;
     this.#freePorts = freePorts;
     createInterface(output).on('line', (line) => {
@@ -64,6 +68,7 @@ export class ContainerHost implements PostgresHost {
     await client.image.pull(ImageName.fromString(image)).catch(({ message }: Error) => {
       throw new Error(`cannot pull the image ${image}: ${message}`);
     });
+
     const forEachPort = <Value>(value: Value) => Object.fromEntries(ports.map((port) => [`${port}/tcp`, value]));
     const container = await client.container.create({
       Image: image,
@@ -76,14 +81,16 @@ export class ContainerHost implements PostgresHost {
       ExposedPorts: forEachPort({}),
       HostConfig: { AutoRemove: true, CapDrop: ['ALL'], PortBindings: forEachPort([{ HostIp: '127.0.0.1' }]) },
     });
+
     try {
       const shell = (await container.attach({ stream: true, hijack: true, stdin: true, stdout: true })) as Socket;
       const output = new PassThrough();
       container.modem.demuxStream(shell, output, output);
       await container.start();
       const { Ports } = (await container.inspect()).NetworkSettings;
-      const published = ports.map((port) => [port, Number(Ports[`${port}/tcp`]?.[0]?.HostPort)] as const);
-      const host = new ContainerHost(shell, output, published);
+      const mappings = ports.map((port) => ({ port, published: Number(Ports[`${port}/tcp`]?.[0]?.HostPort) }));
+      const host = new ContainerHost(shell, output, mappings);
+
       // The first line break ends the options of `attach`, which dockerode also writes to the
       // input.
       const { text } = await host.#run(`\n${setUpScript}`, '$(postgres --version)');
@@ -98,6 +105,8 @@ export class ContainerHost implements PostgresHost {
   }
 
   start(script: string, args: readonly string[]): RunningProgram {
+    // The program runs in the background. One reply has its process ID, and a second one its exit
+    // status and the end of its error output.
     const started = this.#expectReply();
     const ended = this.#expectReply();
     const log = `${ended.id}.log`;
@@ -106,6 +115,7 @@ export class ContainerHost implements PostgresHost {
     this.#shell.write(
       `(${command} </dev/null >/dev/null 2>${log} & echo ${started.id} 0 $!; wait $!; ${report}; rm ${log}) &\n`,
     );
+
     let output: string | null = null;
     const exited = ended.reply.then(({ status, text }) => {
       output = text.trim();
@@ -125,12 +135,11 @@ export class ContainerHost implements PostgresHost {
   }
 
   reserveEndpoint(): PostgresEndpoint {
-    const pair = this.#freePorts.shift();
-    const [port, published] = present(pair, `a container has room for ${ports.length} servers`);
+    const { port, published } = present(this.#freePorts.shift(), `a container has room for ${ports.length} servers`);
     return {
       settings: { listen_addresses: '*', port: String(port) },
       address: { host: '127.0.0.1', port: published, noDelay: true },
-      release: () => void this.#freePorts.push([port, published]),
+      release: () => void this.#freePorts.push({ port, published }),
     };
   }
 

@@ -1,3 +1,9 @@
+// The life of a real PostgreSQL server behind a simulated machine.
+//
+// `initdb` and migrations are slow, so they run once and leave a template: a data directory that
+// each run copies. A running server has one extra session, the monitor, through which the
+// simulation sets it up and finds out which backends wait for locks.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../../../base/assert.ts';
 import { UsageError } from '../../../../base/errors.ts';
@@ -48,10 +54,13 @@ const forcedSettings = {
   log_min_error_statement: 'panic',
 };
 
+/** Creates a data directory. Arguments: the directory and the superuser. */
 const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --wal-segsize 1 --no-sync && : > "$1/${clockFile}" &&
   echo 'host all all all trust' >> "$1/pg_hba.conf"`;
+
+/** Runs a server, on a copy of the template at its first start. Further arguments are settings. */
 const serverScript =
-  'data=$1 first=$2; shift 2; [ -d "$data" ] || cp -Rp "$first" "$data" && exec postgres -D "$data" -k "$data" "$@"';
+  'data=$1 template=$2; shift 2; [ -d "$data" ] || cp -Rp "$template" "$data" && exec postgres -D "$data" -k "$data" "$@"';
 
 /**
  * Dumps the other roles, the database and its default settings. Rows become `INSERT` statements,
@@ -127,11 +136,13 @@ export class PostgresInstance {
       await server.#startEmpty();
       const { address, settings } = present(server.#running, 'the server is not running').endpoint;
       await fill(address);
+
       const dump = server.#host.start(dumpScript, [server.#directory, settings.port, content.user, content.database]);
       if ((await dump.exited) !== 0) {
         throw new Error(`pg_dump failed: ${dump.lastOutput()}`);
       }
-      return present((await server.query(`select pg_read_file('dump.sql')`))[0]?.[0], 'there is no dump');
+      const [row] = await server.query(`select pg_read_file('dump.sql')`);
+      return present(row?.[0], 'there is no dump');
     } finally {
       await server.discard();
     }
@@ -161,8 +172,10 @@ export class PostgresInstance {
       for (const name of ['template0', 'template1']) {
         await this.query(`drop database ${name}`);
       }
+
       await this.query(`${confinementSql}; ${virtualFunctions}; select setseed(0)`);
       this.setClock([initialContentTimeUs, initialContentTimeUs, initialContentTimeUs]);
+
       for (const migration of migrations) {
         await this.query(rewriteSql(migration.sql).sql).catch(({ message }: Error) => {
           throw migrationError(
@@ -173,6 +186,7 @@ export class PostgresInstance {
         });
         await this.query('reset all');
       }
+
       await this.query(rewriteSql(sql).sql).catch(({ message }: Error) => {
         throw new UsageError('bad-system', `the SQL of postgres() failed: ${message}`, {
           remedy: 'Fix its `sql` or `files` option.',
@@ -241,43 +255,29 @@ export class PostgresInstance {
   }
 
   async #start(settings: Settings, database: string): Promise<void> {
-    // One more connection is allowed for the simulation's own session.
-    const baseSettings = {
-      shared_buffers: '16MB',
-      ...defaultTimeouts,
-      ...settings,
-      max_connections: Number(settings['max_connections'] ?? 100) + 1,
-    };
     const endpoint = this.#host.reserveEndpoint(this.#directory);
-    const allSettings = [
-      ...Object.entries(baseSettings).map(([name, value]) => [realSettingName(name), value]),
-      ...Object.entries({ ...forcedSettings, ...endpoint.settings }),
-    ];
-    const args = allSettings.flatMap(([name, value]) => ['-c', `${name}=${value}`]);
+    const args = serverArguments(settings, endpoint);
     const program = this.#host.start(serverScript, [this.#directory, this.#template, ...args]);
     void program.exited.then(endpoint.release);
-    for (
-      const deadline = loadScaledDeadline(startTimeoutMs);
-      !program.hasExited() && !deadline.isExpired();
-      await sleep(5)
-    ) {
-      const monitor = new PostgresBackend(
-        this.#host,
-        endpoint.address,
-        Object.entries({
-          user: this.#content.user,
-          database,
-          default_transaction_isolation: 'read committed',
-          [monitorSetting]: 'on',
-        }),
-      );
+
+    // The server is up once it accepts the monitor's session.
+    const parameters = Object.entries({
+      user: this.#content.user,
+      database,
+      default_transaction_isolation: 'read committed',
+      [monitorSetting]: 'on',
+    });
+    const deadline = loadScaledDeadline(startTimeoutMs);
+    while (!program.hasExited() && !deadline.isExpired()) {
+      const monitor = new PostgresBackend(this.#host, endpoint.address, parameters);
       await monitor.readResponse();
-      if (monitor.isClosed) {
-        continue;
+      if (!monitor.isClosed) {
+        this.#running = { program, monitor, endpoint };
+        return;
       }
-      this.#running = { program, monitor, endpoint };
-      return;
+      await sleep(5);
     }
+
     await program.stop('SIGQUIT');
     throw new Error(`the server did not start: ${program.lastOutput()}`);
   }
@@ -295,4 +295,19 @@ export class PostgresInstance {
     this.#stopped.clear();
     await running.program.stop(signal);
   }
+}
+
+function serverArguments(settings: Settings, endpoint: PostgresEndpoint): readonly string[] {
+  const baseSettings = {
+    shared_buffers: '16MB',
+    ...defaultTimeouts,
+    ...settings,
+    // One more connection is allowed for the simulation's own session.
+    max_connections: Number(settings['max_connections'] ?? 100) + 1,
+  };
+  const allSettings = [
+    ...Object.entries(baseSettings).map(([name, value]) => [realSettingName(name), value]),
+    ...Object.entries({ ...forcedSettings, ...endpoint.settings }),
+  ];
+  return allSettings.flatMap(([name, value]) => ['-c', `${name}=${value}`]);
 }

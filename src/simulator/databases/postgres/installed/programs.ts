@@ -90,6 +90,7 @@ export class InstalledHost implements PostgresHost {
     if (!folder.startsWith('/tmp/')) {
       throw new Error(`cannot create a temporary folder: ${folder}`);
     }
+
     cleanupProcess.stdout.destroy();
     cleanupProcess.stderr.destroy();
     (cleanupProcess.stdin as Socket).unref();
@@ -135,6 +136,7 @@ export class InstalledHost implements PostgresHost {
       cwd: this.folder,
       stdio: ['pipe', 'ignore', 'pipe', this.#cleanupProcess.stdin],
     });
+
     let output = '';
     let hasExited = false;
     child.stderr?.on('data', (text: Buffer) => {
@@ -148,6 +150,7 @@ export class InstalledHost implements PostgresHost {
     const exited = new Promise<number | null>((resolve) => child.on('close', resolve)).finally(() => {
       hasExited = true;
     });
+
     return {
       exited,
       hasExited: () => hasExited,

@@ -10,6 +10,8 @@ import {
   messageType,
   type PostgresMessage,
   readFields,
+  replyType,
+  requestType,
 } from '../../../tracing/postgres-messages.ts';
 import { runInRealTime } from '../../real-time.ts';
 import { PostgresConnection, parseStartupSettings } from '../connection.ts';
@@ -75,14 +77,18 @@ export class PostgresRelay {
     }
   }
 
+  /** Runs `step` after all earlier ones, while virtual time stands still. */
   #enqueue(step: () => Promise<void>): void {
-    if (this.#steps.push(step) > 1) {
+    this.#steps.push(step);
+    const isBusy = this.#steps.length > 1;
+    if (isBusy) {
       return;
     }
     const work = async (): Promise<void> => {
-      for (; this.#steps.length > 0; this.#steps.shift()) {
+      while (this.#steps.length > 0) {
         await this.#steps[0]?.();
         await this.#resumeWaiters();
+        this.#steps.shift();
       }
     };
     runInRealTime(this.#deps.machine, work).catch(this.#deps.onError);
@@ -94,6 +100,7 @@ export class PostgresRelay {
     if (clientSettings.some(([name]) => name === 'synchronous_commit')) {
       this.#deps.warnNotDurable();
     }
+
     const backend = instance.connect(clientSettings.map(([name, value]) => [realSettingName(name), value] as const));
     const requests = new RequestQueue(this.#deps.machine, () => this.#enqueue(() => this.#serve(session)));
     const session: RelayedSession = new RelayedSession(connection, backend, requests, {
@@ -102,6 +109,7 @@ export class PostgresRelay {
       ...Object.fromEntries(clientSettings),
     });
     this.#sessions.set(connection, session);
+
     const startupReply = await backend.readResponse();
     if (!backend.isClosed) {
       await backend.query(`select setseed(${random.fraction()})`);
@@ -109,6 +117,7 @@ export class PostgresRelay {
     await this.#reply(session, startupReply);
   }
 
+  /** An empty request means that the client has disconnected. */
   async #onRequest(connection: PostgresConnection, request: readonly PostgresMessage[]): Promise<void> {
     const session = this.#sessions.get(connection);
     if (session === undefined) {
@@ -139,6 +148,7 @@ export class PostgresRelay {
         await backend.close();
         return;
       }
+
       const nowUs = wallClockUs(machine.clock);
       const prepared = session.begin(request, nowUs);
       instance.setClock([session.transactionUs, nowUs, nowUs]);
@@ -152,6 +162,8 @@ export class PostgresRelay {
     const { instance } = this.#deps;
     const { backend } = session;
     const deadline = loadScaledDeadline(yieldTimeoutMs());
+
+    // A backend does not announce that it waits for a lock, so poll for that while it is silent.
     for (let waitMs = 2; !(await backend.respondsWithin(waitMs)); waitMs = Math.min(2 * waitMs, 100)) {
       if (deadline.isExpired()) {
         const description = `${this.#deps.machine.node} did not yield for ${yieldTimeoutMs() / 1000} s in a query`;
@@ -167,6 +179,7 @@ export class PostgresRelay {
       this.#startWaitTimeouts(session);
       break;
     }
+
     if (!this.#waiting.has(session)) {
       await this.#reply(session, await backend.readResponse());
     }
@@ -224,28 +237,34 @@ export class PostgresRelay {
   #startWaitTimeouts(session: RelayedSession): void {
     const elapsedMs = (wallClockUs(this.#deps.machine.clock) - session.requestUs) / 1000;
     const statementMs = session.timeoutMs('statement_timeout');
-    this.#setTimeout(session, statementMs && Math.max(statementMs - elapsedMs, 0.001), () =>
-      this.#interrupt(session, lockWaitErrors.statement),
-    );
+    if (statementMs > 0) {
+      const remainingMs = Math.max(statementMs - elapsedMs, 0.001);
+      this.#setTimeout(session, remainingMs, () => this.#interrupt(session, lockWaitErrors.statement));
+    }
+
     const { sleepMs } = session.backend;
     if (sleepMs !== null) {
       this.#setTimeout(session, sleepMs, () => this.#continue(session));
       return;
     }
     this.#setTimeout(session, session.timeoutMs('lock_timeout'), () => this.#interrupt(session, lockWaitErrors.lock));
-    this.#setTimeout(session, session.timeoutMs('deadlock_timeout'), async () => {
-      const blockers = await this.#blockers();
-      const blockingPids = new Set(blockers.get(session));
-      for (const pid of blockingPids) {
-        const waiter = this.#findWaiter(pid);
-        for (const next of (waiter && blockers.get(waiter)) ?? []) {
-          blockingPids.add(next);
-        }
+    this.#setTimeout(session, session.timeoutMs('deadlock_timeout'), () => this.#breakDeadlock(session));
+  }
+
+  /** Interrupts a session if it waits for itself, by way of other sessions. */
+  async #breakDeadlock(session: RelayedSession): Promise<void> {
+    const blockers = await this.#blockers();
+    const blockingPids = new Set(blockers.get(session));
+    // The loop also visits the IDs that it adds.
+    for (const pid of blockingPids) {
+      const waiter = this.#findWaiter(pid);
+      for (const next of (waiter && blockers.get(waiter)) ?? []) {
+        blockingPids.add(next);
       }
-      if (blockingPids.has(session.backend.pid)) {
-        await this.#interrupt(session, lockWaitErrors.deadlock);
-      }
-    });
+    }
+    if (blockingPids.has(session.backend.pid)) {
+      await this.#interrupt(session, lockWaitErrors.deadlock);
+    }
   }
 
   /**
@@ -268,7 +287,7 @@ export class PostgresRelay {
     const replies = await session.backend.readResponse();
     await this.#reply(
       session,
-      replies.map((item) => (messageType(item) === 'E' ? error : item)),
+      replies.map((item) => (messageType(item) === replyType.error ? error : item)),
     );
     await this.#serve(session);
   }
@@ -283,8 +302,9 @@ export class PostgresRelay {
       if (!mayListen || session === sender || backend.status !== 'I' || this.#waiting.has(session)) {
         continue;
       }
-      backend.send([encodeMessage('S')]);
-      const notifications = (await backend.readResponse()).filter((item) => messageType(item) !== 'Z');
+      backend.send([encodeMessage(requestType.sync)]);
+      const replies = await backend.readResponse();
+      const notifications = replies.filter((item) => messageType(item) !== replyType.readyForQuery);
       if (notifications.length > 0) {
         connection.send(Buffer.concat(notifications));
       }
@@ -295,24 +315,27 @@ export class PostgresRelay {
     const { instance, machine } = this.#deps;
     const { backend, connection, requests } = session;
     const replies = requests.release(received, backend.isClosed);
+
     // A backend may end with the whole server, which is not the fault of the system under test. In
     // that case this query fails.
     if (backend.isClosed) {
       await instance.query('select');
     }
-    for (const fields of replies.filter((item) => messageType(item) === 'E').map(readFields)) {
+    for (const fields of replies.filter((item) => messageType(item) === replyType.error).map(readFields)) {
       rejectConfinedError(fields.get('M') ?? '');
       machine.log(`${fields.get('V')}:  ${fields.get('M')}`);
     }
-    // Drop the server's `CopyInResponse` (type `G`), because the simulated connection has already
-    // sent one to the client.
-    const forwarded = replies.filter((item) => messageType(item) !== 'G');
-    if (forwarded.length < replies.length && messageType(replies.at(-1) ?? encodeMessage('Z')) === 'G') {
+
+    // Drop the server's `CopyInResponse`, because the simulated connection has already sent one to
+    // the client. If it comes last, the server is waiting for data that it will never get.
+    const forwarded = replies.filter((item) => messageType(item) !== replyType.copyInResponse);
+    if (replies.map(messageType).at(-1) === replyType.copyInResponse) {
       throw new Error('COPY FROM STDIN is only simulated as a separate simple query');
     }
     if (forwarded.length > 0) {
       connection.send(Buffer.concat(forwarded));
     }
+
     if (backend.isClosed) {
       connection.end();
     } else if (backend.status === 'T' || backend.status === 'E') {

@@ -1,5 +1,12 @@
 import type { SimulatedMachine } from '../../../../system/definition.ts';
-import { encodeMessage, messageType, type PostgresMessage, readStrings } from '../../../tracing/postgres-messages.ts';
+import {
+  encodeMessage,
+  messageType,
+  type PostgresMessage,
+  readStrings,
+  replyType,
+  requestType,
+} from '../../../tracing/postgres-messages.ts';
 import { isWriteStatement } from '../statements.ts';
 
 type Request = readonly PostgresMessage[];
@@ -42,6 +49,7 @@ export class RequestQueue {
     if (due !== undefined) {
       return due;
     }
+
     const request = this.#requests.shift() ?? [];
     if (!this.#hasWrite(request)) {
       return request;
@@ -51,7 +59,9 @@ export class RequestQueue {
     if (delay == null) {
       return request;
     }
-    const held = { request: delay.before === 'run' ? request : [encodeMessage('S')], isDue: false };
+
+    // Hold back either the whole write, or only the `Sync` that commits it.
+    const held = { request: delay.before === 'run' ? request : [encodeMessage(requestType.sync)], isDue: false };
     this.#held = held;
     this.#machine.clock.setTimer(delay.delayMs, () => {
       held.isDue = true;
@@ -60,7 +70,7 @@ export class RequestQueue {
     if (delay.before === 'run') {
       return null;
     }
-    this.#withheld = { replies: [], isSimpleQuery: request.map(messageType).includes('Q') };
+    this.#withheld = { replies: [], isSimpleQuery: request.map(messageType).includes(requestType.query) };
     return execution;
   }
 
@@ -74,13 +84,17 @@ export class RequestQueue {
     if (this.#held !== null && !isLast) {
       return [];
     }
+
     this.#withheld = null;
     if (!isSimpleQuery) {
       return all;
     }
     // A simple query gets no `ParseComplete`, `BindComplete` or `NoData`, and no `CommandComplete`
     // if its commit fails.
-    const omitted = all.map(messageType).includes('E') ? '12nC' : '12n';
+    const omitted = [replyType.parseComplete, replyType.bindComplete, replyType.noData];
+    if (all.map(messageType).includes(replyType.error)) {
+      omitted.push(replyType.commandComplete);
+    }
     return all.filter((reply) => !omitted.includes(messageType(reply)));
   }
 
@@ -88,17 +102,15 @@ export class RequestQueue {
     let hasWrite = false;
     for (const message of request) {
       const type = messageType(message);
-      if (type === 'Q') {
-        hasWrite ||= isWriteStatement(readStrings(message, 1)[0] ?? '');
-      }
-      if (type !== 'P' && type !== 'B') {
-        continue;
-      }
-      const [first = '', second = ''] = readStrings(message, 2);
-      if (type === 'P') {
-        this.#isWrite.set(first, isWriteStatement(second));
-      } else {
-        hasWrite ||= this.#isWrite.get(second) === true;
+      if (type === requestType.query) {
+        const [sql = ''] = readStrings(message, 1);
+        hasWrite ||= isWriteStatement(sql);
+      } else if (type === requestType.parse) {
+        const [statementName = '', sql = ''] = readStrings(message, 2);
+        this.#isWrite.set(statementName, isWriteStatement(sql));
+      } else if (type === requestType.bind) {
+        const [, statementName = ''] = readStrings(message, 2);
+        hasWrite ||= this.#isWrite.get(statementName) === true;
       }
     }
     return hasWrite;
@@ -111,23 +123,27 @@ export class RequestQueue {
  */
 function withoutCommit(request: Request): Request | null {
   const last = request.at(-1);
-  const flush = encodeMessage('H');
-  if (last !== undefined && messageType(last) === 'S') {
+  const flush = encodeMessage(requestType.flush);
+  if (last !== undefined && messageType(last) === requestType.sync) {
     return [...request.slice(0, -1), flush];
   }
-  if (last === undefined || messageType(last) !== 'Q' || request.length > 1) {
+  if (last === undefined || messageType(last) !== requestType.query || request.length > 1) {
     return null;
   }
+
   const [sql = ''] = readStrings(last, 1);
   // The extended protocol takes only one statement, and would expect a value for `$1`.
   if (/;\s*\S|\$\d/.test(sql)) {
     return null;
   }
+
+  // A simple query commits at once, so spell it out in the extended protocol. The statement and the
+  // portal (`P`) have no names. The zeros mean no parameters, default formats and no row limit.
   return [
-    encodeMessage('P', '', sql, Buffer.alloc(2)),
-    encodeMessage('B', '', '', Buffer.alloc(6)),
-    encodeMessage('D', 'P'),
-    encodeMessage('E', '', Buffer.alloc(4)),
+    encodeMessage(requestType.parse, '', sql, Buffer.alloc(2)),
+    encodeMessage(requestType.bind, '', '', Buffer.alloc(6)),
+    encodeMessage(requestType.describe, 'P'),
+    encodeMessage(requestType.execute, '', Buffer.alloc(4)),
     flush,
   ];
 }

@@ -1,5 +1,12 @@
 import type { Timer } from '../../../../base/ports/clock.ts';
-import { encodeMessage, messageType, type PostgresMessage, readStrings } from '../../../tracing/postgres-messages.ts';
+import {
+  encodeMessage,
+  headerBytes,
+  messageType,
+  type PostgresMessage,
+  readStrings,
+  requestType,
+} from '../../../tracing/postgres-messages.ts';
 import type { PostgresConnection } from '../connection.ts';
 import type { PostgresBackend } from './backend.ts';
 import { rejectServerSideCopy } from './confinement.ts';
@@ -46,9 +53,8 @@ export class RelayedSession {
 
   /** The current value of a timeout, in milliseconds. Zero means that there is none. */
   timeoutMs(name: TimeoutName): number {
-    return parseTimeoutMs(
-      this.#changes.findLast((change) => change.name === name)?.value ?? this.#initialSettings[name] ?? '0',
-    );
+    const lastChange = this.#changes.findLast((change) => change.name === name);
+    return parseTimeoutMs(lastChange?.value ?? this.#initialSettings[name] ?? '0');
   }
 
   cancelTimers(): void {
@@ -67,30 +73,40 @@ export class RelayedSession {
     return request.map((item) => this.#rewrite(item));
   }
 
+  /** Rewrites the SQL in a message, and notes the timeouts that it sets. */
   #rewrite(original: PostgresMessage): PostgresMessage {
     const type = messageType(original);
-    if (type === 'B') {
-      this.#applyChanges(this.#prepared.get(readStrings(original, 2)[1] ?? '') ?? []);
+    if (type === requestType.bind) {
+      const [, statementName = ''] = readStrings(original, 2);
+      this.#applyChanges(this.#prepared.get(statementName) ?? []);
     }
-    if (type !== 'Q' && type !== 'P') {
+    if (type !== requestType.query && type !== requestType.parse) {
       return original;
     }
-    const names = type === 'P' ? readStrings(original, 1) : [];
-    const start = type === 'P' ? original.indexOf(0, 5) + 1 : 5;
-    const [text = ''] = readStrings(original, 1, start);
+
+    // In a `Parse`, the SQL follows the name of the statement.
+    const isPrepared = type === requestType.parse;
+    const sqlStart = isPrepared ? original.indexOf(0, headerBytes) + 1 : headerBytes;
+    const sqlEnd = original.indexOf(0, sqlStart);
+    const text = original.toString('utf8', sqlStart, sqlEnd);
     rejectServerSideCopy(text);
     const { sql, changes } = rewriteSql(text);
+
     this.mayListen ||= /\blisten\b/i.test(sql);
-    if (names[0] === undefined) {
-      this.#applyChanges(changes);
+    if (isPrepared) {
+      const [statementName = ''] = readStrings(original, 1);
+      this.#prepared.set(statementName, changes);
     } else {
-      this.#prepared.set(names[0], changes);
+      this.#applyChanges(changes);
     }
-    return sql === text
-      ? original
-      : encodeMessage(type, ...names, sql, original.subarray(original.indexOf(0, start) + 1));
+
+    if (sql === text) {
+      return original;
+    }
+    return encodeMessage(type, original.subarray(headerBytes, sqlStart), sql, original.subarray(sqlEnd + 1));
   }
 
+  /** A `SET LOCAL` hides the session's value until the transaction ends. A `SET` replaces both. */
   #applyChanges(changes: readonly TimeoutChange[]): void {
     for (const change of changes) {
       const isReplaced = ({ name, isLocal }: TimeoutChange): boolean =>

@@ -30,6 +30,7 @@ export async function simulatePostgres(
   }).catch((error: Error) => {
     throw toUsageError(error);
   });
+
   const warnNotDurable = (): void =>
     machine.warn(
       `${machine.node} was not tested for loss of unsynced commits, because a real PostgreSQL server keeps them through a simulated crash`,
@@ -37,6 +38,7 @@ export async function simulatePostgres(
   if (!isDurable) {
     warnNotDurable();
   }
+
   const onError = (error: Error): void => machine.exit(toUsageError(error));
   new PostgresRelay({
     instance,

@@ -67,25 +67,28 @@ const sleepFunctions = [
     exception when query_canceled then
       if clock_timestamp() <= deadline then raise; end if;
     end $$`,
-  ...Object.entries({ 'for(interval)': 'clock_timestamp() + $1', 'until(timestamptz)': '$1' }).map(
-    ([
-      signature,
-      deadline,
-    ]) => `create or replace function pg_catalog.pg_sleep_${signature} returns void language sql strict as $$
-      select pg_sleep(extract(epoch from ${deadline} - clock_timestamp())) $$`,
-  ),
+  sleepUntilFunction('pg_sleep_for(interval)', 'clock_timestamp() + $1'),
+  sleepUntilFunction('pg_sleep_until(timestamptz)', '$1'),
 ];
+
+function sleepUntilFunction(signature: string, deadline: string): string {
+  return `create or replace function pg_catalog.${signature} returns void language sql strict as $$
+      select pg_sleep(extract(epoch from ${deadline} - clock_timestamp())) $$`;
+}
 
 /**
  * SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is
  * seeded in each session. It follows `confinementSql`.
  */
 export const virtualFunctions = [
+  // `now()` and its kin read the clock file.
   ...Object.entries(timeFunctions).flatMap(([name, index]) => [
     `alter function pg_catalog.${name}() rename to real_${name}`,
     `create function pg_catalog.${name}() returns timestamptz language sql ${index === 2 ? 'volatile' : 'stable'} security definer as $$
       select timestamptz 'epoch' + real_pg_read_file('${clockFile}', ${index * timeDigits}, ${timeDigits})::int8 * interval '1 microsecond' $$`,
   ]),
+
+  // Each keyword gets a function of the same name, whose argument is the precision.
   ...Object.entries(timeKeywords).map(([name, type]) => {
     const rounded = [0, 1, 2, 3, 4, 5].map((digits) => `when ${digits} then now()::${type}(${digits})`).join(' ');
     const value = type === 'date' ? 'now()::date' : `case $1 ${rounded} else now()::${type} end`;
@@ -96,6 +99,8 @@ export const virtualFunctions = [
       select age(now()::date::${type}, $1) $$`,
   ),
   ...sleepFunctions,
+
+  // The trigger replaces the UUID functions that extensions bring along.
   'alter function pg_catalog.gen_random_uuid() rename to real_gen_random_uuid',
   `create function pg_catalog.gen_random_uuid() ${uuidBody}`,
   `create function pg_catalog.seed_extensions() returns event_trigger language plpgsql security definer as $$
@@ -157,7 +162,9 @@ const tokenPattern = new RegExp(
     String.raw`--.*|/\*[\s\S]*?\*/|\be'(?:[^'\\]|\\[\s\S]|'')*'|'[^']*'|"[^"]*"`,
     // Text in dollar quotes is data, unless it is the body of a function.
     String.raw`(?<code>\b(?:as|do)\s+)?(?<quote>\$(?:[a-z_]\w*)?\$)(?<body>[\s\S]*?)\k<quote>`,
+    // A keyword that reads the clock, unless it names a column.
     String.raw`\b(?<keyword>${Object.keys(timeKeywords).join('|')})\b(?<!(?:\.|\bas\s+)\w+)(?<call>\s*\()?`,
+    // The name of a timeout after SET, RESET or SHOW, and the value that follows it, if any.
     String.raw`\b(?<timeout>${Object.keys(defaultTimeouts).join('|')})\b` +
       String.raw`(?<=(?:^|;|\*/|--.*\n)\s*(?<verb>set|reset|show)\s+(?:(?<local>local)\s+|session\s+)?\w+)` +
       String.raw`(?:(?=\s*(?:=|to\b)\s*(?<value>'[^']*'|\d+))|)`,
@@ -168,6 +175,9 @@ const tokenPattern = new RegExp(
 /**
  * Rewrites SQL so that it does not depend on real time. Also returns the changes of timeouts that
  * it makes.
+ *
+ * For example, `set lock_timeout = 5; select current_date` becomes
+ * `set virtual.lock_timeout = 5; select "current_date"()`.
  */
 export function rewriteSql(original: string): { readonly sql: string; readonly changes: readonly TimeoutChange[] } {
   const changes: TimeoutChange[] = [];
