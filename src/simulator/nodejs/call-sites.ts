@@ -66,13 +66,16 @@ export class CallSites {
       const frames = currentFrames();
       return this.#packagesCalled(frames).length === 0 ? this.source(frames) : undefined;
     }
+
     // Equal calls from different lines cannot be told apart, so none of them has a source.
     if (new Set(calls.values()).size > 1) {
       for (const identity of calls.keys()) {
         calls.set(identity, undefined);
       }
     }
-    const [[identity, source] = [{}]] = calls;
+
+    // Calls are sent in the order in which they were made.
+    const [identity, source] = calls.entries().next().value!;
     calls.delete(identity);
     if (calls.size === 0) {
       this.#unsent.delete(text);
@@ -166,6 +169,7 @@ export function announceDriverCalls(file: string, exports: unknown, callSites: C
   if (driver === undefined) {
     return;
   }
+
   const { prototype = {} } = (exports as Driver).default ?? (exports as Driver);
   const method = prototype[driver.name];
   if (typeof method !== 'function') {

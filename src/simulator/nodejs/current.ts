@@ -1,3 +1,10 @@
+// Tracks which simulated process is running, and patches what all processes share.
+//
+// All simulated programs run on the harness's thread, in its realm. Most of what they see is their
+// own (globals.ts, modules/), but some things exist only once: the real `Date.now` and
+// `Math.random`, and the events for uncaught errors, for example. Those are patched here to act for
+// the current process. While there is none, they behave as before, so the patches are never undone.
+
 import { IncomingMessage, OutgoingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import process from 'node:process';
@@ -107,7 +114,12 @@ export function installPatches(): void {
   }
   isPatched = true;
   patchProcessEmit();
-  patchGlobals();
+  patchTimers();
+  patchProcessMethods();
+  for (const name of ['process', 'performance', 'crypto', 'MessageChannel', 'BroadcastChannel']) {
+    forwardGlobal(name);
+  }
+  forbidRealConnections();
   patchRealm(globalThis);
   addNodeLocator(() => current?.name);
   patchBlob();
@@ -124,19 +136,24 @@ function patchProcessEmit(): void {
   const { emit } = process;
   const patchedEmit = (name: string | symbol, ...args: readonly unknown[]): boolean => {
     const owner = current;
-    if (owner !== null && name === 'rejectionHandled') {
+    if (owner === null) {
+      return Reflect.apply(emit, process, [name, ...args]);
+    }
+
+    if (name === 'rejectionHandled') {
       return owner.emit(name, ...args);
     }
-    if (owner !== null && name === 'uncaughtExceptionMonitor') {
+    if (name === 'uncaughtExceptionMonitor') {
       return false;
     }
-    if (owner !== null && name === 'warning') {
+    if (name === 'warning') {
       owner.warn(args[0] as Error);
       return true;
     }
-    if (owner === null || (name !== 'uncaughtException' && name !== 'unhandledRejection')) {
+    if (name !== 'uncaughtException' && name !== 'unhandledRejection') {
       return Reflect.apply(emit, process, [name, ...args]);
     }
+
     // After an uncaught exception, Node postpones the remaining `process.nextTick` callbacks until
     // a `setImmediate` callback. Pause virtual time until they have run, so that they still count
     // as part of this event.
@@ -149,12 +166,12 @@ function patchProcessEmit(): void {
 }
 
 /**
- * Patches Node's real globals, such as `setTimeout`, to forward a simulated program's calls to that
+ * Patches Node's real timers and `fetch` to forward a simulated program's calls to that
  * program's simulated versions. Programs normally see only their own globals (see
  * module-loader.ts), but some code reaches the real ones, for example via
  * `new Function('return this')()`.
  */
-function patchGlobals(): void {
+function patchTimers(): void {
   const { setTimeout, setInterval, fetch } = globalThis;
   const real = { setTimeout, setInterval, setImmediate, fetch };
   for (const name of ['setTimeout', 'setInterval', 'setImmediate', 'fetch'] as const) {
@@ -166,29 +183,7 @@ function patchGlobals(): void {
       configurable: true,
     });
   }
-  for (const name of ['process', 'performance', 'crypto', 'MessageChannel', 'BroadcastChannel']) {
-    forwardGlobal(name);
-  }
-  // These methods of the real `process` would touch the real machine. Redirect calls from a
-  // simulated program to that program's own versions. `path.resolve` calls the real `process.cwd`.
-  for (const name of [
-    'getBuiltinModule',
-    'binding',
-    '_linkedBinding',
-    'dlopen',
-    'cwd',
-    'chdir',
-    'loadEnvFile',
-    'exit',
-    'reallyExit',
-    'abort',
-  ]) {
-    const realMethod = Reflect.get(process, name) as () => unknown;
-    Reflect.set(process, name, (...args: readonly unknown[]): unknown => {
-      const override = current?.globals?.['process'] as Record<string, () => unknown> | undefined;
-      return Reflect.apply(override?.[name] ?? realMethod, process, args);
-    });
-  }
+
   for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate'] as const) {
     const clear = globalThis[name] as (timer: unknown) => void;
     const override = (timer: { [stopTimer]?: () => void } | undefined): void => {
@@ -200,10 +195,44 @@ function patchGlobals(): void {
     };
     Object.defineProperty(globalThis, name, { value: override, writable: true, configurable: true });
   }
+
   intercept(performance, 'now', () => (current === null ? undefined : current.machine.clock.nowNs() / 1e6));
   intercept(AbortSignal, 'timeout', (delayMs) => current?.timeoutSignal(delayMs));
-  // A simulated program must never open a real connection. This could happen if a system's clients
-  // use a database driver that was loaded outside the simulation.
+}
+
+/**
+ * The methods of the real `process` that would touch the real machine. A program can reach them
+ * without meaning to: `path.resolve` calls the real `process.cwd`, for example.
+ */
+const forwardedProcessMethods = [
+  'getBuiltinModule',
+  'binding',
+  '_linkedBinding',
+  'dlopen',
+  'cwd',
+  'chdir',
+  'loadEnvFile',
+  'exit',
+  'reallyExit',
+  'abort',
+];
+
+/** Redirects a simulated program's calls on the real `process` to its own `process`. */
+function patchProcessMethods(): void {
+  for (const name of forwardedProcessMethods) {
+    const realMethod = Reflect.get(process, name) as () => unknown;
+    Reflect.set(process, name, (...args: readonly unknown[]): unknown => {
+      const override = current?.globals?.['process'] as Record<string, () => unknown> | undefined;
+      return Reflect.apply(override?.[name] ?? realMethod, process, args);
+    });
+  }
+}
+
+/**
+ * A simulated program must never open a real connection. This could happen if a system's clients
+ * use a database driver that was loaded outside the simulation.
+ */
+function forbidRealConnections(): void {
   intercept(Socket.prototype, 'connect', (args: unknown) => {
     const [options] = Array.isArray(args) ? args : [args];
     const port = Number((options as { readonly port?: unknown } | null)?.port ?? options);
@@ -218,6 +247,7 @@ function patchGlobals(): void {
 }
 
 /**
+
  * Redefines a global so that a simulated program's code gets that program's version of it, while
  * harness code still gets the real one.
  */
@@ -283,9 +313,11 @@ function patchBlob(): void {
     void Object.defineProperty(prototype, name, { value, writable: true, enumerable: true, configurable: true });
   const readAll = (blob: Blob, reader = current): Promise<ArrayBuffer> =>
     reader === null ? arrayBuffer.call(blob) : reader.runInThreadPool(() => arrayBuffer.call(blob));
+
   replace('arrayBuffer', function () {
     return readAll(this);
   });
+
   // Reimplement `text` and `bytes` rather than wrapping Node's versions. In some Node versions they
   // call the patched `arrayBuffer`. That inner read would be queued behind the outer one that is
   // waiting for it, causing a deadlock.
@@ -297,6 +329,7 @@ function patchBlob(): void {
       return new Uint8Array(await readAll(this));
     });
   }
+
   replace('stream', function () {
     const reader = current;
     if (reader === null) {

@@ -65,6 +65,9 @@ interface GlobalsDeps {
   readonly undici: (file: string) => Record<string, unknown>;
 }
 
+/**
+ * Creates a program's `globalThis`. Whatever is not replaced here is inherited from the real one.
+ */
 export function createGlobals(simProcess: SimProcess, { process, timers, crypto, undici }: GlobalsDeps): SimGlobals {
   const { promises: _, ...timerFunctions } = timers;
   const globals: Record<string, unknown> = Object.create(globalThis);
@@ -76,6 +79,7 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
       return Reflect.defineProperty(target, name, property);
     },
   });
+
   const loadUndici = (file: string): Record<string, unknown> => {
     // If this global is set while undici loads, undici identifies itself as `node` in request
     // headers.
@@ -86,6 +90,7 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
       Reflect.deleteProperty(globalThis, '__UNDICI_IS_NODE__');
     }
   };
+
   const values = {
     process,
     global: globalProxy,
@@ -109,6 +114,7 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
       return Reflect.apply(loadUndici('index.js')['fetch'] as () => unknown, undefined, args);
     },
   };
+
   for (const [name, value] of Object.entries(values)) {
     defineValue(globals, name, value);
   }
@@ -119,6 +125,7 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
       lazyClass(() => loadUndici(file)[name] as Constructor),
     );
   }
+
   // undici stores its settings in these globals, so each program needs its own copies.
   for (const name of ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'undici.globalOrigin.1']) {
     defineValue(globals, Symbol.for(name), undefined);

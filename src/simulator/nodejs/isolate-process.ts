@@ -57,6 +57,7 @@ export function isolateProcess(
       }),
     }),
   };
+
   // These properties exist only in a process forked by another Node.js process. The harness may be
   // such a process, but a simulated program is not.
   for (const name of ['send', 'disconnect', 'connected', 'channel', '_channel']) {
@@ -65,6 +66,7 @@ export function isolateProcess(
   for (const name of ['getuid', 'geteuid', 'getgid', 'getegid']) {
     overrides[name] = () => 0;
   }
+
   for (const [name, value] of Object.entries(overrides)) {
     defineValue(target, name, value);
   }

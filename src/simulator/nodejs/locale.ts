@@ -1,9 +1,8 @@
+// The time zone and the locale of a simulated process follow from its own environment variables,
+// and never from the host's. Otherwise a seed would give different runs on different machines.
+
 import process from 'node:process';
 
-/**
- * The time zone and the locale of a simulated process follow from its own environment variables,
- * and never from the host's.
- */
 type Env = Readonly<Record<string, string | undefined>>;
 
 /**
@@ -36,76 +35,83 @@ export function restoreTimeZone(): void {
   timeZones = null;
 }
 
+/** Turns a POSIX locale, such as `de_DE.UTF-8`, into a language tag, such as `de-DE`. */
 function localeFromEnv({ LC_ALL, LC_MESSAGES, LANG }: Env): string {
-  return (
-    /^[a-z]{2,3}(_[A-Z]{2})?(?![a-zA-Z])/.exec(LC_ALL ?? LC_MESSAGES ?? LANG ?? '')?.[0].replace('_', '-') ?? 'en-US'
-  );
+  const posixLocale = LC_ALL ?? LC_MESSAGES ?? LANG ?? '';
+  const [name = 'en_US'] = /^[a-z]{2,3}(_[A-Z]{2})?(?![a-zA-Z])/.exec(posixLocale) ?? [];
+  return name.replace('_', '-');
 }
+
+/** Returns the simulated process whose code is running, or null. */
+type GetProcess = () => { readonly env: Env; readonly machine: { readonly clock: { wallMs(): number } } } | null;
 
 type Callable = (...args: unknown[]) => unknown;
 
 /**
  * Patches the functions of a realm that use the default locale, which ICU reads from the host once.
- * `currentProcess` returns the simulated process whose code is running. For all other code, the
- * behaviour is unchanged.
+ * Outside simulated processes, the behaviour is unchanged.
  */
-export function patchLocale(
-  realm: typeof globalThis,
-  currentProcess: () => { readonly env: Env; readonly machine: { readonly clock: { wallMs(): number } } } | null,
-): void {
-  const patch = (owner: object, names: readonly string[], localeIndex: number): void => {
-    const withLocale = (args: unknown[]): unknown[] => {
-      const { env } = currentProcess() ?? {};
-      if (env === undefined) {
-        return args;
-      }
-      // Append the process's default locale as a fallback for unsupported ones. Pass a single
-      // string where possible, because V8 has a fast path for it.
-      const requested = args[localeIndex];
-      const fallback = localeFromEnv(env);
-      const locales = requested === undefined || requested === fallback ? fallback : [requested, fallback].flat();
-      return Object.assign([...args], { [localeIndex]: locales });
-    };
-    for (const name of names.filter((key) => key in owner)) {
-      const patched = new Proxy(Reflect.get(owner, name) as Callable, {
-        apply: (real, self, args) => Reflect.apply(real, self, withLocale(args)),
-        construct: (real, args, newTarget) => Reflect.construct(real, withLocale(args), newTarget),
-      });
-      Reflect.set(owner, name, patched);
-    }
-  };
-  const { DateTimeFormat } = realm.Intl;
-  patch(
-    realm.Intl,
-    Object.getOwnPropertyNames(realm.Intl).filter((name) => /^(?!Locale$)[A-Z]/.test(name)),
-    0,
-  );
+export function patchLocale(realm: typeof globalThis, currentProcess: GetProcess): void {
+  const intlClasses = Object.getOwnPropertyNames(realm.Intl).filter((name) => /^(?!Locale$)[A-Z]/.test(name));
+  patchLocaleArgument(realm.Intl, intlClasses, 0, currentProcess);
   for (const { prototype } of [realm.Date, realm.Number, realm.BigInt, realm.String]) {
-    patch(
-      prototype,
-      Object.getOwnPropertyNames(prototype).filter((name) => name.startsWith('toLocale')),
-      0,
-    );
+    const methods = Object.getOwnPropertyNames(prototype).filter((name) => name.startsWith('toLocale'));
+    patchLocaleArgument(prototype, methods, 0, currentProcess);
   }
-  patch(realm.String.prototype, ['localeCompare'], 1);
-  // The results of these `Date` methods end with the time zone's name in the host's locale, which
-  // must not leak into the simulation.
+  patchLocaleArgument(realm.String.prototype, ['localeCompare'], 1, currentProcess);
+
+  patchTimeZoneNames(realm, currentProcess);
+  patchDefaultDate(realm, currentProcess);
+}
+
+/** Patches functions or classes of `owner` that take their locales as argument `localeIndex`. */
+function patchLocaleArgument(
+  owner: object,
+  names: readonly string[],
+  localeIndex: number,
+  currentProcess: GetProcess,
+): void {
+  const withLocale = (args: unknown[]): unknown[] => {
+    const { env } = currentProcess() ?? {};
+    if (env === undefined) {
+      return args;
+    }
+    // Append the process's default locale as a fallback for unsupported ones. Pass a single
+    // string where possible, because V8 has a fast path for it.
+    const requested = args[localeIndex];
+    const fallback = localeFromEnv(env);
+    const locales = requested === undefined || requested === fallback ? fallback : [requested, fallback].flat();
+    return Object.assign([...args], { [localeIndex]: locales });
+  };
+
+  for (const name of names.filter((key) => key in owner)) {
+    const patched = new Proxy(Reflect.get(owner, name) as Callable, {
+      apply: (real, self, args) => Reflect.apply(real, self, withLocale(args)),
+      construct: (real, args, newTarget) => Reflect.construct(real, withLocale(args), newTarget),
+    });
+    Reflect.set(owner, name, patched);
+  }
+}
+
+/** The text of a date ends with the time zone's name in the host's locale, which this replaces. */
+function patchTimeZoneNames(realm: typeof globalThis, currentProcess: GetProcess): void {
   for (const name of ['toString', 'toTimeString'] as const) {
     const real = realm.Date.prototype[name];
     realm.Date.prototype[name] = function (this: Date): string {
       if (currentProcess() === null) {
         return real.call(this);
       }
-      return real
-        .call(this)
-        .replace(
-          /\(.*\)$/,
-          () => `(${this.toLocaleString(undefined, { timeZoneName: 'long', year: 'numeric' }).replace(/^\S+ /, '')})`,
-        );
+      // The name cannot be formatted alone, so format it after the year, and drop that.
+      const zoneName = (): string =>
+        this.toLocaleString(undefined, { timeZoneName: 'long', year: 'numeric' }).replace(/^\S+ /, '');
+      return real.call(this).replace(/\(.*\)$/, () => `(${zoneName()})`);
     };
   }
-  // Without an argument, `format` and `formatToParts` would read the real clock, so pass them the
-  // virtual time.
+}
+
+/** Without an argument, `format` and `formatToParts` would read the real clock. */
+function patchDefaultDate(realm: typeof globalThis, currentProcess: GetProcess): void {
+  const { DateTimeFormat } = realm.Intl;
   const { get: boundFormat } = Object.getOwnPropertyDescriptor(DateTimeFormat.prototype, 'format') ?? {};
   const { formatToParts } = DateTimeFormat.prototype;
   const now = (): number | undefined => currentProcess()?.machine.clock.wallMs();

@@ -1,3 +1,10 @@
+// `require` and `import` for a simulated process.
+//
+// Node's own loader evaluates a module once per thread, with the real globals. Here each process
+// evaluates its own copy, with its own globals and built-in modules. Only resolved paths and
+// compiled code (program-source.ts) are shared. An ES module has been translated to a function that
+// fills `exports`: an asynchronous one for `import`, and a synchronous one for `require`.
+
 import { realpathSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { basename, dirname, join, sep } from 'node:path';
@@ -104,8 +111,11 @@ function resolveFile(id: string, importer: string, condition: Condition): string
     const url = transpiler.esmResolve(path, { ...options, try: true });
     return url?.startsWith('file:') ? realpathSync(fileURLToPath(url)) : undefined;
   };
+
   try {
-    return (condition === 'import' && /^[@#\w]/.test(path) && resolveImport()) || realRequire.resolve(path);
+    const isPackageImport = condition === 'import' && /^[@#\w]/.test(path);
+    const imported = isPackageImport ? resolveImport() : undefined;
+    return imported ?? realRequire.resolve(path);
   } catch (error) {
     // This version of Node does not have the module. Let Node throw its usual error, which packages
     // recognize.
@@ -170,6 +180,7 @@ export class ModuleLoader {
     for (const id of imports) {
       await this.import(id, preloader);
     }
+
     const file = realpathSync(path);
     this.#mainFile = file;
     if (!getSource(file).isAsync) {
@@ -213,23 +224,24 @@ export class ModuleLoader {
     if (!isAsync || (file in this.#modules && !this.#loading.has(file))) {
       return this.#importSync(id, importer);
     }
-    if (!this.#isCircular(file, importer)) {
-      const importerState = this.#loading.get(importer);
-      if (importerState !== undefined) {
-        importerState.waitsFor = file;
-      }
-      // Loading starts only now, because the module's first import may already lead back to the
-      // importer.
-      await (this.#loading.get(file) ?? this.#startLoading(file)).done;
-      if (importerState !== undefined) {
-        importerState.waitsFor = null;
-      }
-      const missing = names.find((name) => !Object.hasOwn(this.#modules[file]?.exports ?? {}, name));
-      if (missing !== undefined) {
-        throw new SyntaxError(
-          `The requested module '${id}' does not provide an export named '${missing}' (${importer})`,
-        );
-      }
+    if (this.#isCircular(file, importer)) {
+      return this.#modules[file]?.exports;
+    }
+
+    const importerState = this.#loading.get(importer);
+    if (importerState !== undefined) {
+      importerState.waitsFor = file;
+    }
+    // Loading starts only now, because the module's first import may already lead back to the
+    // importer.
+    await (this.#loading.get(file) ?? this.#startLoading(file)).done;
+    if (importerState !== undefined) {
+      importerState.waitsFor = null;
+    }
+
+    const missing = names.find((name) => !Object.hasOwn(this.#modules[file]?.exports ?? {}, name));
+    if (missing !== undefined) {
+      throw new SyntaxError(`The requested module '${id}' does not provide an export named '${missing}' (${importer})`);
     }
     return this.#modules[file]?.exports;
   }
@@ -238,7 +250,7 @@ export class ModuleLoader {
     // Register the module before loading it, because it may import itself indirectly.
     const loading = { done: Promise.resolve<unknown>(null), waitsFor: null };
     this.#loading.set(file, loading);
-    loading.done = Promise.resolve(this.#evaluate(file, false, null));
+    loading.done = Promise.resolve(this.#evaluate(file, { mustBeSync: false, parent: null }));
     return loading;
   }
 
@@ -295,12 +307,12 @@ export class ModuleLoader {
     if (substitute !== undefined) {
       return substitute;
     }
-    this.#evaluate(file, true, parent);
+    this.#evaluate(file, { mustBeSync: true, parent });
     return this.#modules[file]?.exports;
   }
 
   /** Runs a module. Returns a promise if the module is asynchronous. */
-  #evaluate(file: string, mustBeSync: boolean, parent: ProgramModule | null): unknown {
+  #evaluate(file: string, { mustBeSync, parent }: { mustBeSync: boolean; parent: ProgramModule | null }): unknown {
     const { folder, paths } = getModuleInfo(file);
     const module: ProgramModule = {
       exports: {},
@@ -316,12 +328,14 @@ export class ModuleLoader {
     this.#modules[file] = module;
     const require = this.requireFrom(file);
     module.require = require;
+
     try {
-      const isJson = file.endsWith('.json');
-      if (isJson) {
+      let result: unknown;
+      if (file.endsWith('.json')) {
         module.exports = loadJson(file);
+      } else {
+        result = this.#runCode(module, require, mustBeSync);
       }
-      const result = isJson ? undefined : this.#runCode(module, require, mustBeSync);
       module.loaded = true;
       this.#options.onLoad(file, module.exports);
       return result;
@@ -338,6 +352,7 @@ export class ModuleLoader {
     // same code as a run of a swarm.
     const factory = getCompiledCode(filename, { mustBeSync, isInstrumented: getModuleInfo(filename).isUserCode });
     const code = factory(...globalNames.map((name) => globals[name]));
+
     const reported = new Set<number>();
     const report = (line: number): void => {
       if (reached === null || reported.has(line)) {
@@ -346,6 +361,7 @@ export class ModuleLoader {
       reported.add(line);
       reached(`${basename(filename)}:${typeScriptLine(filename, line)}`);
     };
+
     const importModule = inTurns((id, names) => this.import(id, filename, Array.isArray(names) ? names : []));
     const resolveModule = (id: string): string => pathToFileURL(this.#resolve(id, filename, 'import')).href;
     const importMeta = () => ({
@@ -355,6 +371,8 @@ export class ModuleLoader {
       main: filename === this.#mainFile,
       resolve: resolveModule,
     });
+
+    // These are in the order of `moduleParameters` in program-source.ts.
     return Reflect.apply(code, exports, [
       exports,
       require,
@@ -379,6 +397,7 @@ export class ModuleLoader {
     if (!isObject) {
       return { __esModule: true, default: exports };
     }
+
     return getOrCreate(this.#namespaces, exports, () => {
       // `export *` and `Object.keys` see only own properties.
       const names = Object.keys(exports).map((name) => [
@@ -405,7 +424,8 @@ function inTurns(load: Import): Import {
   let pendingCount = 0;
   let turn: Promise<unknown> = Promise.resolve();
   return async (id, names) => {
-    if (pendingCount++ > 0) {
+    pendingCount += 1;
+    if (pendingCount > 1) {
       // A tick that a microtask schedules runs after all microtasks.
       turn = turn.then(() => new Promise((resolve) => process.nextTick(resolve)));
       await turn;

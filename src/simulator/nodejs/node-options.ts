@@ -14,12 +14,19 @@ const builtInFlag = /^--(enable-source-maps|no-deprecation|experimental-(strip-t
 
 /** Parses `NODE_OPTIONS`. `unsupported` has the words that a simulation cannot honour. */
 export function parseNodeOptions(text = ''): Preloads & { readonly unsupported: readonly string[] } {
+  // Split at spaces, except between double quotes.
   const words = (text.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) => word.replaceAll('"', ''));
-  const [requires, imports, unsupported]: [string[], string[], string[]] = [[], [], []];
-  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+  const requires: string[] = [];
+  const imports: string[] = [];
+  const unsupported: string[] = [];
+
+  while (words.length > 0) {
+    const word = words.shift()!;
     if (builtInFlag.test(word)) {
       continue;
     }
+
+    // A module follows its flag as `--require=x`, or as `--require x`.
     const [, flag, inlineValue] = /^(-r|--require|--import|--loader)(?:=(.+))?$/.exec(word) ?? [];
     const specifier = flag && (inlineValue ?? words.shift());
     if (specifier === undefined) {
@@ -28,8 +35,10 @@ export function parseNodeOptions(text = ''): Preloads & { readonly unsupported: 
       continue;
     } else if (flag === '--loader') {
       unsupported.push(flag, specifier);
+    } else if (flag === '--import') {
+      imports.push(specifier);
     } else {
-      (flag === '--import' ? imports : requires).push(specifier);
+      requires.push(specifier);
     }
   }
   return { requires, imports, unsupported };

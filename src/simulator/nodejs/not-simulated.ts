@@ -1,3 +1,7 @@
+// How the simulator refuses what it cannot simulate. Every function of Node that is not known to be
+// safe becomes a stub that throws, so a new Node version cannot open a way to the real machine
+// unnoticed. refusals.ts decides whether a refusal ends the run.
+
 import { brandErrorClass } from '../../base/errors.ts';
 import { currentRefusals } from './current.ts';
 import { defineValue, type ModuleExports, overrideModule } from './override-module.ts';

@@ -37,6 +37,7 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
     throw new ProcessExitError(reason);
   };
   const simPid = 100 + startup.start;
+
   const overrides: Record<string, unknown> = {
     env: startup.environment === null ? moduleEnvironment() : createEnv(simProcess, startup.environment),
     argv: ['/usr/local/bin/node', ...startup.arguments],
@@ -71,7 +72,8 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
       if (signalArg === 0) {
         return true;
       }
-      const signal = Object.entries(signals).find((entry) => entry.includes(signalArg))?.[0] ?? String(signalArg);
+      // The signal is given by its name or by its number.
+      const [signal = String(signalArg)] = Object.entries(signals).find((entry) => entry.includes(signalArg)) ?? [];
       if (emitter.listenerCount(signal) === 0) {
         return terminate(`the program sent itself ${signal}`);
       }
@@ -79,6 +81,7 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
       return true;
     },
   };
+
   const processObject = Object.create(process, {
     ...Object.getOwnPropertyDescriptors(overrides),
     exitCode: {
@@ -89,6 +92,14 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
       },
     },
   }) as NodeJS.Process;
+  forwardEmitterMethods(processObject, emitter);
+  return processObject;
+}
+
+/**
+ * Gives a program's `process` its own listeners. It would otherwise inherit those of the real one.
+ */
+function forwardEmitterMethods(processObject: NodeJS.Process, emitter: EventEmitter): void {
   for (const name of emitterMethods) {
     const method = (emitter as unknown as Record<string, (...values: unknown[]) => unknown>)[name];
     const value = (...values: unknown[]): unknown => {
@@ -97,7 +108,6 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
     };
     Object.defineProperty(processObject, name, { value, writable: true, configurable: true });
   }
-  return processObject;
 }
 
 const memoryUsage = { rss: 50e6, heapTotal: 30e6, heapUsed: 20e6, external: 1e6, arrayBuffers: 1e5 };

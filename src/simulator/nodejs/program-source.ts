@@ -1,3 +1,10 @@
+// Turns a program's file into a function that each simulated process can call with its own globals.
+// The steps, each skipped if the file does not need it:
+//
+// 1. typescript-compiler.ts compiles TypeScript as its project would.
+// 2. transpile.ts translates ES modules to CommonJS, and instruments the user's code for coverage.
+// 3. The remaining `import()` calls are redirected to the simulation's loader.
+
 import { readFileSync } from 'node:fs';
 import { compileFunction, Script } from 'node:vm';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -64,11 +71,8 @@ export function getSource(file: string): ProgramSource {
 }
 
 export function getCompiledCode(file: string, options: CompileOptions): ProgramCode {
-  const cache = getOrCreate(
-    codeCache,
-    2 * Number(options.mustBeSync) + Number(options.isInstrumented),
-    () => new Map(),
-  );
+  const kind = 2 * Number(options.mustBeSync) + Number(options.isInstrumented);
+  const cache = getOrCreate(codeCache, kind, () => new Map());
   return getOrCreate(cache, file, () => runAsHarness(() => compile(file, options)));
 }
 
@@ -121,6 +125,7 @@ function findImportCalls(code: string, offsets: readonly number[]): readonly num
     if (offsets.length === 1) {
       return offsets;
     }
+    // At least one is a real call. Bisect to find which.
     const half = offsets.length >> 1;
     return [...findImportCalls(code, offsets.slice(0, half)), ...findImportCalls(code, offsets.slice(half))];
   }
@@ -136,10 +141,11 @@ const beforeCodeInString = /\b(Function|eval)\s*\(\s*['"`][^()]*$/;
  * Rewrites `import()` calls to use the simulation's module loader. In other modules than scripts
  * the transpiler has done that, except for code in strings.
  */
-function rewriteDynamicImports(code: string, isScript: boolean): string {
+function rewriteDynamicImports(code: string, { isScript }: { readonly isScript: boolean }): string {
   const offsets = [...code.matchAll(possibleImport)].map(({ index }) => index);
   const inStrings = offsets.filter((offset) => beforeCodeInString.test(code.slice(Math.max(0, offset - 200), offset)));
-  return replaceImportsAt(code, [...inStrings, ...(isScript ? findImportCalls(code, offsets) : [])], 'jitiImport');
+  const calls = isScript ? findImportCalls(code, offsets) : [];
+  return replaceImportsAt(code, [...inStrings, ...calls], 'jitiImport');
 }
 
 /**
@@ -148,9 +154,17 @@ function rewriteDynamicImports(code: string, isScript: boolean): string {
  */
 const maxInstrumentedChars = 500_000;
 
+/** The module type that a file's extension or package declares, or null if neither does. */
+function declaredType(file: string): ReturnType<typeof packageType> {
+  if (/\.m[jt]s$/.test(file)) {
+    return 'module';
+  }
+  return /\.c[jt]s$/.test(file) ? 'commonjs' : packageType(file);
+}
+
 function readSource(file: string): ProgramSource {
   const text = readFileSync(file, 'utf8').replace(/^#!.*/, '');
-  const type = /\.m[jt]s$/.test(file) ? 'module' : /\.c[jt]s$/.test(file) ? 'commonjs' : packageType(file);
+  const type = declaredType(file);
   const isEsModule = type === 'module' || (type === null && usesModuleSyntax.test(text));
   return {
     hasNamespace: isEsModule || isTypeScript(file),
@@ -166,10 +180,13 @@ function compile(filename: string, { mustBeSync, isInstrumented }: CompileOption
   const text = compiled ?? original;
   const isAsync = allowsAwait && !mustBeSync;
   const isTranspiled = hasNamespace || (isInstrumented && text.length <= maxInstrumentedChars);
-  // The transpiler accepts more than Node does, such as `import` statements in CommonJS.
+
+  // The transpiler accepts more than Node does, such as `import` statements in CommonJS. So let V8
+  // check the syntax first.
   if (!hasNamespace && (isTranspiled || text.search(possibleImport) >= 0)) {
     compileFunction(text, [], { filename });
   }
+
   const file = {
     source: text,
     filename,
@@ -179,10 +196,24 @@ function compile(filename: string, { mustBeSync, isInstrumented }: CompileOption
     isScript: !hasNamespace,
   };
   const output = isTranspiled ? transpile(file, isInstrumented) : text;
-  const tableStart = isTranspiled && isInstrumented ? output.lastIndexOf(positionsMarker) : -1;
-  registerSourceMaps(filename, text, tableStart < 0 ? '[]' : output.slice(tableStart + positionsMarker.length));
-  const code = rewriteDynamicImports(tableStart < 0 ? output : output.slice(0, tableStart), !hasNamespace);
-  const [before, after] = isAsync ? ['return (async () => {', '\n})()'] : ['', ''];
+  const { code, positions } = isTranspiled && isInstrumented ? splitPositions(output) : { code: output };
+  registerSourceMaps(filename, text, positions ?? '[]');
+
+  return wrapInFunction(rewriteDynamicImports(code, file), { filename, isAsync });
+}
+
+/** Separates instrumented code from the JSON of the `CodePositions` at its end. */
+function splitPositions(output: string): { readonly code: string; readonly positions?: string } {
+  const markerIndex = output.lastIndexOf(positionsMarker);
+  if (markerIndex < 0) {
+    return { code: output };
+  }
+  return { code: output.slice(0, markerIndex), positions: output.slice(markerIndex + positionsMarker.length) };
+}
+
+function wrapInFunction(code: string, { filename, isAsync }: { filename: string; isAsync: boolean }): ProgramCode {
+  const before = isAsync ? 'return (async () => {' : '';
+  const after = isAsync ? '\n})()' : '';
   const head = `(function (${globalNames.join(', ')}) { return function (${moduleParameters.join(', ')}) {${before}`;
   // The negative offset compensates for the wrapper prefix, so errors report the correct columns.
   return new Script(`${head}${code}${after}\n}; })`, { filename, columnOffset: -head.length }).runInThisContext();

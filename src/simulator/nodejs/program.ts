@@ -43,7 +43,13 @@ export class Program {
     const { file, start, providedModules } = options;
     const { addOns = [], optionalCommands = [] } = options.allowed ?? {};
     const folder = programFolder(file);
-    const simProcess = new SimProcess(machine, folder, start, options.exitsWhenIdle ?? false);
+    const simProcess = new SimProcess(machine, {
+      project: folder,
+      start,
+      exitsWhenIdle: options.exitsWhenIdle ?? false,
+    });
+
+    // Build what the program sees of Node: `process`, the built-in modules and the globals.
     const process = createProcessObject(simProcess, { ...options, arguments: [file, ...options.arguments] });
     const timers = createTimersModule(simProcess);
     const crypto = createCryptoModule(simProcess);
@@ -64,6 +70,7 @@ export class Program {
       undici: (file) => requireFrom(undiciFile)(`./${file}`) as Record<string, unknown>,
     });
     simProcess.globals = globals;
+
     const modules: ModuleLoader = new ModuleLoader({
       globals,
       builtin,
@@ -81,6 +88,7 @@ export class Program {
     // variables.
     shareGlobal('jitiImport');
     Object.defineProperty(globals, 'jitiImport', { value: (id: string) => modules.import(id, file) });
+
     this.process = simProcess;
     this.#modules = modules;
     this.#file = file;
@@ -92,6 +100,7 @@ export class Program {
     return clock.promise((resolve) => {
       this.process.schedule(0, () => {
         this.process.phase = 'timers';
+        // Remember `Module.prototype.require`, to notice if the program replaces it.
         const { prototype } = this.builtin('module') as { readonly prototype: { readonly require: unknown } };
         const { require } = prototype;
         // No rejection handler is needed, because an error in the entry module is handled like any
@@ -125,6 +134,7 @@ export class Program {
           new Error(`after ${timeoutMs / 1000} s the program does not listen on port ${port}${suffix}: ${remedy}`),
         );
       });
+
       process.onExit = reject;
       process.onListening = (listeningPort) => {
         if (listeningPort !== port) {

@@ -34,7 +34,7 @@ export class Refusals {
   readonly #errors = new Map<string, NotSimulatedError>();
   #lastOutput = { text: '', timeNs: 0 };
 
-  constructor(simProcess: RefusedProcess, project: string, isRestart: boolean) {
+  constructor(simProcess: RefusedProcess, project: string, { isRestart }: { readonly isRestart: boolean }) {
     this.#isRestart = isRestart;
     this.#process = simProcess;
     this.#project = project;
@@ -47,13 +47,16 @@ export class Refusals {
   callSite(): string {
     const frames = callStack(this.callSite, maxFrames).filter(isUserCode);
     const sources = frames.map((frame) => sourceLocation(frame, this.#project));
-    const index = sources.findIndex((source) => source !== null);
-    const caller = packageOf((index < 0 ? frames[0] : frames[index - 1]) ?? '');
-    const location = sources[index] ?? frames[0]?.replace(/.*\/node_modules\//, 'node_modules/');
+    const userIndex = sources.findIndex((source) => source !== null);
+
+    // Without a frame in the project's own code, name the innermost package instead.
+    const packageFrame = userIndex < 0 ? frames[0] : frames[userIndex - 1];
+    const caller = packageOf(packageFrame ?? '');
+    const location = sources[userIndex] ?? frames[0]?.replace(/.*\/node_modules\//, 'node_modules/');
     if (location === undefined) {
       return '';
     }
-    return ` (called${caller === undefined ? '' : ` by ${caller}`} at ${location})`;
+    return caller === undefined ? ` (called at ${location})` : ` (called by ${caller} at ${location})`;
   }
 
   /**
@@ -115,6 +118,7 @@ export class Refusals {
     if (this.#errors.size === 0 || reason instanceof NotSimulatedError) {
       return reason;
     }
+
     const { exitCode } = reason as { readonly exitCode?: number };
     const { machine, isServing } = this.#process;
     // The first start has survived what this one printed, so the reason is another, such as a
@@ -122,6 +126,7 @@ export class Refusals {
     if (exitCode && this.#isRestart && !isServing && machine.obstacles?.isEmpty) {
       return reason;
     }
+
     const evidence = exitCode ? this.#recentOutput() : inspect(reason, { depth: 10 });
     const [, cause] = [...this.#errors].findLast(([text]) => evidence.includes(text)) ?? [];
     return cause ?? reason;

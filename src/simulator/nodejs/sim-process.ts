@@ -1,3 +1,9 @@
+// What libuv and Node's bootstrap do for a real process: the phases of the event loop, the thread
+// pool, the handles that keep a process alive, uncaught errors and the exit.
+//
+// There is no loop here. Each callback is an event of the virtual clock, and tiny delays (`turnMs`
+// and `phaseMs`) put those events in the order that Node's phases would give them.
+
 import { AsyncResource } from 'node:async_hooks';
 import { dirname } from 'node:path';
 import { ProcessExitError } from '../../base/ports/event-loop.ts';
@@ -27,7 +33,11 @@ type Phase = (typeof phases)[number];
  * - Below the time that data takes to travel between sockets.
  */
 const turnMs = 0.0105;
+/** The time from one phase to a later one of the same turn. */
 const phaseMs = 0.001;
+
+/** Node's exit status if a listener for uncaught errors throws. */
+const handlerFailureStatus = 7;
 
 /** A Node-style, error-first callback supplied by a program. */
 export type NodeCallback = (error: unknown, ...results: readonly unknown[]) => void;
@@ -43,6 +53,15 @@ export interface ProgramMachine
   extends Pick<SimulatedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
     Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles'>> {
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
+}
+
+interface SimProcessOptions {
+  /** The program's package folder. */
+  readonly project: string;
+  /** How many times the node has been started, including this time. */
+  readonly start: number;
+  /** Whether the process exits once it has nothing left to wait for, as Node.js does. */
+  readonly exitsWhenIdle: boolean;
 }
 
 /**
@@ -109,20 +128,17 @@ export class SimProcess {
   #lastReadNs = Number.NEGATIVE_INFINITY;
   #busyNs = 0;
 
-  /**
-   * `project` is the program's package folder. If `exitsWhenIdle` is true, the process exits once
-   * it has nothing left to wait for, like a normal Node.js process.
-   */
-  constructor(machine: ProgramMachine, project: string, start: number, exitsWhenIdle: boolean) {
+  constructor(machine: ProgramMachine, { project, start, exitsWhenIdle }: SimProcessOptions) {
     this.name = machine.node;
     this.machine = machine;
     this.cwd = project;
     this.#project = project;
     this.callSites = machine.trace ? new CallSites(project) : null;
-    this.refusals = new Refusals(this, project, start > 1);
+    this.refusals = new Refusals(this, project, { isRestart: start > 1 });
     this.#exitsWhenIdle = exitsWhenIdle;
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);
     this.addresses = new HostAddresses(machine);
+
     installPatches();
     machine.eventLoop.wrapEvents((event) => enterProcess(this, event));
     machine.eventLoop.onEnd(() => {
@@ -333,7 +349,7 @@ export class SimProcess {
       if (handlerError instanceof ProcessExitError) {
         return;
       }
-      this.exitCode = 7;
+      this.exitCode = handlerFailureStatus;
       this.#fail(handlerError, 'uncaughtException');
       return;
     }

@@ -5,6 +5,7 @@ import { httpRequestClient } from '../../base/real/request-client.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
+  type Dependency,
   dependenciesOf,
   programOf,
   type SimulatedClients,
@@ -38,23 +39,33 @@ export interface SystemModule {
  * `definition`.
  */
 export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
+  /** `node` names a dependency, or is null for the system's own nodes. */
   const createSimulate = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
     const system = node === null ? definition : programOf(definition, node);
     if (node === null || dependenciesOf(definition).get(node)?.prepare === undefined) {
       return (machine) => start(system, module, machine);
     }
-    return async (machine) =>
-      start(await runInRealTime(machine, () => prepareProgram(definition, node, machine.cluster)), null, machine);
+    return async (machine) => {
+      const prepared = await runInRealTime(machine, () => prepareProgram(definition, node, machine.cluster));
+      return start(prepared, null, machine);
+    };
   };
-  const dependencies = [...dependenciesOf(definition)].map(
-    ([name, dependency]) => [name, { ...dependency, simulate: createSimulate(name) }] as const,
-  );
+
   return {
     ...definition,
     simulate: createSimulate(null),
     simulateClients: (machine, clock) => startClients(definition, module, machine, clock),
-    ...(dependencies.length > 0 && { dependencies: Object.fromEntries(dependencies) }),
+    ...mapDependencies(definition, (dependency, name) => ({ ...dependency, simulate: createSimulate(name) })),
   };
+}
+
+/** Returns the field `dependencies` with each one changed, or no field if the system has none. */
+function mapDependencies(
+  system: SystemDefinition,
+  change: (dependency: Dependency, name: string) => Dependency,
+): Pick<SystemDefinition, 'dependencies'> {
+  const changed = [...dependenciesOf(system)].map(([name, dependency]) => [name, change(dependency, name)] as const);
+  return changed.length === 0 ? {} : { dependencies: Object.fromEntries(changed) };
 }
 
 function start(system: SystemDefinition, module: SystemModule | null, machine: SimulatedMachine): Promise<void> {
@@ -79,6 +90,7 @@ async function startProgram(
   const environment = programEnvironment(system, node, cluster);
   validateEnvironment(machine, environment);
   provideFiles(machine, resolveNodeField(system, 'files', node, cluster) ?? {}, programFolder(file));
+
   const stub = isOutsideHost(name) ? prepareStub(machine, system.port) : null;
   const program = new Program(stub?.machine ?? machine, {
     file,
@@ -88,6 +100,7 @@ async function startProgram(
     exitsWhenIdle: true,
     allowed: system,
   });
+
   // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated
   // immediately.
   const onTerminate = (end: () => void): void => {
@@ -96,6 +109,7 @@ async function startProgram(
     }
   };
   machine.onTerminate(() => machine.clock.promise((resolve) => onTerminate(() => resolve(null))));
+
   const timeoutMs = system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
   const mustListen = system.ready?.node === undefined || cluster.nodes.some((each) => each.name === name);
   const started = mustListen
@@ -103,12 +117,15 @@ async function startProgram(
     : program.waitForUptime(Math.min(portlessStartMs, timeoutMs));
   void program.run();
   await started.catch((error: { readonly exitCode?: number }) => {
-    if (system.intervalMs === undefined || error.exitCode !== 0) {
+    const isCompletedCronJob = system.intervalMs !== undefined && error.exitCode === 0;
+    if (!isCompletedCronJob) {
       throw error;
     }
   });
+
   if (stub !== null) {
-    await createProcessRunner(program.process, machine.clock)(() => stub.startProxy(program));
+    const runInProcess = createProcessRunner(program.process, machine.clock);
+    await runInProcess(() => stub.startProxy(program));
   }
 }
 
@@ -124,15 +141,12 @@ async function startFunction(
   // If the system interprets its own traces (`observer.traces`), do not add socket traffic to the
   // trace. The system's trace reader understands only the records that its `simulate` function
   // writes.
-  const programMachine =
-    (definition.observer?.traces ?? definition.observer?.traceFile) === undefined
-      ? machine
-      : Object.create(machine, { trace: { value: null } });
+  const hasOwnTraces = (definition.observer?.traces ?? definition.observer?.traceFile) !== undefined;
+  const programMachine = hasOwnTraces ? Object.create(machine, { trace: { value: null } }) : machine;
+
   const { program, loadedSystem } = await loadSystemModule(programMachine, definition, module);
-  await createProcessRunner(
-    program.process,
-    machine.clock,
-  )(() => programOf(loadedSystem, machine.node).simulate?.(machine));
+  const runInProcess = createProcessRunner(program.process, machine.clock);
+  await runInProcess(() => programOf(loadedSystem, machine.node).simulate?.(machine));
 }
 
 /** Loads a system's module inside a simulated machine. */
@@ -191,10 +205,8 @@ function createProcessRunner(process: SimProcess, clock: Clock): RunInProcess {
  */
 function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Partial<SystemDefinition> {
   const { ready, administration, status, version, clients, finalChecks } = system;
-  const dependencies = [...dependenciesOf(system)].map(
-    ([name, dependency]) =>
-      [name, { ...dependency, ...(dependency.ready && { ready: bindMethods(dependency.ready, run) }) }] as const,
-  );
+  const bindReady = (dependency: Dependency): Dependency =>
+    dependency.ready ? { ...dependency, ready: bindMethods(dependency.ready, run) } : dependency;
   const clientFactories = Object.entries(clients).flatMap(([workload, open]) => {
     if (open === undefined) {
       return [];
@@ -202,14 +214,17 @@ function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Parti
     const boundOpen: typeof open = async (...args) => bindMethods(await run(() => open(...args)), run);
     return [[workload, boundOpen]];
   });
-  return {
+
+  const bound = {
     clients: Object.fromEntries(clientFactories),
-    ...(dependencies.length > 0 && { dependencies: Object.fromEntries(dependencies) }),
-    ...(ready && { ready: bindMethods(ready, run) }),
-    ...(finalChecks && { finalChecks: bindMethods(finalChecks, run) }),
-    ...(administration && { administration: bindMethods(administration, run) }),
-    ...bindMethods({ ...(status && { status }), ...(version && { version }) }, run),
+    ...mapDependencies(system, bindReady),
+    ready: ready && bindMethods(ready, run),
+    finalChecks: finalChecks && bindMethods(finalChecks, run),
+    administration: administration && bindMethods(administration, run),
+    ...bindMethods({ status, version }, run),
   };
+  // The result is spread over the definition, so what the module lacks must stay absent.
+  return Object.fromEntries(Object.entries(bound).filter(([, value]) => value !== undefined));
 }
 
 /** Returns a proxy for an object whose methods execute inside a simulated process. */

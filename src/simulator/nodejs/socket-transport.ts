@@ -9,9 +9,13 @@ import { type IdleTimeoutTarget, IdleTimer, type SimTimers } from './modules/tim
 const transports = new WeakMap<object, SimSocket>();
 
 const addressNames = [
-  ...(['remoteAddress', 'remotePort', 'remoteFamily'] as const),
-  ...(['localAddress', 'localPort', 'localFamily'] as const),
-];
+  'remoteAddress',
+  'remotePort',
+  'remoteFamily',
+  'localAddress',
+  'localPort',
+  'localFamily',
+] as const;
 
 export function getTransport(socket: object): SimSocket | null {
   return socket instanceof SimSocket ? socket : (transports.get(socket) ?? null);
@@ -30,10 +34,12 @@ export function attachTransport(socket: Socket, transport: SimSocket | null, tim
   if (transport === null) {
     return;
   }
+
   transports.set(socket, transport);
   // Keep the simulated socket open after the peer half-closes the connection. Otherwise any data
   // the program has not yet read would be lost.
   transport.allowHalfOpen = true;
+
   for (const name of addressNames) {
     Object.defineProperty(socket, name, { get: () => transport[name], configurable: true });
   }
@@ -56,10 +62,12 @@ export function useIdleTimer(
   transport: SimSocket | null,
   timers: SimTimers,
 ): IdleTimer {
+  // Stop the real timer, if Node has started one, and carry its timeout over.
   const { timeout: initialTimeoutMs = 0 } = owner;
   if (initialTimeoutMs > 0) {
     owner.setTimeout(0);
   }
+
   const timer = new IdleTimer(owner, timers);
   owner.setTimeout = (delayMs: number, done?: () => void) => {
     timer.set(delayMs, done);

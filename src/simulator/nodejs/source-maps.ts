@@ -1,3 +1,10 @@
+// Translates stack frames to the lines that the user wrote, in two steps:
+//
+//   the code that runs  --toFile-->  the file that was loaded  --toSource-->  its source
+//
+// The first undoes transpile.ts. The second follows the file's source map, which comes from the
+// user's build or from typescript-compiler.ts.
+
 import { readFileSync, realpathSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { dirname, isAbsolute, relative, resolve } from 'node:path';
@@ -53,6 +60,7 @@ export function sourceLocation(location: string, project: string): string | null
   if (toFile === undefined || toSource === undefined) {
     return null;
   }
+
   const running = { file, line: Number(line), column: Number(column) };
   const inFile = toFile(running) ?? running;
   const source = toSource(inFile) ?? inFile;
@@ -60,6 +68,7 @@ export function sourceLocation(location: string, project: string): string | null
   if (isInPackage(source.file)) {
     return null;
   }
+
   // Node resolves the symbolic links in the paths of imported files, but the path of the program is
   // as the user gave it.
   const root = source.file.startsWith(project) ? project : realpathSync(project);
@@ -90,10 +99,12 @@ function lazily(create: () => Translate): Translate {
 }
 
 function readCodePositions(json: string): Translate {
-  const table = (JSON.parse(json) as CodePositions).toSorted((a, b) => a[1] - b[1]);
+  const table = (JSON.parse(json) as CodePositions)
+    .map(([line, column, fileLine, fileColumn]) => ({ line, column, fileLine, fileColumn }))
+    .sort((a, b) => a.column - b.column);
   return ({ file, line, column }) => {
-    const entry = table.findLast((candidate) => candidate[0] === line && candidate[1] <= column);
-    return entry === undefined ? null : { file, line: entry[2], column: entry[3] };
+    const entry = table.findLast((candidate) => candidate.line === line && candidate.column <= column);
+    return entry === undefined ? null : { file, line: entry.fileLine, column: entry.fileColumn };
   };
 }
 
@@ -107,6 +118,7 @@ function readSourceMap(file: string, url: string | null): Translate {
     const json = base64 === undefined ? readFileSync(path, 'utf8') : Buffer.from(base64, 'base64').toString();
     const payload = JSON.parse(json) as SourceMapPayload;
     const map = new SourceMap(payload);
+
     return ({ line, column }) => {
       const entry = map.findEntry(line - 1, column - 1);
       if (!('originalLine' in entry) || entry.generatedLine !== line - 1 || !entry.originalSource) {

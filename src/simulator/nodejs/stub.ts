@@ -1,3 +1,7 @@
+// A stub is the user's stand-in for an outside service, such as a payment API, and speaks plain
+// HTTP. A proxy in the same process takes ports 80 and 443 in front of it, to terminate TLS and to
+// inject the errors of the nemesis `http-errors`.
+
 import type http from 'node:http';
 import type https from 'node:https';
 import { success } from '../../base/errors.ts';
@@ -16,6 +20,8 @@ const movedPort = 10_080;
  */
 export function prepareStub(machine: SimulatedMachine, port: number) {
   const stubPort = port === 80 || port === 443 ? movedPort : port;
+
+  // The stub believes that it has got the port it asked for. Only the proxy really gets 80 and 443.
   let isProxy = false;
   const sockets: Sockets = {
     connect: (...args) => machine.sockets.connect(...args),
@@ -27,6 +33,7 @@ export function prepareStub(machine: SimulatedMachine, port: number) {
       return outcome.ok ? success({ port, close: () => outcome.value.close() }) : outcome;
     },
   };
+
   const certificate = stubCertificate(machine.node);
   const startProxy = (program: Program): void => {
     const isHarness = (address = '') => program.process.addresses.hostAt(address) === 'clients';
@@ -40,10 +47,12 @@ export function prepareStub(machine: SimulatedMachine, port: number) {
     // Without a `data` listener, Node's parser reads from the TLS handle directly, and the trace
     // would miss the requests.
     secure.on('secureConnection', (socket) => socket.on('data', () => {}));
+
     isProxy = true;
     plain.listen(80).unref();
     secure.listen(443).unref();
     isProxy = false;
   };
+
   return { machine: Object.create(machine, { sockets: { value: sockets } }) as SimulatedMachine, startProxy };
 }

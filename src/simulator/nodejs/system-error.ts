@@ -3,6 +3,9 @@ import { getSystemErrorMap } from 'node:util';
 const errnoByCode = new Map([...getSystemErrorMap()].map(([number, [name]]) => [name, number]));
 const descriptions = new Map(getSystemErrorMap().values());
 
+/** libuv's EAI_NONAME. Node reports it as `ENOTFOUND`, a code that libuv's table lacks. */
+const notFoundErrno = -3008;
+
 /** The system call details that Node includes in its errors. */
 export interface SyscallDetails {
   readonly address?: string;
@@ -17,7 +20,8 @@ export function systemError(code: string, syscall: string, details: SyscallDetai
   const fields = port === 0 ? others : { ...others, port };
   const target = hostname ?? (port === 0 ? address : `${address}:${port}`);
   const suffix = target === undefined ? '' : ` ${target}`;
-  const errno = errnoByCode.get(code) ?? -3008;
+  const errno = errnoByCode.get(code) ?? notFoundErrno;
+
   // As in Node, `listen` errors include a description and list their fields in a different order.
   if (syscall === 'listen') {
     const error = new Error(`${syscall} ${code}: ${descriptions.get(code)}${suffix}`);
@@ -31,10 +35,10 @@ export function systemError(code: string, syscall: string, details: SyscallDetai
  * `ENOENT: no such file or directory, open '/data/orders.json'`.
  */
 export function fileError(code: string, syscall: string, path?: string, dest?: string): NodeJS.ErrnoException {
-  const quotedPaths = [path, dest].filter((name) => name !== undefined).map((name) => `'${name}'`);
-  const error = new Error(
-    `${code}: ${descriptions.get(code) ?? code}, ${[syscall, quotedPaths.join(' -> ')].join(' ').trim()}`,
-  );
-  const details = { ...(path === undefined ? {} : { path }), ...(dest === undefined ? {} : { dest }) };
-  return Object.assign(error, { errno: errnoByCode.get(code) ?? -1, code, syscall, ...details });
+  // As in Node, the error has no property for a path that the call did not have.
+  const paths = Object.entries({ path, dest }).filter(([, value]) => value !== undefined);
+  const quotedPaths = paths.map(([, value]) => `'${value}'`).join(' -> ');
+  const call = `${syscall} ${quotedPaths}`.trim();
+  const error = new Error(`${code}: ${descriptions.get(code) ?? code}, ${call}`);
+  return Object.assign(error, { errno: errnoByCode.get(code) ?? -1, code, syscall, ...Object.fromEntries(paths) });
 }

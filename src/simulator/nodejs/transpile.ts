@@ -1,3 +1,7 @@
+// Translates a program's file with the Babel that is inside jiti, and four plugins of our own. The
+// functions that the translated code calls, such as `raftChaosReached` and `jitiImport`, are
+// parameters of its wrapper (program-source.ts), and come from module-loader.ts.
+
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createJiti, type Jiti } from 'jiti';
@@ -31,10 +35,13 @@ interface SourceFile {
  * Throws a SyntaxError if the file cannot be parsed.
  */
 export function transpile(file: SourceFile, isInstrumented: boolean): string {
-  const plugins = isInstrumented
-    ? [instrumentBlocks, appendPositions, ...(file.checksImports ? [checkImports] : [])]
-    : [];
-  const babel = { plugins: [...plugins, useLoader], ...(file.isScript && { sourceType: 'script' }) };
+  const plugins = isInstrumented ? [instrumentBlocks, appendPositions] : [];
+  if (isInstrumented && file.checksImports) {
+    plugins.push(checkImports);
+  }
+  plugins.push(useLoader);
+
+  const babel = file.isScript ? { plugins, sourceType: 'script' } : { plugins };
   const transform = (): string => throwOnSyntaxError(transpiler.transform({ ...file, babel }), file.filename);
   return cachedCode([transpilerVersion(), file, isInstrumented], transform);
 }
@@ -81,9 +88,8 @@ function instrumentBlocks({ template }: Babel): object {
   return {
     visitor: {
       BlockStatement: ({ node: { loc, body } }: BlockPath) => {
-        const first = loc && report(loc.start.line);
-        if (first !== undefined) {
-          body.unshift(first);
+        if (loc) {
+          body.unshift(report(loc.start.line));
         }
       },
     },
@@ -115,7 +121,11 @@ const frameNodeType = /^((Optional)?(Call|Member)|New|Await)Expression$|^(Expres
 function appendPositions({ types, parseSync }: Babel): object {
   const positionsIn = (root: SyntaxNode) => {
     const nodes: SyntaxNode[] = [];
-    types.traverseFast(root, (node) => void (frameNodeType.test(node.type) && nodes.push(node)));
+    types.traverseFast(root, (node) => {
+      if (frameNodeType.test(node.type)) {
+        nodes.push(node);
+      }
+    });
     return nodes.map((node) => (node.property ?? node).loc?.start);
   };
   const positionsInCode = (code: string) => {
@@ -127,13 +137,15 @@ function appendPositions({ types, parseSync }: Babel): object {
       return [];
     }
   };
+
   type Generate = (root: SyntaxNode, options: object, source: string) => { readonly code: string };
   return {
     generatorOverride: (root: SyntaxNode, options: object, source: string, generate: Generate) => {
       const { code } = generate(root, options, source);
       const before = positionsIn(root);
       const after = positionsInCode(code);
-      const table = (before.length === after.length ? after : []).flatMap((to, index) => {
+      const canPair = before.length === after.length;
+      const table = (canPair ? after : []).flatMap((to, index) => {
         const from = before[index];
         return to && from ? [[to.line, to.column + 1, from.line, from.column + 1]] : [];
       });
@@ -159,6 +171,7 @@ function useLoader(): object {
       }
     },
     CallExpression: ({ node: { callee, loc } }: ModulePath) => {
+      // Only generated calls have no location.
       if (callee?.name === 'require' && !loc) {
         callee.name = 'raftChaosImportSync';
       }

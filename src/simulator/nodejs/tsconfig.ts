@@ -33,6 +33,7 @@ export function projectOptions(file: string, system: TypeScript.System): TypeScr
   if (path === undefined) {
     return { experimentalDecorators: true, emitDecoratorMetadata: true };
   }
+
   const ts = loadTypeScript();
   const nearest = parseTsconfig(path, system);
   const references = nearest.fileNames.includes(file) ? [] : (nearest.projectReferences ?? []);
@@ -46,12 +47,15 @@ export function projectOptions(file: string, system: TypeScript.System): TypeScr
  * of another version, leave a usable result.
  */
 const extendsErrorCodes = [5083, 6053, 18000];
+/** Diagnostics with lower codes are syntax errors. */
+const minSemanticErrorCode = 2000;
 
 function parseTsconfig(path: string, system: TypeScript.System): TypeScript.ParsedCommandLine {
   const ts = loadTypeScript();
   const { config, error: syntaxError } = ts.readConfigFile(path, system.readFile);
   const parsed = ts.parseJsonConfigFileContent(config, system, dirname(path), undefined, path);
-  const error = syntaxError ?? parsed.errors.find(({ code }) => code < 2000 || extendsErrorCodes.includes(code));
+  const error =
+    syntaxError ?? parsed.errors.find(({ code }) => code < minSemanticErrorCode || extendsErrorCodes.includes(code));
   if (error === undefined) {
     return parsed;
   }

@@ -61,6 +61,7 @@ export class TypeScriptCompiler {
     if (tsconfig === undefined && !decoratorPattern.test(readFileSync(file, 'utf8'))) {
       return null;
     }
+
     if (!this.#outputs.has(file)) {
       const json = cachedCode(
         [compilerVersion(), file, tsconfig, packageType(file)],
@@ -71,6 +72,7 @@ export class TypeScriptCompiler {
         this.#outputs.set(...entry);
       }
     }
+
     // A declaration file has no output.
     const output = this.#outputs.get(file) ?? { code: '' };
     if ('error' in output) {
@@ -94,12 +96,15 @@ export class TypeScriptCompiler {
 
   #compileWithImports(root: string): Compilation {
     const ts = loadTypeScript();
+
+    // Record every path that the compiler looks at: a change to any of them makes the cache stale.
     const inputs: Record<string, string | null> = {};
     const fileExists = (path: string): boolean => {
       inputs[path] = this.#digest(path);
       return inputs[path] !== null;
     };
     const readFile = (path: string) => (fileExists(path) ? ts.sys.readFile(path) : undefined);
+
     const project = projectOptions(root, { ...ts.sys, readFile });
     const options = emitOptions(project, root);
     // The compiler looks for no files in a missing folder, which a generator or an installation may
@@ -107,6 +112,7 @@ export class TypeScriptCompiler {
     const directoryExists = (path: string): boolean => ts.sys.directoryExists(path) || fileExists(`${path}/`);
     const host = { ...ts.createCompilerHost(options), fileExists, directoryExists, readFile };
     const program = this.#createProgram(root, options, host);
+
     const isOfProject = (file: string): boolean =>
       isTypeScript(file) && findTsconfig(file) === findTsconfig(root) && packageType(file) === packageType(root);
     const outputs: Record<string, Output> = {};
@@ -168,12 +174,16 @@ function emitOptions(project: TypeScript.CompilerOptions, file: string): TypeScr
   const { module = ModuleKind.Preserve, target = ScriptTarget.ES2022, jsx = JsxEmit.Preserve } = project;
   const followsNode = module >= ModuleKind.Node16 && module <= ModuleKind.NodeNext;
   const isCommonJs = module === ModuleKind.CommonJS && packageType(file) !== 'module';
+  const moduleOptions = followsNode
+    ? {}
+    : {
+        module: isCommonJs ? module : ModuleKind.Preserve,
+        moduleResolution: ModuleResolutionKind.Bundler,
+      };
+
   return {
     ...Object.fromEntries(Object.entries(project).filter(([name]) => !outputOptionPattern.test(name))),
-    ...(!followsNode && {
-      module: isCommonJs ? module : ModuleKind.Preserve,
-      moduleResolution: ModuleResolutionKind.Bundler,
-    }),
+    ...moduleOptions,
     target: ScriptTarget.ES2022,
     useDefineForClassFields: project.useDefineForClassFields ?? target >= ScriptTarget.ES2022,
     jsx: jsx === JsxEmit.Preserve ? JsxEmit.ReactJSX : jsx,
@@ -201,6 +211,7 @@ function emit(
     const message = loadTypeScript().flattenDiagnosticMessageText(error.messageText, ' ');
     return { error: `${message} (${source.fileName}:${line + 1}:${character + 1})` };
   }
+
   let output: Output | undefined;
   const write = (_: string, code: string): void => {
     // Without `esModuleInterop`, `import * as f` yields the module itself, which may be called.
@@ -230,6 +241,7 @@ function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFa
     const isRequire = ts.isIdentifier(callee) && callee.text === 'require';
     return isRequire || callee.kind === ts.SyntaxKind.ImportKeyword ? node.arguments[0] : undefined;
   };
+
   return (context) => (source) => {
     const rewrite = ({ text }: TypeScript.StringLiteral): TypeScript.Node => {
       const target = resolveAlias(text, source.fileName, context.getCompilerOptions(), host);

@@ -56,6 +56,7 @@ interface BuiltinDeps {
 export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name: string) => unknown {
   const { process, timers, crypto, folder, requireFrom } = deps;
   const cache = new Map<string, unknown>();
+
   const factories: Readonly<Record<string, () => unknown>> = {
     child_process: () => createChildProcessModule(simProcess, deps.optionalCommands),
     cluster: createClusterModule,
@@ -90,6 +91,8 @@ export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name
     vm: createVmModule,
     zlib: () => createZlibModule(simProcess),
   };
+
+  // Other modules build on more of `net` and `tls` than those export to the program.
   let cachedNet: ReturnType<typeof createNetModule> | null = null;
   const net = (): ReturnType<typeof createNetModule> => {
     const { lookup } = get('dns') as { readonly lookup: Lookup };
@@ -101,6 +104,7 @@ export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name
     cachedTls ??= createTlsModule(simProcess, { net: net(), timers, environment: process.env });
     return cachedTls;
   };
+
   const serverResponse = (): unknown => (get('http') as ModuleExports)['ServerResponse'];
   const get = (name: string): unknown => {
     if (!cache.has(name)) {

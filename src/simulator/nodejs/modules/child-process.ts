@@ -40,21 +40,26 @@ interface Command {
 export function createChildProcessModule(simProcess: SimProcess, optional: readonly string[]): ModuleExports {
   const { refusals, machine } = simProcess;
   const probeCounts = new Map<string, number>();
+
+  /**
+   * Wraps a function of the module, so that only probes reach `run`, which simulates the failure.
+   */
   const guard =
     (name: string, run: (simProcess: SimProcess, command: Command) => unknown) =>
     (...args: readonly unknown[]): unknown => {
-      const command = parseCommand(args, name === 'exec' || name === 'execSync');
+      const command = parseCommand(name, args);
       const working = findWorkingProgram(command.line, optional);
       // Arguments are left out of messages, because they may hold credentials.
       const program = working ?? basename(/[\w./-]+/.exec(command.line)?.[0] ?? '');
       const site = refusals.callSite();
-      const count = (probeCounts.get(program + site) ?? 0) + Number(simProcess.isServing);
+      const count = (probeCounts.get(program + site) ?? 0) + (simProcess.isServing ? 1 : 0);
       probeCounts.set(program + site, count);
       const isWork = working !== undefined || (count > maxProbesWhileServing && !optional.includes(program));
       const remedy = isWork
         ? `Use --backend docker. If the service works without it, add \`optionalCommands: ['${program}']\` to the system.`
         : 'If the service cannot do without it, use --backend docker.';
       const error = new NotSimulatedError(`the child process \`${program}\``, remedy);
+
       if (refusals.bypasses(error)) {
         return createPlaceholder();
       }
@@ -62,10 +67,12 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
         simProcess.terminate(error);
         throw error;
       }
+
       refusals.note(error, command.shellError === null ? `${command.file} ENOENT` : `Command failed: ${command.line}`);
       machine.warn?.(`the child process \`${program}\` failed as if it were not installed${site}`);
       return run(simProcess, command);
     };
+
   const overrides: ModuleExports = { spawn: guard('spawn', spawn), spawnSync: guard('spawnSync', spawnSync) };
   for (const name of ['exec', 'execFile']) {
     overrides[name] = Object.assign(guard(name, exec), { [promisify.custom]: guard(name, execAsPromise) });
@@ -74,7 +81,8 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
   return stubModule('child_process', childProcess, [], overrides);
 }
 
-function parseCommand([first, ...rest]: readonly unknown[], usesShell: boolean): Command {
+function parseCommand(functionName: string, [first, ...rest]: readonly unknown[]): Command {
+  const usesShell = functionName === 'exec' || functionName === 'execSync';
   const args = rest.find(Array.isArray)?.map(String) ?? [];
   const options = rest.find(isRecord) ?? {};
   const callback = rest.find((value) => typeof value === 'function') as NodeCallback | undefined;
@@ -104,18 +112,28 @@ function encode(text: string, encoding: unknown): string | Buffer {
   return Buffer.isEncoding(name) ? Buffer.from(text).toString(name) : Buffer.from(text);
 }
 
+/** Returns a child process that emits Node's events for a missing program, in Node's order. */
 function spawn(simProcess: SimProcess, command: Command): EventEmitter {
   const { file, args, shellError } = command;
   const stdio = [0, 1, 2].map((fd) => (stdioMode(command, fd) === 'pipe' ? new PassThrough() : null));
   const [stdin, stdout, stderr] = stdio;
   const child = Object.assign(new EventEmitter(), {
-    ...{ stdio, stdin, stdout, stderr, spawnfile: file, spawnargs: [file, ...args] },
-    ...{ exitCode: null as number | null | undefined, signalCode: null, killed: false, connected: false },
+    stdio,
+    stdin,
+    stdout,
+    stderr,
+    spawnfile: file,
+    spawnargs: [file, ...args],
+    exitCode: null as number | null | undefined,
+    signalCode: null,
+    killed: false,
+    connected: false,
     pid: shellError === null ? undefined : shellPid,
     kill: () => false,
     ref: () => undefined,
     unref: () => undefined,
   });
+
   const later = (action: () => void): void => simProcess.scheduleInPhase('sockets', AsyncResource.bind(action));
   process.nextTick(() => {
     if (shellError !== null) {
@@ -125,6 +143,7 @@ function spawn(simProcess: SimProcess, command: Command): EventEmitter {
     child.exitCode = error.errno;
     child.emit('error', error);
   });
+
   later(() => {
     stdin?.destroy();
     stdout?.end().resume();
@@ -171,6 +190,7 @@ function spawnSync(simProcess: SimProcess, command: Command): ModuleExports {
     const none = Number.parseInt(process.versions.node, 10) < 22 ? null : undefined;
     return { error, status: null, signal: null, output: null, pid: 0, stdout: none, stderr: none };
   }
+
   if (stdioMode(command, 2) === 'inherit') {
     simProcess.print(shellError);
   }
@@ -187,5 +207,6 @@ function execSync(simProcess: SimProcess, command: Command): never {
   if (stderr && command.options['stdio'] === undefined) {
     simProcess.print(String(stderr));
   }
-  throw Object.assign(error ?? new Error(`Command failed: ${command.line}${stderr ? `\n${stderr}` : ''}`), result);
+  const details = stderr ? `\n${stderr}` : '';
+  throw Object.assign(error ?? new Error(`Command failed: ${command.line}${details}`), result);
 }

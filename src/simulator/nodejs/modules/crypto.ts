@@ -41,6 +41,7 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
       simProcess.runWithCallback(() => compute(...(args.slice(0, -1) as unknown as Args)), done as NodeCallback);
       return undefined;
     };
+
   /** Replacements for the functions that Node runs on its thread pool when given a callback. */
   const threadPoolFunctions: ModuleExports = {
     sign: syncOrCallback(crypto.sign),
@@ -52,6 +53,8 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
       threadPoolFunctions[asyncName] = syncOrCallback(compute as Compute);
     }
   }
+
+  // Unlike the others, this function passes two results to its callback.
   const generateKeyPair = (...args: readonly unknown[]): void => {
     const compute = (): unknown => Reflect.apply(crypto.generateKeyPairSync, crypto, args.slice(0, -1));
     const done = args.at(-1) as NodeCallback;
@@ -64,6 +67,7 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
     value: promisify(threadPoolFunctions['generateKeyPair'] as Compute),
   });
 
+  // WebCrypto has no synchronous variants, so virtual time waits for the real thread pool.
   const subtle = new Proxy(crypto.webcrypto.subtle, {
     get:
       (target, name) =>
@@ -73,6 +77,7 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
         ),
   });
   const webcrypto = { getRandomValues: fill, randomUUID, subtle };
+
   const module = overrideModule(crypto, {
     ...threadPoolFunctions,
     generateKeyPair,
@@ -81,7 +86,8 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
     randomFillSync: fill,
     randomFill: syncOrCallback(fill),
     randomInt: syncOrCallback((first: number, second?: number) => {
-      const [low, high] = second === undefined ? [0, first] : [first, second];
+      const low = second === undefined ? 0 : first;
+      const high = second ?? first;
       // Call Node's `randomInt` only to validate the arguments. It throws the usual error if they
       // are invalid.
       crypto.randomInt(low, high);

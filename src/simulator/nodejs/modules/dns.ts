@@ -70,6 +70,7 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
     });
     return {};
   }
+
   const lookupPromise = (name: string, options: LookupOptions = {}): Promise<unknown> =>
     new Promise((resolve, reject) => {
       lookup(name, options, (error: Error | null, address: unknown, family: unknown) => {
@@ -94,6 +95,7 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
       }
     });
   };
+
   const noDataQuery =
     (syscall: string) =>
     (name: string, ...rest: readonly unknown[]): void => {
@@ -102,8 +104,10 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
     };
   const resolve = (name: string, ...rest: readonly unknown[]): void => {
     const type = typeof rest[0] === 'string' ? rest[0] : 'A';
-    (type === 'A' ? resolve4 : noDataQuery(`query${type}`))(name, ...rest.slice(-1));
+    const query = type === 'A' ? resolve4 : noDataQuery(`query${type}`);
+    query(name, ...rest.slice(-1));
   };
+
   const noDataQueries = Object.fromEntries(
     Object.entries(unsupportedQueries).map(([name, call]) => [name, noDataQuery(call)]),
   );

@@ -1,3 +1,6 @@
+// The objects that `node:fs` returns. Node's own are tied to its native bindings, so these imitate
+// them.
+
 import { EventEmitter } from 'node:events';
 import fs from 'node:fs';
 import { nextTick } from 'node:process';
@@ -12,13 +15,11 @@ const bigIntStatsPrototype = Object.getPrototypeOf(fs.statSync('/', { bigint: tr
  * Converts a file's status to a Node `Stats` object. Methods such as `isFile` work by inspecting
  * the mode.
  */
-export function toStats(status: FileStatus, isBigInt: boolean): unknown {
-  const { isDirectory, isSocket, bytes, mode, userId, groupId, inode } = status;
-  const { S_IFDIR, S_IFSOCK, S_IFREG } = fs.constants;
-  const type = isDirectory ? S_IFDIR : isSocket ? S_IFSOCK : S_IFREG;
+export function toStats(status: FileStatus, { isBigInt }: { readonly isBigInt: boolean }): unknown {
+  const { bytes, mode, userId, groupId, inode } = status;
   const fields: Record<string, unknown> = {
     dev: 1,
-    mode: type | mode,
+    mode: fileTypeBits(status) | mode,
     nlink: 1,
     uid: userId,
     gid: groupId,
@@ -28,6 +29,8 @@ export function toStats(status: FileStatus, isBigInt: boolean): unknown {
     size: bytes,
     blocks: Math.ceil(bytes / 512),
   };
+
+  // Each time appears as `atimeMs`, as a Date `atime`, and with big integers also as `atimeNs`.
   const times = {
     atime: status.atimeMs,
     mtime: status.mtimeMs,
@@ -39,7 +42,7 @@ export function toStats(status: FileStatus, isBigInt: boolean): unknown {
   }
   if (isBigInt) {
     for (const [name, value] of Object.entries(fields)) {
-      fields[name] = BigInt(Math.floor(value as number));
+      fields[name] = BigInt(Math.floor(Number(value)));
     }
     for (const [name, ms] of Object.entries(times)) {
       fields[`${name}Ns`] = BigInt(Math.floor(ms * 1e6));
@@ -49,6 +52,13 @@ export function toStats(status: FileStatus, isBigInt: boolean): unknown {
     fields[name] = new Date(ms);
   }
   return Object.create(isBigInt ? bigIntStatsPrototype : statsPrototype, Object.getOwnPropertyDescriptors(fields));
+}
+
+function fileTypeBits({ isDirectory, isSocket }: FileStatus): number {
+  if (isDirectory) {
+    return fs.constants.S_IFDIR;
+  }
+  return isSocket ? fs.constants.S_IFSOCK : fs.constants.S_IFREG;
 }
 
 /** Creates a directory entry that is an instance of `fs.Dirent`. */
@@ -85,6 +95,7 @@ export class SimDir {
   }
 
   closeSync(): void {
+    // This throws if the directory is closed already.
     this.readSync();
     this.#isClosed = true;
   }
@@ -169,10 +180,12 @@ export class SimFileHandle extends EventEmitter {
     // The first argument to `read` is either a buffer or an options object that may contain one.
     // Both the argument and the buffer are optional.
     const [first] = args;
-    const options = ArrayBuffer.isView(first) ? null : ((first ?? {}) as { readonly buffer?: NodeJS.ArrayBufferView });
-    const buffer = options === null ? first : (options.buffer ?? Buffer.alloc(16384));
-    const bytesRead = await this.#bindOperation('read')(buffer, ...(options === null ? args.slice(1) : [options]));
-    return { bytesRead, buffer };
+    if (ArrayBuffer.isView(first)) {
+      return { bytesRead: await this.#bindOperation('read')(...args), buffer: first };
+    }
+    const options = (first ?? {}) as { readonly buffer?: NodeJS.ArrayBufferView };
+    const buffer = options.buffer ?? Buffer.alloc(16384);
+    return { bytesRead: await this.#bindOperation('read')(buffer, options), buffer };
   }
 
   async write(buffer: unknown, ...args: readonly unknown[]): Promise<unknown> {

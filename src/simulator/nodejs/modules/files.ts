@@ -10,7 +10,8 @@ import { defineValue, type ModuleExports, overrideModule } from '../override-mod
 import { provideProgramFiles } from '../program-image.ts';
 import type { NodeCallback, SimProcess } from '../sim-process.ts';
 import { SimDir, SimFileHandle } from './file-objects.ts';
-import { createFileOperations, type FileSteps, type Syscall } from './file-operations.ts';
+import { createFileOperations, nativeRealpath } from './file-operations.ts';
+import { type FileSteps, PathResolver, type Syscall } from './file-syscalls.ts';
 
 /**
  * How long an asynchronous system call on stdin, stdout or stderr takes, in milliseconds of virtual
@@ -32,14 +33,53 @@ type AnyFunction = (...args: readonly unknown[]) => unknown;
 export function createFsModule(simProcess: SimProcess, folder: string, process: NodeJS.Process): ModuleExports {
   const disk = traceFileSystem(simProcess.machine);
   provideProgramFiles(disk, folder, homeDirectory(process));
-  const fileOps = createFileOperations(() => simProcess.cwd, simProcess.random);
-  const operations = fileOps.operations as unknown as Readonly<Record<string, Operation>>;
-  const nativeRealpath = fileOps.nativeRealpath as unknown as Operation;
-  const { runSync, runAsync } = createRunners(simProcess, disk);
+  const paths = new PathResolver(() => simProcess.cwd);
+  const operations = createFileOperations(paths, simProcess.random);
+  const runners: Runners = {
+    runSync: (steps) => runStepsSync(simProcess, disk, steps),
+    runAsync: (steps, settle) => runStepsAsync(simProcess, disk, steps, settle),
+  };
+  const perform = (name: string, ...args: readonly unknown[]): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      const operation = operations[name as keyof typeof operations] as Operation;
+      runners.runAsync(operation(...args), (error, value) => (error === null ? resolve(value) : reject(error)));
+    });
 
   const overrides: ModuleExports = {};
   const promises: ModuleExports = { constants: fs.constants };
-  for (const [name, operation] of Object.entries(operations)) {
+  const draft: FsDraft = { ...runners, operations, perform, overrides, promises };
+  addOperations(draft);
+  addPromisifiedIo(draft);
+  addExists(draft);
+  addNativeRealpath(draft, nativeRealpath.bind(null, paths) as Operation);
+  addOpendir(draft);
+  promises['open'] = async (...args: readonly unknown[]): Promise<SimFileHandle> => {
+    const fd = Number(await perform('open', ...args));
+    return new SimFileHandle(fd, { perform, files: () => files as unknown as typeof fs });
+  };
+  overrides['promises'] = promises;
+
+  stubRemaining(overrides, fs, 'fs', pureExports);
+  stubRemaining(promises, fs.promises, 'fs.promises', pureExports);
+  const files = overrideModule(fs, overrides);
+  addStreams(files);
+  return files;
+}
+
+/** The module while it is being put together. */
+interface FsDraft extends Runners {
+  readonly operations: ReturnType<typeof createFileOperations>;
+  /** Runs the named operation, and resolves to its result. */
+  readonly perform: (name: string, ...args: readonly unknown[]) => Promise<unknown>;
+  /** The exports of `node:fs` so far. */
+  readonly overrides: ModuleExports;
+  /** The exports of `node:fs/promises` so far. */
+  readonly promises: ModuleExports;
+}
+
+/** Adds the synchronous, callback and promise variants of each operation. */
+function addOperations({ operations, overrides, promises, runSync, runAsync, perform }: FsDraft): void {
+  for (const [name, operation] of Object.entries(operations) as [string, Operation][]) {
     overrides[`${name}Sync`] = toSyncApi(runSync, operation);
     overrides[name] = toCallbackApi(runAsync, operation, (value, args) => {
       // The callbacks for `fs.read`, `fs.write` and similar functions also receive the buffer.
@@ -48,6 +88,7 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
       }
       return value === undefined ? [] : [value];
     });
+
     if (Object.hasOwn(fs.promises, name)) {
       promises[name] = async (file: unknown, ...args: readonly unknown[]): Promise<unknown> => {
         // The promise API does not accept file descriptors. If given one, call Node's `accessSync`
@@ -59,28 +100,28 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
       };
     }
   }
-  const perform = (name: string, ...args: readonly unknown[]): Promise<unknown> =>
-    new Promise((resolve, reject) => {
-      const steps = operations[name]!(...args);
-      runAsync(steps, (error, value) => (error === null ? resolve(value) : reject(error)));
-    });
+}
 
+/**
+ * Makes `util.promisify(fs.read)` and its kin resolve to an object, such as
+ * `{ bytesRead, buffer }`.
+ */
+function addPromisifiedIo({ overrides, perform }: FsDraft): void {
   for (const name of ['read', 'write', 'readv', 'writev']) {
-    const count = /^r/.test(name) ? 'bytesRead' : 'bytesWritten';
-    const data = /v$/.test(name) ? 'buffers' : 'buffer';
+    const count = name.startsWith('read') ? 'bytesRead' : 'bytesWritten';
+    const data = name.endsWith('v') ? 'buffers' : 'buffer';
     setCustomPromisify(overrides[name], async (fd, buffer, ...args) => ({
       [count]: await perform(name, fd, buffer, ...args),
       [data]: buffer,
     }));
   }
-  const exists = (path: unknown): Promise<boolean> =>
-    perform('access', path).then(
-      () => true,
-      () => false,
-    );
+}
+
+/** Adds the variants of `exists`, which report a boolean instead of an error. */
+function addExists({ operations, overrides, runSync, runAsync, perform }: FsDraft): void {
   overrides['existsSync'] = (path: unknown): boolean => {
     try {
-      runSync(fileOps.operations.access(path));
+      runSync(operations.access(path));
       return true;
     } catch (error) {
       if (error instanceof ProcessExitError) {
@@ -89,33 +130,37 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
       return false;
     }
   };
+
   overrides['exists'] = (path: unknown, done: (exists: boolean) => void): void => {
     const callback = AsyncResource.bind(done);
-    runAsync(fileOps.operations.access(path), (error) => callback(error === null));
+    runAsync(operations.access(path), (error) => callback(error === null));
   };
+  const exists = (path: unknown): Promise<boolean> =>
+    perform('access', path).then(
+      () => true,
+      () => false,
+    );
   setCustomPromisify(overrides['exists'], exists);
-  const native = toCallbackApi(runAsync, nativeRealpath, (path) => [path]);
-  defineValue(overrides['realpath'] as object, 'native', native);
-  defineValue(overrides['realpathSync'] as object, 'native', toSyncApi(runSync, nativeRealpath));
-  promises['realpath'] = promisify(native);
+}
 
+function addNativeRealpath({ overrides, promises, runSync, runAsync }: FsDraft, operation: Operation): void {
+  const native = toCallbackApi(runAsync, operation, (path) => [path]);
+  defineValue(overrides['realpath'] as object, 'native', native);
+  defineValue(overrides['realpathSync'] as object, 'native', toSyncApi(runSync, operation));
+  promises['realpath'] = promisify(native);
+}
+
+function addOpendir({ operations, overrides, promises, runSync, runAsync }: FsDraft): void {
   function* opendir(path: unknown): FileSteps<SimDir> {
-    const entries = yield* fileOps.operations.readdir(path, { withFileTypes: true });
+    const entries = yield* operations.readdir(path, { withFileTypes: true });
     return new SimDir(String(path), entries as readonly fs.Dirent[]);
   }
   overrides['opendirSync'] = toSyncApi(runSync, opendir);
   overrides['opendir'] = toCallbackApi(runAsync, opendir, (directory) => [directory]);
   promises['opendir'] = promisify(overrides['opendir'] as AnyFunction);
-  promises['open'] = async (...args: readonly unknown[]): Promise<SimFileHandle> =>
-    new SimFileHandle((await perform('open', ...args)) as number, {
-      perform,
-      files: () => files as unknown as typeof fs,
-    });
-  overrides['promises'] = promises;
+}
 
-  stubRemaining(overrides, fs, 'fs', pureExports);
-  stubRemaining(promises, fs.promises, 'fs.promises', pureExports);
-  const files = overrideModule(fs, overrides);
+function addStreams(files: ModuleExports): void {
   for (const kind of ['ReadStream', 'WriteStream'] as const) {
     const stream = wrapStreamClass(fs[kind], files);
     for (const name of [kind, `File${kind}`]) {
@@ -123,7 +168,6 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
     }
     defineValue(files, `create${kind}`, (...args: readonly unknown[]) => Reflect.construct(stream, args));
   }
-  return files;
 }
 
 /** The home directory of the user that the program runs as. */
@@ -143,71 +187,75 @@ interface Runners {
   runAsync(steps: FileSteps<unknown>, settle: Settle): void;
 }
 
-function createRunners(simProcess: SimProcess, disk: FileSystem): Runners {
-  return {
-    runSync: (steps) => {
-      if (simProcess.isDead) {
-        throw new ProcessExitError('the process has exited');
-      }
-      // Save the simulated event loop phase, and restore it below. Disk calls advance virtual time,
-      // which resets the phase to `sockets`. In real Node, a synchronous call returns in the phase
-      // in which it started.
-      const { phase } = simProcess;
-      const call = ({ name, args }: Syscall): unknown =>
-        isStdioFd(args[0])
-          ? stdioCall(simProcess, name, args)
-          : disk.callSync(name, ...(args as Parameters<FileSyscalls[typeof name]>));
+function runStepsSync(simProcess: SimProcess, disk: FileSystem, steps: FileSteps<unknown>): unknown {
+  if (simProcess.isDead) {
+    throw new ProcessExitError('the process has exited');
+  }
+  const call = ({ name, args }: Syscall): unknown =>
+    isStdioFd(args[0])
+      ? stdioCall(simProcess, name, args)
+      : disk.callSync(name, ...(args as Parameters<FileSyscalls[typeof name]>));
+
+  // Save the simulated event loop phase, and restore it below. Disk calls advance virtual time,
+  // which resets the phase to `sockets`. In real Node, a synchronous call returns in the phase
+  // in which it started.
+  const { phase } = simProcess;
+  try {
+    let step = steps.next();
+    while (step.done !== true) {
+      let result: unknown;
       try {
-        let step = steps.next();
-        while (step.done !== true) {
-          let result: unknown;
-          try {
-            result = call(step.value);
-          } catch (error) {
-            step = steps.throw(error);
-            continue;
-          }
-          step = steps.next(result);
-        }
-        return step.value;
-      } finally {
-        simProcess.phase = phase;
+        result = call(step.value);
+      } catch (error) {
+        step = steps.throw(error);
+        continue;
       }
-    },
-    runAsync: (steps, onSettled) => {
-      const settle: Settle = (...outcome) => {
-        simProcess.unrefHandle(steps);
-        onSettled(...outcome);
-      };
-      const advance = (step: IteratorResult<Syscall, unknown>): void => {
-        if (step.done === true) {
-          settle(null, step.value);
-          return;
-        }
-        const { name, args } = step.value;
-        const resume = (next: () => IteratorResult<Syscall, unknown>): void => {
-          let nextStep: IteratorResult<Syscall, unknown>;
-          try {
-            nextStep = next();
-          } catch (error) {
-            settle(withoutStack(error));
-            return;
-          }
-          advance(nextStep);
-        };
-        if (isStdioFd(args[0])) {
-          simProcess.schedule(stdioLatencyMs, () => resume(() => steps.next(stdioCall(simProcess, name, args))));
-          return;
-        }
-        disk.callAsync(name, args as Parameters<FileSyscalls[typeof name]>, (outcome) =>
-          resume(() => (outcome.ok ? steps.next(outcome.value) : steps.throw(outcome.error))),
-        );
-      };
-      const first = steps.next();
-      simProcess.refHandle(steps);
-      advance(first);
-    },
+      step = steps.next(result);
+    }
+    return step.value;
+  } finally {
+    simProcess.phase = phase;
+  }
+}
+
+function runStepsAsync(simProcess: SimProcess, disk: FileSystem, steps: FileSteps<unknown>, onSettled: Settle): void {
+  const settle: Settle = (...outcome) => {
+    simProcess.unrefHandle(steps);
+    onSettled(...outcome);
   };
+
+  /** Starts the system call that the operation has yielded, or settles with its result. */
+  const advance = (step: IteratorResult<Syscall, unknown>): void => {
+    if (step.done === true) {
+      settle(null, step.value);
+      return;
+    }
+    const { name, args } = step.value;
+    if (isStdioFd(args[0])) {
+      simProcess.schedule(stdioLatencyMs, () => resume(() => steps.next(stdioCall(simProcess, name, args))));
+      return;
+    }
+    disk.callAsync(name, args as Parameters<FileSyscalls[typeof name]>, (outcome) =>
+      resume(() => (outcome.ok ? steps.next(outcome.value) : steps.throw(outcome.error))),
+    );
+  };
+
+  /** Lets the operation continue after a system call. */
+  const resume = (next: () => IteratorResult<Syscall, unknown>): void => {
+    let nextStep: IteratorResult<Syscall, unknown>;
+    try {
+      nextStep = next();
+    } catch (error) {
+      settle(withoutStack(error));
+      return;
+    }
+    advance(nextStep);
+  };
+
+  // The first step validates the arguments, and its errors go to the caller.
+  const first = steps.next();
+  simProcess.refHandle(steps);
+  advance(first);
 }
 
 /**

@@ -34,7 +34,9 @@ export class HostAddresses {
       this.#hosts.set(address, host);
       this.#addresses.set(host, address);
     };
-    this.#nodes.forEach(({ name }, index) => void add(name, index + 1));
+    for (const [index, { name }] of this.#nodes.entries()) {
+      add(name, index + 1);
+    }
     for (const [host, lastOctet] of Object.entries(reservedHosts)) {
       add(host, lastOctet);
     }

@@ -122,6 +122,7 @@ export function createHttpServerClass(
       if (transport === null) {
         return;
       }
+      // Data that arrives after a complete request begins the next one.
       transport.onActivity = () => {
         if (connection.request?.complete !== true) {
           return;
@@ -201,6 +202,7 @@ export function withHttpClients(
     }
     return { ...options, agent: module['globalAgent'] as http.Agent };
   };
+
   /** Starts a request. Accepts a URL, options or both, followed by a callback. */
   const request = (...args: readonly unknown[]): ClientRequest => {
     const [first, second] = args;
@@ -213,6 +215,7 @@ export function withHttpClients(
     return started;
   };
   const get = (...args: readonly unknown[]): ClientRequest => request(...args).end();
+
   return Object.assign(module, {
     request,
     get,
@@ -236,6 +239,7 @@ function createResponseClass(wallMs: () => number): object {
       if (!this.sendDate || this.headersSent || hasDate) {
         return Reflect.apply(writeHead, this, args) as this;
       }
+
       const date = new Date(wallMs()).toUTCString();
       if (!hasHeaders) {
         this.setHeader('Date', date);
@@ -244,6 +248,7 @@ function createResponseClass(wallMs: () => number): object {
       return Reflect.apply(writeHead, this, hasHeaders ? [...args.slice(0, -1), datedHeaders] : args) as this;
     }
   }
+
   const callable: object = new Proxy(ServerResponse, {
     apply: (_, self, args) => Reflect.apply(http.ServerResponse as never, self, args),
     construct: (target, args, newTarget) =>

@@ -52,7 +52,8 @@ export function parseSocketArgs(args: readonly unknown[]): { options: ConnectOpt
 /** Whether Node accepts the value as a port. */
 export function isPort(port: unknown): boolean {
   const isPresent = typeof port === 'number' || (typeof port === 'string' && port.trim() !== '');
-  return isPresent && Number(port) === Number(port) >>> 0 && Number(port) <= 0xffff;
+  const number = isPresent ? Number(port) : Number.NaN;
+  return Number.isInteger(number) && number >= 0 && number <= 0xffff;
 }
 
 function normalizeOptions(first: unknown, second: unknown): ConnectOptions {
@@ -62,8 +63,6 @@ function normalizeOptions(first: unknown, second: unknown): ConnectOptions {
   if (typeof first === 'string' && !/^\d+$/.test(first)) {
     return { path: first };
   }
-  return {
-    port: typeof first === 'function' ? 0 : ((first as number | undefined) ?? 0),
-    ...(typeof second === 'string' ? { host: second } : {}),
-  };
+  const port = typeof first === 'function' ? 0 : ((first as ListenOptions['port']) ?? 0);
+  return typeof second === 'string' ? { port, host: second } : { port };
 }

@@ -38,6 +38,7 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
     this.#host = host;
     this.#options = args.find((value) => typeof value === 'object' && value !== null) ?? {};
     const listener = args.find((value) => typeof value === 'function');
+    // Let Node throw its usual error for invalid options.
     if (typeof args[0] === 'string') {
       net.createServer(args[0] as never);
     }
@@ -55,9 +56,11 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
       const error = new Error('Listen method has been called more than once without closing.');
       throw Object.assign(error, { code: 'ERR_SERVER_ALREADY_LISTEN' });
     }
+    // Let Node throw its usual error for an invalid port.
     if (options.port !== undefined && options.port !== null && !isPort(options.port)) {
       net.createServer().listen(options);
     }
+
     this.#isStarting = true;
     this.#asyncResource = new AsyncResource('TCPSERVERWRAP');
     this.#closeOnAbort(options.signal);
@@ -98,6 +101,7 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
       nextTick(() => this.emit('close'));
       return this;
     }
+
     if (done !== undefined) {
       this.once('close', done);
     }
@@ -154,6 +158,7 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
       this.#emitError(systemError('EADDRNOTAVAIL', 'listen', { address, port: requestedPort }));
       return;
     }
+
     const scope = path || isLoopback(address) ? 'local' : 'everywhere';
     const accept = (handle: KernelSocket): void => {
       // Reproduce Node's `AsyncLocalStorage` behaviour. A store that was active when `listen` was
@@ -169,12 +174,14 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
       this.#emitError(systemError('EADDRINUSE', 'listen', { address, port: requestedPort }));
       return;
     }
+
     const errorCode = path ? unixSockets.add(path, outcome.value.port) : null;
     if (errorCode !== null) {
       outcome.value.close();
       this.#emitError(systemError(errorCode, 'listen', { address: path ?? '' }));
       return;
     }
+
     this.#listener = outcome.value;
     this.listening = true;
     if (this.#isReferenced) {
@@ -201,12 +208,14 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
       this.emit('drop', socket.address());
       return;
     }
+
     this.#connectionCount += 1;
     socket.server = this;
     socket.accept(handle, isUnix, () => {
       this.#connectionCount -= 1;
       this.#closeIfUnused();
     });
+
     this.#host.activeSocket = socket;
     if (this.#options.pauseOnConnect === true) {
       socket.pause();

@@ -1,3 +1,10 @@
+// `net.Socket` for simulated programs: a Duplex stream over a socket of the simulated kernel
+// (world/sockets.ts), which this file calls its handle.
+//
+// Node's own HTTP, TLS and HTTP/2 code runs on top of it, and so do database drivers. They depend
+// on the order of events and on the tick in which each comes, so both follow Node's. The programs
+// in test/simulator/nodejs/programs compare the two.
+
 import { AsyncResource } from 'node:async_hooks';
 import net, { type AddressInfo, isIP, type TcpNetConnectOpts } from 'node:net';
 import { nextTick } from 'node:process';
@@ -185,6 +192,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   setTimeout(delayMs: number, done?: () => void): this {
+    // Let Node throw its usual error for an invalid delay.
     if (typeof delayMs !== 'number') {
       new net.Socket().setTimeout(delayMs);
     }
@@ -203,6 +211,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     if (done !== undefined) {
       this.once('connect', done);
     }
+
     if (this.destroyed) {
       this.#reinitialize();
     }
@@ -211,27 +220,36 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       this.#host.simProcess.refHandle(this);
     }
     this.#refreshTimers();
-    const { unixSockets, lookup } = this.#host;
     this.#asyncResource = new AsyncResource('TCPWRAP');
     this.#isUnix = Boolean(options.path);
     const peer = options.path || `${options.host || 'localhost'}:${options.port}`;
     this.#description = this.#host.simProcess.callSites?.describeConnection(peer);
+
     if (options.path) {
-      const resolved = unixSockets.find(options.path);
-      if (typeof resolved === 'string') {
-        this.#fail(resolved, 'connect', { address: options.path });
-      } else {
-        nextTick(() => this.#connectTo('127.0.0.1', resolved));
-      }
-      return this;
+      this.#connectToPath(options.path);
+    } else {
+      this.#connectToHost(options.host || 'localhost', Number(options.port), options.lookup ?? this.#host.lookup);
     }
-    const port = Number(options.port);
-    const name = options.host || 'localhost';
+    return this;
+  }
+
+  #connectToPath(path: string): void {
+    const portOrErrorCode = this.#host.unixSockets.find(path);
+    if (typeof portOrErrorCode === 'string') {
+      this.#fail(portOrErrorCode, 'connect', { address: path });
+    } else {
+      nextTick(() => this.#connectTo('127.0.0.1', portOrErrorCode));
+    }
+  }
+
+  #connectToHost(name: string, port: number, lookup: Lookup): void {
     if (isIP(name) !== 0) {
       nextTick(() => this.#connectTo(name, port));
-      return this;
+      return;
     }
-    (options.lookup ?? lookup)(name, { all: false }, (error, resolved, family) => {
+
+    lookup(name, { all: false }, (error, resolved, family) => {
+      // A program's own `lookup` may return a list even so.
       const [first] = Array.isArray(resolved) ? resolved : [];
       const address = (first as AddressInfo | undefined)?.address ?? (resolved as string);
       this.emit('lookup', error, address, family, name);
@@ -244,7 +262,6 @@ export class SimSocket extends legacyBaseClass(Duplex) {
         this.#connectTo(address, port);
       }
     });
-    return this;
   }
 
   /**
@@ -519,6 +536,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       }
       return;
     }
+
     const onClose = (): void => {
       const error = new Error('Socket closed before the connection was established');
       onError(Object.assign(error, { code: 'ERR_SOCKET_CLOSED_BEFORE_CONNECTION' }));
@@ -556,7 +574,7 @@ function toDuplexOptions({ allowHalfOpen = false, highWaterMark, signal }: Socke
     emitClose: false,
     autoDestroy: true,
     decodeStrings: true,
-    ...(highWaterMark === undefined ? {} : { highWaterMark }),
-    ...(signal === undefined ? {} : { signal }),
+    highWaterMark,
+    signal,
   };
 }

@@ -38,6 +38,8 @@ export function createNetModule(
     createSocket,
     activeSocket: null,
   };
+
+  // A program constructs these classes with Node's arguments only, so each process has subclasses.
   class Socket extends SimSocket {
     constructor(options?: SocketOptions) {
       super(host, options);
@@ -48,6 +50,7 @@ export function createNetModule(
       super(host, args);
     }
   }
+
   const connect = (...args: readonly unknown[]): SimSocket => {
     const { options } = parseSocketArgs(args);
     const socket = new Socket(options);
@@ -57,6 +60,7 @@ export function createNetModule(
     return socket.connect(...args);
   };
   const createServer = (...args: readonly unknown[]): SimServer => new Server(...args);
+
   const module = overrideModule(net, {
     Socket: makeCallable(Socket, net.Socket),
     Stream: makeCallable(Socket, net.Socket),

@@ -21,11 +21,13 @@ const filterPattern = /^(true|:|echo|head|tail|grep|cut|tr|wc)( |$)/;
  * migration or its mailer has failed, and go on. The programs in `optional` count as probes.
  */
 export function findWorkingProgram(line: string, optional: readonly string[]): string | undefined {
+  // Drop a leading `sh -c`, harmless redirections and quotes, and split at the shell's operators.
   const commands = line
     .replace(/^\S*\b(ba)?sh -c /, '')
     .replace(/\d?> ?(&\d|\/dev\/null)|["']/g, '')
     .split(/[|&;()`\n]/)
     .filter((command) => command.trim() !== '');
+
   for (const [index, command] of commands.entries()) {
     const [path = '', ...args] = command.trim().split(/\s+/);
     const program = basename(path);

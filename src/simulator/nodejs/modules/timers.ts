@@ -22,6 +22,14 @@ export interface SimTimers {
   readonly promises: object;
 }
 
+interface TimeoutOptions {
+  readonly id: number;
+  readonly callback: TimerCallback;
+  readonly delayMs: unknown;
+  readonly args: readonly unknown[];
+  readonly repeats: boolean;
+}
+
 /**
  * The object returned by `setTimeout`. The underscore-prefixed fields mirror those of Node's
  * `Timeout`, because other code reads them.
@@ -44,11 +52,7 @@ class Timeout {
   constructor(
     process: SimProcess,
     timersById: Map<number, Timeout>,
-    id: number,
-    callback: TimerCallback,
-    delayMs: unknown,
-    args: readonly unknown[],
-    repeats: boolean,
+    { id, callback, delayMs, args, repeats }: TimeoutOptions,
   ) {
     validateCallback(callback);
     const requestedMs = Number(delayMs);
@@ -168,8 +172,13 @@ export class IdleTimer {
     if (delayMs > 0) {
       this.#timer = this.#timers.setTimeout(() => this.#owner.emit('timeout'), delayMs).unref();
     }
-    if (done !== undefined) {
-      this.#owner[delayMs > 0 ? 'once' : 'off']('timeout', done);
+    if (done === undefined) {
+      return;
+    }
+    if (delayMs > 0) {
+      this.#owner.once('timeout', done);
+    } else {
+      this.#owner.off('timeout', done);
     }
   }
 
@@ -227,14 +236,14 @@ function validateCallback(callback: unknown): void {
 export function createTimersModule(process: SimProcess): SimTimers {
   const timersById = new Map<number, Timeout>();
   let lastId = 0;
-  const start = (repeats: boolean, callback: TimerCallback, delayMs: unknown, args: readonly unknown[]): Timeout => {
+  const start = (options: Omit<TimeoutOptions, 'id'>): Timeout => {
     lastId += 1;
-    return new Timeout(process, timersById, lastId, callback, delayMs, args, repeats);
+    return new Timeout(process, timersById, { id: lastId, ...options });
   };
   const setTimeout = (callback: TimerCallback, delayMs?: number, ...args: unknown[]) =>
-    start(false, callback, delayMs, args);
+    start({ callback, delayMs, args, repeats: false });
   const setInterval = (callback: TimerCallback, delayMs?: number, ...args: unknown[]) =>
-    start(true, callback, delayMs, args);
+    start({ callback, delayMs, args, repeats: true });
   const clearTimeout = (handle: unknown): void => {
     if (handle instanceof Timeout) {
       handle.close();
@@ -253,7 +262,8 @@ export function createTimersModule(process: SimProcess): SimTimers {
   const runNext = (): void => {
     process.phase = 'immediates';
     if (currentBatch.length === 0) {
-      [currentBatch, nextBatch] = [nextBatch, currentBatch];
+      currentBatch = nextBatch;
+      nextBatch = [];
     }
     const immediate = currentBatch.shift();
     if (currentBatch.length > 0) {
@@ -321,6 +331,7 @@ function createPromiseTimers(
       });
       signal?.addEventListener('abort', abort, { once: true });
     });
+
   const setTimeout = <Value>(delayMs?: number, value?: Value, options?: TimerOptions) =>
     wait((fire) => timers.setTimeout(fire, delayMs), timers.clearTimeout, value, options);
   const setImmediate = <Value>(value?: Value, options?: TimerOptions) =>

@@ -62,6 +62,8 @@ export function createTlsModule(
       register(socket, getTransport(options.socket));
       return socket;
     }
+
+    // Open the TCP connection here. These three options belong to the TLS socket on top of it.
     const {
       timeout,
       onread: _,
@@ -74,6 +76,7 @@ export function createTlsModule(
     if (typeof timeout === 'number') {
       socket.setTimeout(timeout);
     }
+
     // Node does not track the connection progress of a simulated socket, so do it here.
     // `connecting` stays true until the underlying socket has connected.
     Object.assign(socket, { connecting: true });
@@ -86,6 +89,7 @@ export function createTlsModule(
     return socket;
   };
 
+  /** Ties one of Node's TLS sockets to the simulated socket under it, and to this process. */
   const register = (socket: TLSSocket, transport: SimSocket | null): void => {
     attachTransport(socket, transport, timers);
     if (transport !== null && simProcess.machine.trace) {
@@ -98,50 +102,8 @@ export function createTlsModule(
     socket.on('session', (session) => sessions.push(session));
   };
 
-  const serverClass = <Instance extends tls.Server>(RealServer: ServerClass<Instance>): ServerClass<Instance> => {
-    const BaseServer = createServerClass(RealServer as ServerClass<tls.Server>, net);
-    class Server extends BaseServer {
-      readonly #handshakeTimeoutMs: number;
-
-      constructor(...args: readonly unknown[]) {
-        const options = findOptions<{ readonly handshakeTimeout: number }>(args);
-        // A very long `handshakeTimeout` effectively disables Node's built-in timeout, which runs
-        // on real time.
-        super({ ...options, handshakeTimeout: maxTimerDelayMs }, findListener(args));
-        this.#handshakeTimeoutMs = options.handshakeTimeout ?? handshakeTimeoutMs;
-      }
-
-      override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
-        if (name === 'connection') {
-          this.#startHandshakeTimer(getTransport(eventArgs[0] as Socket));
-        } else if (name === 'secureConnection') {
-          this.#finishHandshake(eventArgs[0] as TLSSocket);
-        }
-        return Reflect.apply(super.emit, this, [name, ...eventArgs]);
-      }
-
-      #startHandshakeTimer(transport: SimSocket | null): void {
-        simProcess.enableExtraTurns();
-        transport?.setTimeout(this.#handshakeTimeoutMs, () => {
-          const error = new Error('TLS handshake timeout');
-          transport.emit('error', Object.assign(error, { code: 'ERR_TLS_HANDSHAKE_TIMEOUT' }));
-        });
-      }
-
-      /**
-       * Cancels the handshake timeout and links the new TLS socket to its underlying simulated
-       * socket. A handshake completes when the client's final message arrives. The underlying
-       * socket is therefore the one that most recently received data, which `net.activeSocket()`
-       * returns.
-       */
-      #finishHandshake(socket: TLSSocket): void {
-        const transport = net.activeSocket();
-        transport?.setTimeout(0);
-        register(socket, transport);
-      }
-    }
-    return Server as unknown as ServerClass<Instance>;
-  };
+  const serverClass: SimTls['serverClass'] = (RealServer) =>
+    createTlsServerClass(RealServer, { simProcess, net, register });
 
   const connect = (...args: readonly unknown[]): TLSSocket => {
     const done = findListener<() => void>(args);
@@ -166,6 +128,61 @@ export function createTlsModule(
     }),
   });
   return { module, connect, connectWith, serverClass };
+}
+
+interface TlsServerDeps {
+  readonly simProcess: SimProcess;
+  readonly net: SimNet;
+  readonly register: (socket: TLSSocket, transport: SimSocket | null) => void;
+}
+
+/** Creates a TLS server class whose handshakes time out in virtual time. */
+function createTlsServerClass<Instance extends tls.Server>(
+  RealServer: ServerClass<Instance>,
+  { simProcess, net, register }: TlsServerDeps,
+): ServerClass<Instance> {
+  const BaseServer = createServerClass(RealServer as ServerClass<tls.Server>, net);
+  class Server extends BaseServer {
+    readonly #handshakeTimeoutMs: number;
+
+    constructor(...args: readonly unknown[]) {
+      const options = findOptions<{ readonly handshakeTimeout: number }>(args);
+      // A very long `handshakeTimeout` effectively disables Node's built-in timeout, which runs
+      // on real time.
+      super({ ...options, handshakeTimeout: maxTimerDelayMs }, findListener(args));
+      this.#handshakeTimeoutMs = options.handshakeTimeout ?? handshakeTimeoutMs;
+    }
+
+    override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
+      if (name === 'connection') {
+        this.#startHandshakeTimer(getTransport(eventArgs[0] as Socket));
+      } else if (name === 'secureConnection') {
+        this.#finishHandshake(eventArgs[0] as TLSSocket);
+      }
+      return Reflect.apply(super.emit, this, [name, ...eventArgs]);
+    }
+
+    #startHandshakeTimer(transport: SimSocket | null): void {
+      simProcess.enableExtraTurns();
+      transport?.setTimeout(this.#handshakeTimeoutMs, () => {
+        const error = new Error('TLS handshake timeout');
+        transport.emit('error', Object.assign(error, { code: 'ERR_TLS_HANDSHAKE_TIMEOUT' }));
+      });
+    }
+
+    /**
+     * Cancels the handshake timeout and links the new TLS socket to its underlying simulated
+     * socket. A handshake completes when the client's final message arrives. The underlying
+     * socket is therefore the one that most recently received data, which `net.activeSocket()`
+     * returns.
+     */
+    #finishHandshake(socket: TLSSocket): void {
+      const transport = net.activeSocket();
+      transport?.setTimeout(0);
+      register(socket, transport);
+    }
+  }
+  return Server as unknown as ServerClass<Instance>;
 }
 
 /**
@@ -197,6 +214,7 @@ function stubOptions(
  */
 function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
   const { push, _write, _writev } = socket;
+
   const traceSent = (bytes: Buffer): void => {
     const trace = () => transport.trace('sent', bytes, 'tls');
     if (socket.connecting) {
@@ -205,6 +223,7 @@ function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
       trace();
     }
   };
+
   socket.push = (chunk: Buffer | null) => {
     if (chunk !== null) {
       transport.trace('received', chunk, 'tls');
@@ -227,12 +246,16 @@ function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
  */
 function connectionOptions(args: readonly unknown[]): ConnectionOptions {
   const [first, second] = args;
-  const isPath = typeof first === 'string' && !/^\d+$/.test(first);
-  return {
-    ...(typeof first === 'object' || first === undefined ? {} : isPath ? { path: first } : { port: Number(first) }),
-    ...(typeof second === 'string' ? { host: second } : {}),
-    ...findOptions<ConnectionOptions>(args),
-  };
+  const positional: ConnectionOptions = {};
+  if (typeof first === 'string' && !/^\d+$/.test(first)) {
+    positional.path = first;
+  } else if (typeof first !== 'object' && first !== undefined) {
+    positional.port = Number(first);
+  }
+  if (typeof second === 'string') {
+    positional.host = second;
+  }
+  return { ...positional, ...findOptions<ConnectionOptions>(args) };
 }
 
 /**

@@ -39,6 +39,7 @@ export function loadAddOn(
   const subject = `the add-on ${name}`;
   const load = () => runAsHarness(() => createRequire(file)(file) as ModuleExports);
   const inVirtualTime = (exports: unknown) => new AddOnWrapper(simProcess, subject).wrap(exports) as ModuleExports;
+
   if (isPasswordHash(name)) {
     return inVirtualTime(adaptPasswordHash(simProcess, name, file, load()));
   }
@@ -52,6 +53,7 @@ export function loadAddOn(
     simProcess.machine.warn?.(`${subject} ran outside the simulation, so no fault reached it`);
     return inVirtualTime(load());
   }
+
   const remedy = `If it only computes, add \`addOns: ['${name}']\` to the system. Otherwise use --backend docker.`;
   const error = new NotSimulatedError(subject, remedy);
   if (simProcess.refusals.bypasses(error)) {
@@ -89,6 +91,7 @@ class AddOnWrapper {
     if (this.#copies.has(real)) {
       return this.#copies.get(real);
     }
+
     const copy = isFunction ? this.#wrapFunction(real as NativeFunction) : {};
     this.#copies.set(real, copy);
     for (const name of Object.getOwnPropertyNames(real)) {
@@ -145,6 +148,11 @@ class AddOnWrapper {
     return this.#waitFor(result).then((value) => this.#wrapMethods(value));
   }
 
+  /**
+   * The add-on may call `callback` during the call, or else once later. Any further call is an
+   * event in real time, which ends the run. `onCall` is the handler for the current one of these
+   * stages.
+   */
   #callWithCallback(real: NativeFunction, args: readonly unknown[], callback: NativeFunction): unknown {
     let isSynchronous = false;
     let onCall: NativeFunction = (...values) => {
@@ -152,11 +160,13 @@ class AddOnWrapper {
       return callback(...values);
     };
     const result = real(...args, (...values: readonly unknown[]) => onCall(...values));
+
     const refuseEvent = (): void => this.#refuse('an event');
     onCall = refuseEvent;
     if (isSynchronous || result instanceof Promise) {
       return result;
     }
+
     const outcome = new Promise<readonly unknown[]>((resolve) => {
       onCall = (...values) => {
         onCall = refuseEvent;

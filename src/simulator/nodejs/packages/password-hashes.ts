@@ -1,3 +1,6 @@
+// Adapts the add-ons for bcrypt and Argon2. They draw salts from the real machine, which would make
+// runs differ, and they are slow by design. So salts come from a counter, and results are cached.
+
 import { createHash } from 'node:crypto';
 import { getOrCreate } from '../../../base/multimap.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
@@ -70,7 +73,8 @@ export function adaptPasswordHash(simProcess: SimProcess, addOn: string, file: s
       continue;
     }
     const cached = memoize(`${file} ${name}`, value as NativeFunction);
-    overrides[name] = salters[addOn]?.[name]?.(cached, saltsOf(simProcess)) ?? cached;
+    const salter = salters[addOn]?.[name];
+    overrides[name] = salter === undefined ? cached : salter(cached, saltsOf(simProcess));
   }
   return overrideModule(real, overrides);
 }
@@ -121,11 +125,13 @@ function memoize(id: string, real: NativeFunction): NativeFunction {
     if (results.size >= maxCachedResults) {
       results.clear();
     }
+
     const callback = args.at(-1);
     if (typeof callback !== 'function') {
       const result = getOrCreate(results, key, () => real(...args));
       return result instanceof Promise ? result.then(copy) : copy(result);
     }
+
     const start = () => new Promise((resolve) => real(...args.slice(0, -1), (...values: unknown[]) => resolve(values)));
     const outcome = getOrCreate(results, key, start) as Promise<readonly unknown[]>;
     return void outcome.then(([error, value]) => callback(error, copy(value)), callback as NativeFunction);

@@ -28,20 +28,27 @@ export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): Modu
   for (const name of ['metadata', 'stats', 'pipeline']) {
     const real = addOn[name] as NativeFunction;
     addOn[name] = (options: ModuleExports, done: NodeCallback): void => {
-      const path = name === 'pipeline' ? String(options['fileOut']) : '';
+      const outputPath = name === 'pipeline' ? String(options['fileOut']) : '';
       const inputs: ModuleExports[] = [];
-      const copy = { ...(copyOptions(options, inputs) as object), fileOut: '', formatOut: outputFormat(options, path) };
+      const copy = {
+        ...(copyOptions(options, inputs) as object),
+        fileOut: '',
+        formatOut: outputFormat(options, outputPath),
+      };
       const isFromFile = isRecord(options['input']) && 'file' in options['input'];
+
       const onResult: NodeCallback = (error, ...results) => {
         // Only the metadata of a buffer has a size.
         if (!error && name === 'metadata' && isFromFile) {
           delete (results[0] as ModuleExports)['size'];
         }
-        if (error || path === '') {
+        if (error || outputPath === '') {
           return done(error, ...results);
         }
-        files.writeFile(path, results[0] as Buffer, (failure) => (failure ? done(failure) : done(null, results[1])));
+        const [image, info] = results;
+        files.writeFile(outputPath, image as Buffer, (failure) => (failure ? done(failure) : done(null, info)));
       };
+
       Promise.all(inputs.map((input) => readInput(input, files)))
         .then(() => real(copy, onResult))
         .catch(done);
@@ -81,10 +88,11 @@ async function readInput(input: ModuleExports, files: typeof fs): Promise<void> 
   input['buffer'] = buffer;
 }
 
-function outputFormat({ formatOut }: ModuleExports, path: string): unknown {
-  const [inferred = formatOut] = Object.entries(extensions).find(([, pattern]) => pattern.test(extname(path))) ?? [];
+function outputFormat({ formatOut }: ModuleExports, outputPath: string): unknown {
+  const [inferred = formatOut] =
+    Object.entries(extensions).find(([, pattern]) => pattern.test(extname(outputPath))) ?? [];
   const format = formatOut === 'input' ? inferred : formatOut;
-  if (path !== '' && (format === 'dz' || format === 'v')) {
+  if (outputPath !== '' && (format === 'dz' || format === 'v')) {
     throwNotSimulated("sharp's output of tiles or VIPS files");
   }
   return format;

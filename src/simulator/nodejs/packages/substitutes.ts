@@ -22,16 +22,20 @@ export function createSubstitutes(
     '/node_modules/on-exit-leak-free/index.js': (file) => transports.requireExitHooks(file),
     '/node_modules/pino-abstract-transport/index.js': (file) => transports.requireAsWorker(file),
   });
+
   const loaded = new Map<string, unknown>();
   return (file) => {
     const [, load] = loaders.find(([suffix]) => file.endsWith(suffix)) ?? [];
     if (load === undefined || loaded.has(file)) {
       return loaded.get(file);
     }
+
     // A loader that requires its own file gets the original.
     loaded.set(file, undefined);
     try {
-      return loaded.set(file, load(file)).get(file);
+      const exports = load(file);
+      loaded.set(file, exports);
+      return exports;
     } catch (error) {
       loaded.delete(file);
       throw error;
