@@ -1,5 +1,6 @@
 import { isUserCode, parseStack } from '../base/subprocess/call-stack.ts';
 import type { OperationError } from '../history/operation.ts';
+import type { Completion } from '../system/tested-node.ts';
 
 /**
  * The error code of an operation whose client threw a ReferenceError or TypeError in its own code.
@@ -38,17 +39,20 @@ const maxTypeErrors = 5;
  * Returns a function that takes every completion of a run, and returns whether it reveals a bug in
  * the client.
  */
-export function clientBugDetector(): (f: string, isOk: boolean, error: OperationError | undefined) => boolean {
-  const errors = new Map<string, number>();
-  return (f, isOk, error) => {
-    if (isOk) {
-      errors.set(f, Number.NEGATIVE_INFINITY);
+export function clientBugDetector(): (f: string, completion: Completion) => boolean {
+  const succeeded = new Set<string>();
+  const errorCounts = new Map<string, number>();
+  return (f, { type, error }) => {
+    if (type === 'ok') {
+      succeeded.add(f);
     }
     if (error?.code !== clientBugCode) {
       return false;
     }
-    const count = (errors.get(f) ?? 0) + 1;
-    errors.set(f, count);
-    return count >= maxTypeErrors || error.message.startsWith('ReferenceError');
+
+    const count = (errorCounts.get(f) ?? 0) + 1;
+    errorCounts.set(f, count);
+    const alwaysFails = count >= maxTypeErrors && !succeeded.has(f);
+    return alwaysFails || error.message.startsWith('ReferenceError');
   };
 }

@@ -26,7 +26,8 @@ export async function finishWorkload(
  */
 export async function readAll(reads: readonly FinalRead[], clock: Clock, perform: Perform, deadline: Deadline) {
   // Failed reads are retried only after all other reads have been attempted.
-  for (let remaining = reads; remaining.length > 0; await sleep(clock, retryDelayMs)) {
+  let remaining = reads;
+  while (remaining.length > 0) {
     const failed: FinalRead[] = [];
     for (const read of remaining) {
       if (deadline.isExpired()) {
@@ -38,6 +39,7 @@ export async function readAll(reads: readonly FinalRead[], clock: Clock, perform
       }
     }
     remaining = failed;
+    await sleep(clock, retryDelayMs);
   }
   return true;
 }

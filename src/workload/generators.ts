@@ -1,14 +1,14 @@
+// Combinators for operation generators, as in Jepsen. A generator is asked whenever a client is idle,
+// and returns an operation, `pending` (nothing yet) or `done` (nothing ever again). The combinators
+// hold per-run state, so create them in the workload's `start`.
+
 import { assert } from '../base/assert.ts';
 import type { IdleClient, OperationGenerator } from './workload.ts';
 
 /**
- * Combinators for operation generators, as in Jepsen. The resulting generators hold per-run state,
- * so create them in the workload's `start`.
- */
-
-/**
  * Picks a generator at random by weight: `mix([4, add], [1, read])` adds four times as often as it
- * reads.
+ * reads. A generator that is done drops out. If the chosen one is pending, the others are asked in
+ * order.
  */
 export function mix(
   ...choices: readonly (readonly [weight: number, generator: OperationGenerator])[]
@@ -17,7 +17,8 @@ export function mix(
   return (client) => {
     while (remaining.length > 0) {
       const choice = pickWeighted(remaining, client);
-      const result = choice[1](client);
+      const [, generator] = choice;
+      const result = generator(client);
       if (result !== 'pending' && result !== 'done') {
         return result;
       }
@@ -133,13 +134,15 @@ export function reserve(
   ...groups: readonly [...(readonly [clients: number, generator: OperationGenerator])[], OperationGenerator]
 ): OperationGenerator {
   const rest = groups.at(-1) as OperationGenerator;
-  const reserved = groups.slice(0, -1) as readonly Weighted[];
+  const reserved = groups.slice(0, -1) as readonly (readonly [number, OperationGenerator])[];
   return (client) => {
     let end = 0;
-    const group = reserved.find(([clients]) => {
+    for (const [clients, generator] of reserved) {
       end += clients;
-      return client.number < end;
-    });
-    return (group?.[1] ?? rest)(client);
+      if (client.number < end) {
+        return generator(client);
+      }
+    }
+    return rest(client);
   };
 }

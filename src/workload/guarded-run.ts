@@ -3,6 +3,8 @@ import { clientBugDetector } from './client-bugs.ts';
 import { wrongResultCode } from './results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
+const fixClient = "Fix the client in the system's module. See docs/reference/workloads.md for its interface.";
+
 /**
  * Starts a run of a workload. If the workload throws, the error is passed to `onError` and the load
  * stops. The workload is called from timers, so the error would otherwise crash the program.
@@ -19,6 +21,7 @@ export function guardedRun(
     const remedy = 'Fix the workload. See docs/reference/workloads.md for an example.';
     onError(new UsageError('workload-failed', message, { remedy, cause: thrown }));
   };
+
   const guard = (generator: OperationGenerator): OperationGenerator => {
     return (client: IdleClient) => {
       try {
@@ -35,21 +38,21 @@ export function guardedRun(
       }
     };
   };
-  return {
+
+  const guarded: WorkloadRun = {
     next: guard((client) => run.next(client)),
-    ...(run.nextRead === undefined ? {} : { nextRead: guard((client) => run.nextRead?.(client) ?? 'done') }),
     probe: (node) => run.probe(node),
     completed: (invocation, completion, client) => {
       const { error } = completion;
-      const isBug = isClientBug(invocation.f, completion.type === 'ok', error);
-      if (error !== undefined && (isBug || error.code === wrongResultCode)) {
-        const fix = "Fix the client in the system's module. See docs/reference/workloads.md for its interface.";
-        const remedy = isBug
-          ? fix
-          : `${fix} If the client only passes this value on, the system returned corrupt data.`;
-        const message = isBug ? `the client has a bug in ${invocation.f}: ${error.message}` : error.message;
-        onError(new UsageError(error.code, message, { remedy }));
+      const isBug = isClientBug(invocation.f, completion);
+      if (isBug && error !== undefined) {
+        const message = `the client has a bug in ${invocation.f}: ${error.message}`;
+        onError(new UsageError(error.code, message, { remedy: fixClient }));
+      } else if (error?.code === wrongResultCode) {
+        const remedy = `${fixClient} If the client only passes this value on, the system returned corrupt data.`;
+        onError(new UsageError(error.code, error.message, { remedy }));
       }
+
       try {
         run.completed?.(invocation, completion, client);
       } catch (thrown) {
@@ -60,4 +63,8 @@ export function guardedRun(
     settle: async (...args) => run.settle?.(...args),
     finalReads: (nodes) => run.finalReads?.(nodes) ?? [],
   };
+  if (run.nextRead !== undefined) {
+    guarded.nextRead = guard((client) => run.nextRead?.(client) ?? 'done');
+  }
+  return guarded;
 }

@@ -38,6 +38,7 @@ export function perKey(
     ({ name, useCount }) => useCount >= operationsPerKey || finishedKeys.has(name),
   );
   const runFor = (key: string): KeyRun => getOrCreate(runs, key, () => start(key));
+
   const generate = (client: IdleClient, method: 'next' | 'nextRead'): ReturnType<OperationGenerator> => {
     const { name } = keys.pick();
     // If one key has no operation for the client, another key may have one.
@@ -52,12 +53,9 @@ export function perKey(
     }
     return 'pending';
   };
-  // The workload has read-only clients if its per-key workloads define `nextRead`. They are all
-  // created by the same function, so checking the current keys is enough.
-  const hasReads = keys.activeNames.some((key) => runFor(key).nextRead !== undefined);
-  return {
+
+  const run: WorkloadRun = {
     next: (client) => generate(client, 'next'),
-    ...(hasReads ? { nextRead: (client) => generate(client, 'nextRead') } : {}),
     probe: (node) => {
       const { name } = keys.pick();
       return withKey(runFor(name).probe(node), name);
@@ -76,6 +74,7 @@ export function perKey(
           finishedKeys.add(key);
         }
       }
+
       return keys.names.flatMap((key, index) => {
         const pair = [index, index + 1].map((position) => present(nodes[position % nodes.length], 'a node'));
         const readNodes = readsAllNodes || inUse.includes(key) ? nodes : pair;
@@ -84,6 +83,11 @@ export function perKey(
       });
     },
   };
+
+  // The workload has read-only clients if its per-key workloads define `nextRead`. They are all
+  // created by the same function, so checking the current keys is enough.
+  const hasReads = keys.activeNames.some((key) => runFor(key).nextRead !== undefined);
+  return hasReads ? { ...run, nextRead: (client) => generate(client, 'nextRead') } : run;
 }
 
 /**

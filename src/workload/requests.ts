@@ -8,6 +8,10 @@ import { type KeyRun, keyOptions, perKey } from './per-key.ts';
 import { expectResult, resultTypes } from './results.ts';
 import type { OperationGenerator, Workload } from './workload.ts';
 
+/**
+ * Tests that a service applies each request exactly once, such as an order or a payment. The requests
+ * that have taken effect form a set, so the checker for sets finds the lost and the repeated ones.
+ */
 export const requests: Workload<KeyedRequestClient> = {
   name: 'requests',
   summary: 'sends requests with unique idempotency keys; checks that each takes effect exactly once, despite retries',
@@ -18,16 +22,15 @@ export const requests: Workload<KeyedRequestClient> = {
   start: (context) => {
     const isIdempotent = context.optionalGuarantees?.includes('idempotent') === true;
     return perKey(context, { ...keyOptions(context), readsAllNodes: true }, (group) =>
-      groupWorkload(group, isIdempotent),
+      groupWorkload(group, { isIdempotent }),
     );
   },
   operations: {
     request: async (client, request: string) => void (await client.request(request)),
     read: async (client, _value, { key }) => {
       const prefix = `${key}-`;
-      return expectResult('effects', await client.effects(prefix), resultTypes.strings).filter((request) =>
-        request.startsWith(prefix),
-      );
+      const effects = expectResult('effects', await client.effects(prefix), resultTypes.strings);
+      return effects.filter((request) => request.startsWith(prefix));
     },
   },
   guarantees: ['linearizable', 'eventual'],
@@ -36,7 +39,8 @@ export const requests: Workload<KeyedRequestClient> = {
   checkers: {
     'exactly-once': (history, { guarantee }) => {
       const options = { linearizable: guarantee === 'linearizable', eventual: guarantee === 'eventual', labels };
-      return withStalledWork(independently((keyHistory) => checkSetFull(keyHistory, options))(history), history);
+      const checkGroups = independently((groupHistory) => checkSetFull(groupHistory, options));
+      return withStalledWork(checkGroups(history), history);
     },
   },
 };
@@ -52,19 +56,25 @@ const labels = {
 /** The share of requests that repeat a completed one, as a client's retry does. */
 const retryRatio = 0.25;
 
-function groupWorkload(group: string, isIdempotent: boolean): KeyRun {
+function groupWorkload(group: string, { isIdempotent }: { readonly isIdempotent: boolean }): KeyRun {
   let last = 0;
   /** The latest request, until it has been sent twice. */
   let repeatable: { readonly value: string; isPending: boolean } | null = null;
   const request = () => ({ f: 'request', value: `${group}-${++last}` });
+
   // A pending request is always repeated, because only overlapping copies reveal a race between the
   // check of a key and its insertion.
   const requestOrRepeat: OperationGenerator = ({ random }) => {
-    const isRepeat = repeatable !== null && (repeatable.isPending || random.fraction() < retryRatio);
-    const value = repeatable !== null && isRepeat ? repeatable.value : request().value;
-    repeatable = isRepeat ? null : { value, isPending: true };
+    if (repeatable !== null && (repeatable.isPending || random.fraction() < retryRatio)) {
+      const { value } = repeatable;
+      repeatable = null;
     return { f: 'request', value };
+    }
+    const fresh = request();
+    repeatable = { value: fresh.value, isPending: true };
+    return fresh;
   };
+
   const read = () => ({ f: 'read' });
   return {
     next: mix([3, isIdempotent ? requestOrRepeat : request], [1, read]),

@@ -39,23 +39,24 @@ type MicroOp = readonly [f: string, key: string, value: unknown];
 
 /**
  * Validates a transaction's result. It must contain the same operations as the request, with the
- * read results filled in.
+ * read results filled in. `readType` is the type of those results.
  */
 export function validateTransaction<T extends MicroOp>(
   request: readonly MicroOp[],
   result: readonly T[],
-  hasLists: boolean,
+  readType: 'number' | 'numbers',
 ) {
-  const isValue = hasLists ? resultTypes.numbers[1] : isNumber;
+  const [readDescription, isReadResult] = resultTypes[readType];
   const isMicroOp = (microOp: unknown, index: number): boolean => {
     const [f, key] = request[index] ?? [];
     if (!Array.isArray(microOp) || microOp[0] !== f || microOp[1] !== key) {
       return false;
     }
-    return f !== 'r' || microOp[2] == null || isValue(microOp[2]);
+    return f !== 'r' || microOp[2] == null || isReadResult(microOp[2]);
   };
   const matchesRequest = (value: unknown) =>
     Array.isArray(value) && value.length === request.length && value.every(isMicroOp);
-  const read = hasLists ? 'a list of numbers' : 'a number';
-  return expectResult('transact', result, [`${foundText(request)} with ${read} or null for each "r"`, matchesRequest]);
+
+  const expected = `${foundText(request)} with ${readDescription} or null for each "r"`;
+  return expectResult('transact', result, [expected, matchesRequest]);
 }

@@ -48,61 +48,115 @@ const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
  * An operation that was sent but times out has an unknown outcome, even if its promise settles
  * later. On a busy machine, the time limit is extended by up to a factor of two.
  */
-export function typedClient(
-  workload: Workload,
-  { clock, node, timeoutMs, open, isStarting = () => false, lostMs = () => 0, requests = [] }: TypedClientDeps,
-): Client {
-  let connection: Promise<ClosableClient> | null = null;
-  let connectTimeouts = 0;
-  let failedToConnect = false;
-  const connect = async (): Promise<ClosableClient> => {
-    connection ??= Promise.resolve().then(open);
-    failedToConnect = false;
-    try {
-      return await connection;
-    } catch (error) {
-      failedToConnect = true;
-      connection = null;
-      throw error;
-    }
-  };
-  const close = (): void => {
-    connection?.then((client) => client.close?.()).catch(() => undefined);
-    connection = null;
-    connectTimeouts = 0;
-  };
+export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
+  const { clock, node, timeoutMs, isStarting = () => false, requests = [] } = deps;
+  const connection = new LazyConnection(deps.open);
+
+  const giveUpConnecting = (): OperationError => {
+        if (isStarting()) {
+          return { code: notSentCode, message: `the client program for ${node} has not started yet` };
+        }
+    connection.countTimeout();
+        return { code: 'timeout', message: `${node} did not accept a connection within ${timeoutMs} ms` };
+      };
+
   return {
     invoke: (invocation, done, spentMs = 0) => {
       const call = present(
         workload.operations[invocation.f],
         `the workload ${workload.name} has no operation ${invocation.f}`,
       );
-      let timer: Timer | null = null;
-      const settle = (completion: Completion, leaderHint?: string): void => {
-        if (timer === null) {
-          return;
-        }
-        timer.cancel();
-        timer = null;
-        done(completion, leaderHint);
-      };
+
+      // The result and the timeout race to settle the operation.
+      let isSettled = false;
       let isSent = false;
+      const settle = (completion: Completion, leaderHint?: string): void => {
+        if (!isSettled) {
+          isSettled = true;
+        timer.cancel();
+        done(completion, leaderHint);
+        }
+      };
+      const timer = startTimeout(deps, spentMs, () => {
+        if (isSent) {
+          const message = `${node} did not respond within ${timeoutMs} ms`;
+          settle({ type: 'info', error: { code: 'timeout', message } });
+        } else {
+          settle({ type: 'fail', error: giveUpConnecting() });
+        }
+      });
+
+      const send = async (client: ClosableClient): Promise<void> => {
+            if (isSettled) {
+              return;
+            }
+            isSent = true;
+            requests.length = 0;
+            const target = { key: String(invocation.key), node };
+            const { completion, leaderHint } = await toCompletion(() => call(client, invocation.value, target), requests);
+            settle(completion, leaderHint);
+      };
+
+      // Create the promise through the clock, so that virtual time does not advance until the
+      // chained callbacks have run.
+      clock
+        .promise<void>((resolve) => resolve())
+        .then(() => connection.get())
+        .then(send,
+          (thrown: unknown) => settle({ type: 'fail', error: toOperationError(thrown) }, leaderHintOf(thrown)),
+        );
+    },
+    get failedToConnect() {
+      return connection.hasFailed;
+    },
+    close: () => connection.close(),
+  };
+}
+
+/** A system's client, which is opened on first use, and again after a failure or `close`. */
+class LazyConnection {
+  /** Whether the latest attempt to open the client has failed. */
+  hasFailed = false;
+  readonly #open: TypedClientDeps['open'];
+  #client: Promise<ClosableClient> | null = null;
+  #timeoutCount = 0;
+
+  constructor(open: TypedClientDeps['open']) {
+    this.#open = open;
+  }
+
+  async get(): Promise<ClosableClient> {
+    this.#client ??= Promise.resolve().then(this.#open);
+    this.hasFailed = false;
+    try {
+      return await this.#client;
+    } catch (error) {
+      this.hasFailed = true;
+      this.#client = null;
+      throw error;
+    }
+  }
+
+  /** Notes that an operation has timed out while it waited for `get`. */
+  countTimeout(): void {
+    this.#timeoutCount += 1;
+    if (this.#timeoutCount === maxConnectTimeouts) {
+      this.close();
+    }
+  }
+
+  close(): void {
+    this.#client?.then((client) => client.close?.()).catch(() => undefined);
+    this.#client = null;
+    this.#timeoutCount = 0;
+  }
+}
+
+/** Calls `onTimeout` when an operation's time is up. Earlier attempts have used `spentMs` of it. */
+function startTimeout({ clock, timeoutMs, lostMs = () => 0 }: TypedClientDeps, spentMs: number, onTimeout: () => void): Timer {
       const beginNs = clock.nowNs();
       const lostBeforeMs = lostMs();
-      const timeoutError = (): OperationError => {
-        if (isSent) {
-          return { code: 'timeout', message: `${node} did not respond within ${timeoutMs} ms` };
-        }
-        if (isStarting()) {
-          return { code: notSentCode, message: `the client program for ${node} has not started yet` };
-        }
-        if (++connectTimeouts === maxConnectTimeouts) {
-          close();
-        }
-        return { code: 'timeout', message: `${node} did not accept a connection within ${timeoutMs} ms` };
-      };
-      const onTimeout = (): void => settle({ type: isSent ? 'info' : 'fail', error: timeoutError() });
-      timer = clock.setTimer(Math.max(0, timeoutMs - spentMs), () => {
+  let timer = clock.setTimer(Math.max(0, timeoutMs - spentMs), () => {
         // Extend the time limit if this process was delayed, because the response may have arrived
         // but not been read yet.
         const overdueMs = (clock.nowNs() - beginNs) / 1e6 + spentMs - timeoutMs;
@@ -113,49 +167,29 @@ export function typedClient(
           onTimeout();
         }
       });
-      // Create the promise through the clock, so that virtual time does not advance until the
-      // chained callbacks have run.
-      clock
-        .promise<void>((resolve) => resolve())
-        .then(connect)
-        .then(
-          async (client) => {
-            if (timer === null) {
-              return;
-            }
-            isSent = true;
-            requests.length = 0;
-            const target = { key: String(invocation.key), node };
-            settle(...(await toCompletion(() => call(client, invocation.value, target), requests)));
-          },
-          (thrown: unknown) => settle({ type: 'fail', error: toOperationError(thrown) }, leaderHintOf(thrown)),
-        );
-    },
-    get failedToConnect() {
-      return failedToConnect;
-    },
-    close,
-  };
+  return { cancel: () => timer.cancel() };
 }
 
+/** Performs an operation. An error leaves its outcome unknown, unless the error is a refusal. */
 async function toCompletion(
   call: () => Promise<unknown>,
   requests: readonly LoggedRequest[],
-): Promise<[Completion, leaderHint?: string | undefined]> {
+): Promise<{ readonly completion: Completion; readonly leaderHint?: string | undefined }> {
   try {
     const value = await call();
-    return [value === undefined ? { type: 'ok' } : { type: 'ok', value }];
+    return { completion: value === undefined ? { type: 'ok' } : { type: 'ok', value } };
   } catch (thrown) {
     const error = toOperationError(thrown);
     if (!isRefused(thrown)) {
-      return [{ type: 'info', error }];
+      return { completion: { type: 'info', error } };
     }
-    const hint = leaderHintOf(thrown);
-    if (!mayHaveTakenEffect(requests, hint !== undefined)) {
-      return [{ type: 'fail', error }, hint];
+
+    const leaderHint = leaderHintOf(thrown);
+    if (!mayHaveTakenEffect(requests, { isNotLeader: leaderHint !== undefined })) {
+      return { completion: { type: 'fail', error }, leaderHint };
     }
     const message = `${error.message}, but an earlier request of the same operation may have taken effect`;
-    return [{ type: 'info', error: { ...error, message } }];
+    return { completion: { type: 'info', error: { ...error, message } } };
   }
 }
 
@@ -165,7 +199,7 @@ async function toCompletion(
  * succeeded and the last one could not be sent. Leadership can change between two requests, so the
  * same goes for `NotLeader` after a successful write.
  */
-function mayHaveTakenEffect(requests: readonly LoggedRequest[], isNotLeader: boolean): boolean {
+function mayHaveTakenEffect(requests: readonly LoggedRequest[], { isNotLeader }: { isNotLeader: boolean }): boolean {
   const hasWritten = requests
     .slice(0, -1)
     .some(({ method, outcome }) => !safeMethods.includes(method) && outcome === 'succeeded');

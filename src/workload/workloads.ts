@@ -54,10 +54,11 @@ const maxOptionValue = 100_000;
  * range.
  */
 export function validateWorkloadOptions({ name, options: known = {} }: Workload, options: WorkloadOptions): void {
-  for (const [option, value] of Object.entries(options)) {
     const usageError = (problem: string, remedy: string) =>
       new UsageError('bad-option', `--workload ${name}: ${problem}`, { remedy });
     const all = Object.keys(known);
+
+  for (const [option, value] of Object.entries(options)) {
     if (!all.includes(option)) {
       const remedy =
         all.length === 0

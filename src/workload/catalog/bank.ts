@@ -11,6 +11,10 @@ interface Transfer {
   readonly amount: number;
 }
 
+/**
+ * Jepsen's bank workload. Transfers move money but never create it, so every read of all accounts
+ * must show the same total.
+ */
 export const bank: Workload<BankClient> = {
   name: 'bank',
   summary: 'transfers money between accounts and reads all balances; checks the total and the final balances',
@@ -21,6 +25,7 @@ export const bank: Workload<BankClient> = {
      * which accounts exist.
      */
     let accounts: Balances | null = null;
+
     const read = () => ({ f: 'read' });
     const transfer: OperationGenerator = ({ random }) => {
       if (accounts === null) {
@@ -30,6 +35,7 @@ export const bank: Workload<BankClient> = {
       const amount = random.integer(1, maxTransfer(accounts.get(from) ?? 0, forbidsOverdrafts));
       return { f: 'transfer', value: { from, to, amount } };
     };
+
     return {
       next: mix([1, transfer], [1, read]),
       nextRead: read,

@@ -41,7 +41,7 @@ interface ReadCursor {
 }
 
 class BroadcastRun implements WorkloadRun {
-  readonly next = mix([1, ({ node }) => this.#read(node, false)], [9, ({ node }) => this.probe(node)]);
+  readonly next = mix([1, ({ node }) => this.#read(node, { isFinal: false })], [9, ({ node }) => this.probe(node)]);
   readonly #context: WorkloadContext;
   readonly #cursors = new Map<string, ReadCursor>();
   #messages = 0;
@@ -92,6 +92,7 @@ class BroadcastRun implements WorkloadRun {
       // second.
       await sleep(this.#context.clock, retryDelayMs);
     }
+
     await Promise.all(nodes.map((node) => this.#readToEnd(node, perform, deadline)));
   }
 
@@ -100,11 +101,12 @@ class BroadcastRun implements WorkloadRun {
     for (;;) {
       const before = this.#cursor(node).next;
       const isCaughtUp = markerPosition !== null && before > markerPosition;
-      const { type, value } = await perform(node, this.#read(node, isCaughtUp));
+      const { type, value } = await perform(node, this.#read(node, { isFinal: isCaughtUp }));
       const isEmpty = type === 'ok' && (value as DeliveriesValue).messages.length === 0;
       // Without a successful probe, there is no way to tell when a node has delivered everything,
       // so treat an empty read as the end.
-      if ((isEmpty && (isCaughtUp || markerPosition === null)) || deadline.isExpired()) {
+      const isAtEnd = isEmpty && (isCaughtUp || markerPosition === null);
+      if (isAtEnd || deadline.isExpired()) {
         return;
       }
       if (this.#cursor(node).next === before) {
@@ -113,9 +115,9 @@ class BroadcastRun implements WorkloadRun {
     }
   }
 
-  #read(node: string, final: boolean): Invocation {
+  #read(node: string, { isFinal }: { readonly isFinal: boolean }): Invocation {
     const from = this.#cursor(node).next;
-    return { f: 'deliveries', value: final ? { from, final: true } : { from } };
+    return { f: 'deliveries', value: isFinal ? { from, final: true } : { from } };
   }
 
   #advance(read: DeliveriesValue): void {

@@ -1,4 +1,3 @@
-import { present } from '../../base/assert.ts';
 import { formatElapsed, plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { CheckerResult } from '../../checker/verdict.ts';
@@ -31,9 +30,13 @@ export const lockSet: Workload<LockClient> = {
  * lock is still in use.
  */
 const longHoldsMs = [1000, 3000, 7000, 15_000];
+const longHoldInterval = 4;
 
 function holdDurationMs(acquired: number): number {
-  return acquired % 4 === 0 ? present(longHoldsMs[(acquired / 4) % 4], 'a time') : holdMs;
+  if (acquired % longHoldInterval !== 0) {
+    return holdMs;
+  }
+  return longHoldsMs[(acquired / longHoldInterval) % longHoldsMs.length]!;
 }
 
 /**
@@ -50,6 +53,7 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   const sets = new Map<Operation['key'], GuardedSet>();
   const anomalies = new AnomalyCollector();
   let updates = 0;
+
   for (const operation of history) {
     const { type, f, key, value } = operation;
     const { writes, reads } = getOrCreate(sets, key, () => ({ writes: [], reads: new Map() }));
@@ -60,6 +64,7 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
     if (read === undefined) {
       continue;
     }
+
     for (const lost of writes.slice(read.writes)) {
       anomalies.add('lost-update', operation.index, () => ({
         sentence:
@@ -72,6 +77,7 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
     reads.delete(value);
     updates++;
   }
+
   return anomalies.verdict({ updates }, () =>
     updates === 0
       ? ['unknown', 'no client acquired a lock']

@@ -53,12 +53,14 @@ export function markAbandonedLocks(history: readonly Operation[]): readonly Oper
  */
 function terminatedOwners(history: readonly Operation[]): ReadonlySet<unknown> {
   const terminated = new Set<unknown>();
+  /** The process of each owner that holds a lock. */
   const processes = new Map<unknown, Operation['process']>();
   for (const { type, process, f, value, error } of history) {
     if (f === 'acquire' && type === 'ok') {
       processes.set(value, process);
     }
-    if (f === 'release' && type !== 'invoke' && type !== 'fail' && error?.code !== clientExitedCode) {
+    const mayHaveReleased = f === 'release' && (type === 'ok' || type === 'info');
+    if (mayHaveReleased && error?.code !== clientExitedCode) {
       processes.delete(value);
     }
     if (type !== 'info') {
@@ -132,7 +134,8 @@ export class LockRun implements WorkloadRun {
     const key = String(invocation.key);
     this.#locks.completed?.(invocation, completion, client);
     if (f === 'acquire' && completion.type === 'ok') {
-      const untilNs = this.#context.clock.nowNs() + this.#holdDurationMs(++this.#acquired) * 1e6;
+      this.#acquired += 1;
+      const untilNs = this.#context.clock.nowNs() + this.#holdDurationMs(this.#acquired) * 1e6;
       this.#held.set(client, { key, owner: String(value), untilNs });
     } else if (completion.type === 'info' || (f === 'release' && completion.type === 'ok')) {
       this.#held.delete(client);

@@ -7,6 +7,10 @@ import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
 import { validateTransaction } from '../results.ts';
 import type { Workload } from '../workload.ts';
 
+/**
+ * Looks for a long fork, which snapshot isolation forbids: one read sees the write of x but not that
+ * of y, and another sees the write of y but not that of x.
+ */
 export const longFork: Workload<TransactionClient> = {
   name: 'long-fork',
   summary: 'writes registers once and reads them in groups; checks that all reads see the writes in one order',
@@ -33,5 +37,5 @@ function groupWorkload(name: string): KeyRun {
 }
 
 async function transact(client: TransactionClient, operations: readonly RegisterOperation[]) {
-  return validateTransaction(operations, await client.transact(operations), false);
+  return validateTransaction(operations, await client.transact(operations), 'number');
 }

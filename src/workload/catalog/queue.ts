@@ -26,6 +26,7 @@ export const queue: Workload<QueueClient> = {
 };
 
 interface Dequeue {
+  /** Identifies the dequeue. A retry after an unknown outcome has the same value. */
   readonly attempt: string;
 }
 
@@ -123,6 +124,7 @@ function checkQueueHistory(history: readonly Operation[], options: QueueOptions)
       completion?.type === 'ok' &&
       completion.value === null,
   );
+
   if (wasDrained) {
     return checkTotalQueue(history, options);
   }

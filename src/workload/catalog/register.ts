@@ -74,6 +74,7 @@ function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
     const from = Math.max(1, last - random.integer(0, 2));
     return { f: 'cas', value: [from, ++last] };
   };
+
   return {
     next: cas === null ? mix([1, read], [1, write]) : mix([5, read], [3, write], [2, compareAndSet]),
     nextRead: read,

@@ -84,27 +84,29 @@ class SessionsRun implements WorkloadRun {
   }
 
   completed(invocation: Invocation, completion: Completion, client: number): void {
-    const isOk = completion.type === 'ok';
-    if (invocation.f === 'open-session') {
-      if (isOk) {
+    if (invocation.f === 'send') {
+      this.#completeSend(invocation.value as Attempt, completion);
+    } else if (invocation.f !== 'open-session') {
+      this.#broadcast.completed?.(invocation, completion, client);
+    } else if (completion.type === 'ok') {
         this.#open(completion.value as Session['id']);
-      }
-    } else if (invocation.f === 'send') {
-      const { session: id, number } = invocation.value as Attempt;
+    }
+  }
+
+  #completeSend({ session: id, number }: Attempt, completion: Completion): void {
       const session = present(this.#sessions.get(id), 'unknown session ID');
       const sent = present(session.unacknowledged.get(number), 'the message is not pending');
       sent.isInFlight = false;
-      if (isOk) {
+      if (completion.type === 'ok') {
         session.unacknowledged.delete(number);
       } else {
         sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;
       }
+
+      // An abandoned message keeps its slot, so a dead session soon has none left.
       if (sent.failures < maxFailures) {
         this.#freeSlots.push(session);
       }
-    } else {
-      this.#broadcast.completed?.(invocation, completion, client);
-    }
   }
 
   /** Resends messages until they are acknowledged, so that none is left with an unknown outcome. */
@@ -112,13 +114,13 @@ class SessionsRun implements WorkloadRun {
     const { random } = this.#context;
     for (;;) {
       const index = this.#freeSlots.findIndex((session) => findRetryable(session) !== null);
-      const [session] = index < 0 || deadline.isExpired() ? [] : this.#freeSlots.splice(index, 1);
-      const number = session === undefined ? null : findRetryable(session);
-      if (session === undefined || number === null) {
+      if (index < 0 || deadline.isExpired()) {
         break;
       }
-      await perform(random.pick(nodes), startAttempt(session, number));
+      const session = this.#freeSlots.splice(index, 1)[0]!;
+      await perform(random.pick(nodes), startAttempt(session, findRetryable(session)!));
     }
+
     await this.#broadcast.settle?.(perform, deadline, nodes);
   }
 

@@ -15,6 +15,10 @@ const maxExtraTakes = 10;
  */
 const maxFinalItems = 100;
 
+/**
+ * Buyers compete for the last units of an item, as in a shop or a ticket sale. This finds services
+ * that check the stock and reduce it in two separate steps.
+ */
 export const stock: Workload<StockClient> = {
   name: 'stock',
   summary: 'creates items with a few units and takes them; checks that no item is oversold',
@@ -25,9 +29,11 @@ export const stock: Workload<StockClient> = {
     /** The takes that are left for each item on sale. All clients compete for the oldest item. */
     const onSale = new Map<string, number>();
     const created: string[] = [];
+
     const quantity = () => random.integer(1, present(options['quantity'], 'the option quantity'));
     const create = () => ({ f: 'create', key: `${keyPrefix}k${++items}`, value: quantity() });
     const take = (key: string) => ({ f: 'take', key, value: `${keyPrefix}b${++buyers}` });
+
     return {
       next: () => {
         const [oldest] = onSale;

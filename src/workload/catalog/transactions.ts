@@ -27,7 +27,7 @@ export const append: Workload<ListClient> = {
   start: (context) => new TransactionRun(context, 'append'),
   operations: {
     txn: async (client, operations: readonly ListOperation[]) =>
-      validateTransaction(operations, await client.transact(operations), true),
+      validateTransaction(operations, await client.transact(operations), 'numbers'),
   },
   guarantees: ['strong-serializable', ...consistencyModelNames],
   checkers: { 'list-append': (history, { guarantee }) => checkListAppend(history, modelOptions(guarantee)) },
@@ -44,7 +44,7 @@ export const rwRegister: Workload<TransactionClient> = {
   start: (context) => new TransactionRun(context, 'w'),
   operations: {
     txn: async (client, operations: readonly RegisterOperation[]) =>
-      validateTransaction(operations, await client.transact(operations), false),
+      validateTransaction(operations, await client.transact(operations), 'number'),
   },
   guarantees: ['strong-serializable', ...consistencyModelNames],
   checkers: {
