@@ -13,7 +13,7 @@ import { set } from './catalog/set.ts';
 import { stock } from './catalog/stock.ts';
 import { append, rwRegister } from './catalog/transactions.ts';
 import { uniqueIds } from './catalog/unique-ids.ts';
-import { requests } from './requests.ts';
+import { requests } from './catalog/requests.ts';
 import type { Workload, WorkloadOptions } from './workload.ts';
 
 export const workloads: readonly Workload[] = [

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { type Completion, type LoggedRequest, Refused, TestedNode } from '../../src/system/tested-node.ts';
-import { requests as workload } from '../../src/workload/requests.ts';
+import { requests as workload } from '../../src/workload/catalog/requests.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';
 
 /**

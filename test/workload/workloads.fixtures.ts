@@ -27,7 +27,7 @@ import { set } from '../../src/workload/catalog/set.ts';
 import { stock } from '../../src/workload/catalog/stock.ts';
 import { append, rwRegister } from '../../src/workload/catalog/transactions.ts';
 import { uniqueIds } from '../../src/workload/catalog/unique-ids.ts';
-import { requests } from '../../src/workload/requests.ts';
+import { requests } from '../../src/workload/catalog/requests.ts';
 import type { Workload } from '../../src/workload/workload.ts';
 import { scaled } from '../support/scale.ts';
 import type { InMemoryEnvironment } from './in-memory.ts';

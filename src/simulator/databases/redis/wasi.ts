@@ -4,7 +4,7 @@ import { ChaosError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports/clock.ts';
 import type { FileSystem } from '../../../base/ports/file-system.ts';
 import type { Random } from '../../../base/random.ts';
-import { errno, toErrno } from '../wasi-errno.ts';
+import { errno, toErrno } from './wasi-errno.ts';
 import type { WasmMemory } from './web-assembly.ts';
 
 /** The parts of a simulated machine that a WebAssembly program uses. */

@@ -1,4 +1,4 @@
-import { ChaosError } from '../../base/errors.ts';
+import { ChaosError } from '../../../base/errors.ts';
 
 /** The WASI error numbers. */
 export const errno = {

@@ -1,12 +1,12 @@
-import { independently } from '../checker/compose.ts';
-import { checkSetFull } from '../checker/invariants/set-full.ts';
-import { withStalledWork } from '../checker/invariants/stalled.ts';
-import type { KeyedRequestClient } from '../system/typed-clients.ts';
-import { readAt } from './final-reads.ts';
-import { mix } from './generators.ts';
-import { type KeyRun, keyOptions, perKey } from './per-key.ts';
-import { expectResult, resultTypes } from './results.ts';
-import type { OperationGenerator, Workload } from './workload.ts';
+import { independently } from '../../checker/compose.ts';
+import { checkSetFull } from '../../checker/invariants/set-full.ts';
+import { withStalledWork } from '../../checker/invariants/stalled.ts';
+import type { KeyedRequestClient } from '../../system/typed-clients.ts';
+import { readAt } from '../final-reads.ts';
+import { mix } from '../generators.ts';
+import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
+import { expectResult, resultTypes } from '../results.ts';
+import type { OperationGenerator, Workload } from '../workload.ts';
 
 /**
  * Tests that a service applies each request exactly once, such as an order or a payment. The requests
