@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { runChaos } from '../../src/api/index.ts';
-import { needsSimulatedRedis } from '../support/needs.ts';
+import { needsPostgres, needsSimulatedRedis } from '../support/needs.ts';
 import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
 import { run, start } from './command-line.ts';
 
@@ -39,14 +39,21 @@ describe('a run is aborted with status 2', () => {
       { 'system.ts': 'await new Promise(() => {});' },
       /exited before there was a verdict/,
     ],
-    ['has an endless query', withDatabase("postgres({ server: 'pglite' })", endlessSql), /db did not yield/],
   ])('if it %s', (_, files, message) =>
     withService(files, async (args) => {
       const { status, stderr } = await run(
         args,
-        String(message).includes('db') ? { RAFT_CHAOS_YIELD_TIMEOUT: '5' } : shortTimeout,
+        shortTimeout,
       );
       expect(stderr).toMatch(message);
+      expect(status).toBe(2);
+    }),
+  );
+
+  it.runIf(needsPostgres())('if it has an endless query', () =>
+    withService(withDatabase('postgres()', endlessSql), async (args) => {
+      const { status, stderr } = await run(args, { RAFT_CHAOS_YIELD_TIMEOUT: '5' });
+      expect(stderr).toContain('db did not yield');
       expect(status).toBe(2);
     }),
   );

@@ -3,15 +3,16 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
+import { needsPostgres } from '../support/needs.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { gossip, root, simulated } from './simulated-systems.fixtures.ts';
 
 const lastWriterWins = join(root, 'test/support/last-writer-wins.ts');
 
-it('simulates a module that imports the harness by its path', async () => {
+it.runIf(needsPostgres())('simulates a module that imports the harness by its path', async () => {
   const module = `import { defineSystem, postgres } from ${JSON.stringify(join(root, 'dist/index.js'))};
     export default defineSystem({
-      name: 'ids', program: './server.cjs', port: 80, nodes: 1, dependencies: { db: postgres({ server: 'pglite' }) },
+      name: 'ids', program: './server.cjs', port: 80, nodes: 1, dependencies: { db: postgres() },
       clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
     });`;
   const server = "let last = 0; require('node:http').createServer((_, out) => out.end(String(++last))).listen(80);";

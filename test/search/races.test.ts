@@ -8,6 +8,7 @@ import { simulateRun } from '../../src/controller/simulation.ts';
 import { toScriptedRun } from '../../src/search/shrink/reductions.ts';
 import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { withRaceSearch } from '../../src/search/swarm/race-runs.ts';
+import { redis } from '../../src/simulator/databases/redis.ts';
 import { postgres } from '../../src/simulator/databases/postgres.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
@@ -22,7 +23,7 @@ function service(fields: Partial<SystemDefinition>): TestRequest {
 }
 
 const withServer = { dependencies: { db: postgres({ server: 'installed' }) } };
-const withPglite = { dependencies: { db: postgres({ server: 'pglite' }) } };
+const withRedis = { dependencies: { db: redis() } };
 
 describe('bursts', () => {
   it('share the key even if it is not the first choice, but neither other values nor IDs', () => {
@@ -73,10 +74,10 @@ describe('late writes', () => {
     expect(Math.max(...totalsMs.map(({ length }) => length))).toSatisfy((ms: number) => ms > 150 && ms < 200);
   });
 
-  it('are refused without a real server, and in Docker', () => {
+  it('are refused without PostgreSQL, and in Docker', () => {
     const nemeses = ['late-writes'];
     expect(() => specOf({ backend: 'sim', nemeses }, 1)).toThrow('has no PostgreSQL server');
-    expect(() => specOf({ ...service(withPglite), nemeses }, 1)).toThrow('has no PostgreSQL server');
+    expect(() => specOf({ ...service(withRedis), nemeses }, 1)).toThrow('has no PostgreSQL server');
     expect(() => specOf({ ...service(withServer), backend: 'docker', nemeses }, 1)).toThrow('requires --backend sim');
   });
 });
@@ -96,8 +97,8 @@ describe.runIf(needsPostgres())('a swarm', () => {
     expect(nemesesIn(drawn(service(withServer), 0))).toEqual(['late-writes:at=0:for=3']);
   });
 
-  it('respects the server, `survives` and the options', () => {
-    expect(drawn(service(withPglite), 0)).toMatchObject({ burst: 4, nemeses: [] });
+  it('respects the database, `survives` and the options', () => {
+    expect(drawn(service(withRedis), 0)).toMatchObject({ burst: 4, nemeses: [] });
     expect(drawn(service({ ...withServer, survives: ['kill'] }), 0)).toMatchObject({ burst: 4, nemeses: [] });
     expect(drawn({ ...service(withServer), burst: 9, rate: 7 }, 0)).toMatchObject({ burst: 9, rate: 7 });
     expect(drawn({ ...service(withServer), nemeses: ['kill'] }, 0).burst).toBeUndefined();

@@ -65,7 +65,7 @@ export async function runWithPostgres(file: string, run: PostgresRun = {}): Prom
       ...rest,
       exit: exit('db'),
     };
-    return postgres({ server: 'pglite', ...options }).simulate(machine);
+    return postgres({ server: 'installed', ...options }).simulate(machine);
   };
   let starts = 1;
   for (const [atMs, kind] of ends) {

@@ -25,20 +25,6 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     expect(different.length, different.join('\n')).toBeLessThanOrEqual(2);
   });
 
-  it('gives the same results as PGlite for what PGlite supports', async () => {
-    const clients = programAt('clients.mjs');
-    expect(await runWithPostgres(clients, { server })).toEqual(await runWithPostgres(clients));
-  });
-
-  it.each([1, 2, 3])('keeps all acknowledged rows through kills and power cuts: seed %i', async (seed) => {
-    const ends = [
-      [1500 + 37 * seed, 'powerLoss'],
-      [3100 + 53 * seed, 'crash'],
-    ] as const;
-    const sql = 'create table rows (value int)';
-    expect(await runWithPostgres(programAt('writer.mjs'), { server, seed, sql, ends })).toEqual(['true 0']);
-  });
-
   it.each([
     [{ sql: 'create tabel' }, 'bad-system', 'syntax error at or near "tabel"'],
     [{ settings: { work_mem: 'much' } }, 'not-simulated', 'invalid value for parameter "work_mem"'],
@@ -68,9 +54,9 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
       expect(await runCommand(args)).toMatchObject({ status: 1, stdout: expect.stringMatching(named) });
       const again = (command: string) => runCommand([command, 'runs/latest', '--system', './system.ts'], {}, folder);
       expect((await again('replay')).stdout).toContain('1 of 1 had the same history');
-      writeFiles(folder, withDb("{ server: 'pglite' }"));
+      writeFiles(folder, withDb("{ server: 'container' }"));
       for (const command of ['replay', 'shrink']) {
-        const stderr = expect.stringContaining("the run used the server 'installed' for db, not 'pglite'");
+        const stderr = expect.stringContaining("the run used the server 'installed' for db, not 'container'");
         expect(await again(command)).toMatchObject({ status: 254, stderr });
       }
     });

@@ -9,7 +9,7 @@ import { scaled } from '../../support/scale.ts';
 const programAt = (name: string): string => join(import.meta.dirname, 'programs', name);
 
 it('explains how to install PostgreSQL if it is missing', () => {
-  const expected = { name: 'UsageError', code: 'no-postgres', remedy: expect.stringContaining('apt install') };
+  const expected = { code: 'no-postgres', remedy: expect.stringContaining('apt install') };
   expect(() => findPrograms([import.meta.dirname])).toThrow(expect.objectContaining(expected));
 });
 

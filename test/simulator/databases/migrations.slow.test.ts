@@ -3,7 +3,7 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { problemWith } from '../../../src/simulator/databases/postgres/server-choice.ts';
+import { needsPostgres } from '../../support/needs.ts';
 import { run, withDirectory } from '../../cli/command-line.ts';
 import { type Files, write } from './migrations.fixtures.ts';
 
@@ -34,11 +34,9 @@ function withProject(files: Files, test: (folder: string) => Promise<void>) {
   });
 }
 
-const withServer = it.runIf(problemWith('installed') === null);
+const withServer = it.runIf(needsPostgres());
 
-withServer.each(['installed', 'pglite'])(
-  'commits each migration of a folder on its own: %s',
-  (server) =>
+withServer(  'commits each migration of a folder on its own', () =>
     withProject(
       {
         'm/1.sql': `create type e as enum ('a'); create table t (v e)`,
@@ -46,7 +44,7 @@ withServer.each(['installed', 'pglite'])(
         'm/3.sql': `insert into t values ('b')`,
       },
       async (folder) => {
-        const { status, stderr } = await runService(folder, `server: '${server}', migrations: 'm'`);
+        const { status, stderr } = await runService(folder, "migrations: 'm'");
         expect(status, stderr).toBe(0);
       },
     ),
@@ -57,14 +55,12 @@ const migrate = `const client = new (require('pg').Client)({ host: process.env.D
   require('assert').match(process.env.DIRECT_URL, /@127.0.0.1:/);
   client.connect().then(() => client.query('create role r; create table t as select gen_random_uuid() v; grant all on t to r')).then(() => client.end());`;
 
-withServer.each(['installed', 'pglite'])(
-  'reuses the result of a command until the project changes: %s',
-  (server) =>
+withServer(  'reuses the result of a command until the project changes', () =>
     withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://production/shop"' }, async (folder) => {
       const history = async (): Promise<string> => {
         const { status, stderr } = await runService(
           folder,
-          `server: '${server}', migrations: { command: 'node migrate.cjs' }`,
+          "migrations: { command: 'node migrate.cjs' }",
         );
         expect(status, stderr).toBe(0);
         return readFileSync(join(folder, 'runs/latest/history.jsonl'), 'utf8');

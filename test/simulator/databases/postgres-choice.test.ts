@@ -18,10 +18,7 @@ describe.skipIf(!needsPostgres())('the kind of server', () => {
     [{}, 'kill:nodes=db', 'installed'],
     [{}, 'disk:nodes=n1', 'installed'],
     [{}, 'power', 'installed'],
-    [{}, 'power:nodes=n1+db', 'pglite'],
-    [{}, 'disk:nodes=db', 'pglite'],
-    [lossy, 'kill:nodes=db', 'pglite'],
-    [{ server: 'pglite' }, 'kill', 'pglite'],
+    [{}, 'power:nodes=n1+db', 'installed'],
     [{ server: 'installed' }, 'power:nodes=db', 'installed'],
   ] as const)('for %j with %s is %s', async (options, nemesis, kind) => {
     expect(await serverOf(options, nemesis)).toBe(kind);
@@ -30,10 +27,11 @@ describe.skipIf(!needsPostgres())('the kind of server', () => {
   it.each([
     [{}, 'disk:nodes=db'],
     [{}, 'power:nodes=db:call=3'],
+    [lossy, 'kill:nodes=db'],
     [lossy, 'power:nodes=db'],
-  ])('refuses, if it is pinned and real, %j with %s', async (options, nemesis) => {
-    const choice = serverOf({ ...options, server: 'installed' }, nemesis);
-    await expect(choice).rejects.toMatchObject({ code: 'not-simulated', remedy: expect.stringContaining('pglite') });
+  ])('refuses %j with %s', async (options, nemesis) => {
+    const choice = serverOf(options, nemesis);
+    await expect(choice).rejects.toMatchObject({ code: 'not-simulated', remedy: expect.stringContaining('--backend docker') });
   });
 
   it('is not chosen for Docker', async () => {
@@ -41,7 +39,12 @@ describe.skipIf(!needsPostgres())('the kind of server', () => {
   });
 
   it('is the recorded one in a replay, if none is pinned', () => {
-    expect(postgres().chooseServer?.({ name: 'db', faults: [], recorded: 'pglite' })).toBe('pglite');
+    expect(postgres().chooseServer?.({ name: 'db', faults: [], recorded: 'installed' })).toBe('installed');
+  });
+
+  it.each([[{}, 'unknown'], [{ server: 'installed' }, 'container']] as const)('is not replaced in a replay: %j, recorded as %s', (options, recorded) => {
+    const choose = () => postgres(options).chooseServer?.({ name: 'db', faults: [], recorded });
+    expect(choose).toThrow(expect.objectContaining({ code: 'no-replay' }));
   });
 
   it('must be a container, if there is an image', () => {

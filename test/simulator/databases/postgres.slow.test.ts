@@ -1,55 +1,68 @@
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
-import { simulateRun } from '../../../src/controller/simulation.ts';
-import { prepareSystem } from '../../../src/controller/spec/user-module.ts';
-import { postgres } from '../../../src/simulator/databases/postgres.ts';
-import type { SystemDefinition } from '../../../src/system/definition.ts';
+import { describe, expect, it } from 'vitest';
+import { run } from '../../cli/command-line.ts';
+import { needsPostgres } from '../../support/needs.ts';
 import { runWithPostgres } from '../../support/postgres-world.ts';
-import { withProgramFiles } from '../../support/sim-programs.ts';
-import { specOf } from '../../support/spec.ts';
-import { refused, sql, testRefusals } from './postgres.fixtures.ts';
+import { moduleOf, serverOf, withService } from '../../support/tiny-service.ts';
 
-testRefusals(refused.slice(2));
+const withDb = (options = '') => ({ 'system.ts': moduleOf(`dependencies: { db: postgres(${options}) }`) });
 
-it('warns that race conditions were not tested, and gives no verdict for unsupported SQL', async () => {
-  const main = `import http from 'node:http';
-    import { connect } from ${JSON.stringify(join(import.meta.dirname, 'programs/queries.mjs'))};
-    const db = await connect();
-    http.createServer((request, response) => {
-      db.query(decodeURIComponent(request.url.slice(1))).catch(() => undefined).then(() => response.end(JSON.stringify(crypto.randomUUID())));
-    }).listen(80);`;
-  await withProgramFiles({ 'main.mjs': main }, async (folder) => {
-    const run = async (sql: string) => {
-      const definition: SystemDefinition = {
-        ...{
-          name: 'ids',
-          program: join(folder, 'main.mjs'),
-          port: 80,
-          nodes: 1,
-          dependencies: { db: postgres({ server: 'pglite' }) },
-        },
-        clients: { 'unique-ids': (node) => ({ generate: () => node.get(`/${encodeURIComponent(sql)}`) }) },
-      };
-      const system = await prepareSystem(definition, definition.name, null);
-      return simulateRun(specOf({ backend: 'sim', system, nemeses: [], timeLimitMs: 1000 }, 1), {
-        system: system.definition,
-      });
-    };
-    expect((await run('select 1')).results).toMatchObject({
-      valid: true,
-      warnings: [expect.stringMatching(/^races .* not tried.*real PostgreSQL/)],
-    });
-    await expect(run('select pg_sleep(1)')).rejects.toMatchObject({
-      code: 'not-simulated',
-      remedy: expect.stringContaining("server: 'installed'"),
-    });
-  });
+describe('with neither PostgreSQL nor Docker', () => {
+  // An empty PATH hides `docker` and `postgres`. Debian's folder is searched too, so this hides that.
+  const preload = {
+    'hide.cjs': `const fs = require('node:fs');
+      const { existsSync } = fs;
+      fs.existsSync = (path) => path !== '/usr/lib/postgresql' && existsSync(path);
+      require('node:module').syncBuiltinESMExports();`,
+  };
+  const runWithoutServers = (args: readonly string[], folder: string) =>
+    run(args, { PATH: folder, NODE_OPTIONS: `--require ${join(folder, 'hide.cjs')}` }, folder);
+
+  it.each([
+    ['a run', []],
+    ['a swarm', ['--seeds', '2']],
+  ])('%s stops before it starts, and names both ways to get a server', (_, flags) =>
+    withService({ ...withDb(), ...preload }, async (args, folder) => {
+      const { status, stderr } = await runWithoutServers([...args, ...flags], folder);
+      expect(status, stderr).toBe(255);
+      expect(stderr).toMatch(/apt\s+install\s+postgresql.*Docker/s);
+      expect(existsSync(join(folder, 'runs'))).toBe(false);
+    }),
+  );
+
+  it.runIf(needsPostgres())('a replay stops before it starts, and asks for the server of its run', () =>
+    withService({ ...withDb(), ...preload }, async (args, folder) => {
+      expect((await run(args)).status).toBe(0);
+      const stored = readdirSync(join(folder, 'runs'), { recursive: true });
+
+      const { status, stderr } = await runWithoutServers(['replay', 'runs/latest', '--system', './system.ts'], folder);
+      expect(status, stderr).toBe(255);
+      expect(stderr).toMatch(/apt\s+install\s+postgresql/);
+      expect(readdirSync(join(folder, 'runs'), { recursive: true })).toEqual(stored);
+    }),
+  );
 });
 
-it('creates the configured database, and frees the shared memory of killed servers', async () => {
-  const program = join(import.meta.dirname, 'programs/after-kills.mjs');
-  const described = { database: "o'shop", sql };
-  const lines = await runWithPostgres(program, described);
-  expect(lines).toEqual([`database: "o'shop"`, 'rows: "0"', expect.stringMatching(/shared memory: "[1-9]"/)]);
-  expect(await runWithPostgres(program, { ...described, ends: [[1500, 'crash']] })).toEqual(lines);
+describe.runIf(needsPostgres())('a simulated server', () => {
+  const hastyClient = serverOf(`const extra = () => 0;
+    const client = new (require('pg').Client)('postgres://postgres@db/postgres');
+    client.connect().then(() => client.query('set synchronous_commit = off'));`);
+
+  it.each([
+    ['its settings', withDb("{ settings: { synchronous_commit: 'off' } }")],
+    ['a client', { ...withDb(), 'server.cjs': hastyClient }],
+  ])('reports that it cannot lose commits, if that is allowed by %s', (_, files) =>
+    withService(files, async (args) => {
+      const { status, stdout } = await run([...args, '--json']);
+      expect(status).toBe(0);
+      expect(stdout).toContain('loss of unsynced commits');
+    }),
+  );
+
+  it('creates the configured database, and keeps it through a kill', async () => {
+    const program = join(import.meta.dirname, 'programs/after-kills.mjs');
+    const options = { database: "o'shop", sql: 'create table rows (value int)', ends: [[1500, 'crash']] } as const;
+    expect(await runWithPostgres(program, options)).toEqual([`database: "o'shop"`, 'rows: "0"']);
+  });
 });

@@ -2,11 +2,12 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { runWithPostgres } from '../../support/postgres-world.ts';
 import { scaled } from '../../support/scale.ts';
-import { refused, sql, testRefusals } from './postgres.fixtures.ts';
+import { needsPostgres } from '../../support/needs.ts';
 
+const withServer = it.runIf(needsPostgres());
 const clients = join(import.meta.dirname, 'programs/clients.mjs');
 
-it('keeps session state per client', async () => {
+withServer('keeps session state per client', async () => {
   const lines = await runWithPostgres(clients);
   expect(lines).toEqual([
     'names of prepared statements: [1,2,1]',
@@ -32,28 +33,15 @@ it('keeps session state per client', async () => {
   expect(await runWithPostgres(clients)).toEqual(lines);
 });
 
-testRefusals(refused.slice(0, 2));
-
+const sql = 'create table rows (value int)';
 const writer = join(import.meta.dirname, 'programs/writer.mjs');
 const seeds = Array.from({ length: scaled(1) }, (_, index) => index + 1);
 
-it.each(seeds)('keeps all acknowledged rows through kills and power cuts: seed %i', async (seed) => {
+withServer.each(seeds)('keeps all acknowledged rows through kills and power cuts: seed %i', async (seed) => {
   const ends = [
     [1500 + 37 * seed, 'powerLoss'],
     [3100 + 53 * seed, 'crash'],
     [5500 + 11 * seed, 'powerLoss'],
   ] as const;
   expect(await runWithPostgres(writer, { seed, sql, ends })).toEqual(['true 0']);
-});
-
-it('loses the last rows on a kill if synchronous_commit is off', async () => {
-  const [line = ''] = await runWithPostgres(writer, {
-    sql,
-    ends: [[3000, 'crash']],
-    settings: { synchronous_commit: 'off' },
-  });
-  const [, lost] = line.split(' ');
-  // PostgreSQL's documentation guarantees at most three times `wal_writer_delay`, which is 200 ms.
-  expect(Number(lost)).toBeGreaterThan(0);
-  expect(Number(lost)).toBeLessThan(30);
 });

@@ -6,8 +6,4 @@ await sleep(3000);
 const client = await connect({ database: "o'shop" });
 say('database', await oneOf(client, 'select current_database()'));
 say('rows', await oneOf(client, 'select count(*) from rows'));
-say(
-  'files of shared memory',
-  await oneOf(client, "select count(*) from pg_ls_dir('/dev/shm') as f where f like 'Postgre%'"),
-);
 await client.end();
