@@ -39,9 +39,9 @@ export class Subprocess {
   readonly #ended: Promise<void>;
   #rejectCall: (error: ChaosError) => void = () => undefined;
 
-  constructor(options: Pick<ForkOptions, 'cwd' | 'detached' | 'execArgv' | 'silent'>, main = './subprocess-main.js') {
+  constructor(options: Pick<ForkOptions, 'cwd' | 'detached' | 'execArgv' | 'silent'>) {
     const stdio = options.silent ? 'ignore' : 'inherit';
-    this.child = fork(new URL(main, builtModule(import.meta.url)), {
+    this.child = fork(new URL('./subprocess-main.js', builtModule(import.meta.url)), {
       ...options,
       serialization: 'advanced',
       stdio: [stdio, stdio, stdio, 'ipc', 'pipe'],
