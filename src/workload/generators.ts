@@ -1,6 +1,6 @@
-// Combinators for operation generators, as in Jepsen. A generator is asked whenever a client is idle,
-// and returns an operation, `pending` (nothing yet) or `done` (nothing ever again). The combinators
-// hold per-run state, so create them in the workload's `start`.
+// Combinators for operation generators, as in Jepsen. A generator is asked whenever a client is
+// idle, and returns an operation, `pending` (nothing yet) or `done` (nothing ever again). The
+// combinators hold per-run state, so create them in the workload's `start`.
 
 import { assert } from '../base/assert.ts';
 import type { IdleClient, OperationGenerator } from './workload.ts';

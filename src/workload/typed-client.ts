@@ -53,12 +53,12 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
   const connection = new LazyConnection(deps.open);
 
   const giveUpConnecting = (): OperationError => {
-        if (isStarting()) {
-          return { code: notSentCode, message: `the client program for ${node} has not started yet` };
-        }
+    if (isStarting()) {
+      return { code: notSentCode, message: `the client program for ${node} has not started yet` };
+    }
     connection.countTimeout();
-        return { code: 'timeout', message: `${node} did not accept a connection within ${timeoutMs} ms` };
-      };
+    return { code: 'timeout', message: `${node} did not accept a connection within ${timeoutMs} ms` };
+  };
 
   return {
     invoke: (invocation, done, spentMs = 0) => {
@@ -73,8 +73,8 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
       const settle = (completion: Completion, leaderHint?: string): void => {
         if (!isSettled) {
           isSettled = true;
-        timer.cancel();
-        done(completion, leaderHint);
+          timer.cancel();
+          done(completion, leaderHint);
         }
       };
       const timer = startTimeout(deps, spentMs, () => {
@@ -87,14 +87,14 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
       });
 
       const send = async (client: ClosableClient): Promise<void> => {
-            if (isSettled) {
-              return;
-            }
-            isSent = true;
-            requests.length = 0;
-            const target = { key: String(invocation.key), node };
-            const { completion, leaderHint } = await toCompletion(() => call(client, invocation.value, target), requests);
-            settle(completion, leaderHint);
+        if (isSettled) {
+          return;
+        }
+        isSent = true;
+        requests.length = 0;
+        const target = { key: String(invocation.key), node };
+        const { completion, leaderHint } = await toCompletion(() => call(client, invocation.value, target), requests);
+        settle(completion, leaderHint);
       };
 
       // Create the promise through the clock, so that virtual time does not advance until the
@@ -102,8 +102,8 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
       clock
         .promise<void>((resolve) => resolve())
         .then(() => connection.get())
-        .then(send,
-          (thrown: unknown) => settle({ type: 'fail', error: toOperationError(thrown) }, leaderHintOf(thrown)),
+        .then(send, (thrown: unknown) =>
+          settle({ type: 'fail', error: toOperationError(thrown) }, leaderHintOf(thrown)),
         );
     },
     get failedToConnect() {
@@ -153,20 +153,24 @@ class LazyConnection {
 }
 
 /** Calls `onTimeout` when an operation's time is up. Earlier attempts have used `spentMs` of it. */
-function startTimeout({ clock, timeoutMs, lostMs = () => 0 }: TypedClientDeps, spentMs: number, onTimeout: () => void): Timer {
-      const beginNs = clock.nowNs();
-      const lostBeforeMs = lostMs();
+function startTimeout(
+  { clock, timeoutMs, lostMs = () => 0 }: TypedClientDeps,
+  spentMs: number,
+  onTimeout: () => void,
+): Timer {
+  const beginNs = clock.nowNs();
+  const lostBeforeMs = lostMs();
   let timer = clock.setTimer(Math.max(0, timeoutMs - spentMs), () => {
-        // Extend the time limit if this process was delayed, because the response may have arrived
-        // but not been read yet.
-        const overdueMs = (clock.nowNs() - beginNs) / 1e6 + spentMs - timeoutMs;
-        const extensionMs = Math.min(Math.max(overdueMs, lostMs() - lostBeforeMs), timeoutMs);
-        if (extensionMs > 0) {
-          timer = clock.setTimer(extensionMs, onTimeout);
-        } else {
-          onTimeout();
-        }
-      });
+    // Extend the time limit if this process was delayed, because the response may have arrived
+    // but not been read yet.
+    const overdueMs = (clock.nowNs() - beginNs) / 1e6 + spentMs - timeoutMs;
+    const extensionMs = Math.min(Math.max(overdueMs, lostMs() - lostBeforeMs), timeoutMs);
+    if (extensionMs > 0) {
+      timer = clock.setTimer(extensionMs, onTimeout);
+    } else {
+      onTimeout();
+    }
+  });
   return { cancel: () => timer.cancel() };
 }
 

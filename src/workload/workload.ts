@@ -1,11 +1,12 @@
-// What a workload is. catalog/ has the built-in ones, and users write their own with `defineWorkload`.
-// A run uses a workload in this order:
+// What a workload is. catalog/ has the built-in ones, and users write their own with
+// `defineWorkload`. A run uses a workload in this order:
 //
 // 1. `start` creates its state, a `WorkloadRun`.
-// 2. Under load, `next` generates operations, `operations` performs them, and `completed` sees results.
+// 2. Under load, `next` generates operations, `operations` performs them, and `completed` sees
+//    results.
 // 3. After the faults are healed, `probe` tests for recovery. Then come `settle` and `finalReads`.
-// 4. The `checkers` get the history. They cannot see the `WorkloadRun`, so a stored run can be checked
-//    again.
+// 4. The `checkers` get the history. They cannot see the `WorkloadRun`, so a stored run can be
+//    checked again.
 
 import type { Clock, Deadline } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';

@@ -8,12 +8,12 @@ import { lockSet } from './catalog/lock-set.ts';
 import { longFork } from './catalog/long-fork.ts';
 import { queue } from './catalog/queue.ts';
 import { register, sessionGuarantees } from './catalog/register.ts';
+import { requests } from './catalog/requests.ts';
 import { sessions } from './catalog/sessions.ts';
 import { set } from './catalog/set.ts';
 import { stock } from './catalog/stock.ts';
 import { append, rwRegister } from './catalog/transactions.ts';
 import { uniqueIds } from './catalog/unique-ids.ts';
-import { requests } from './catalog/requests.ts';
 import type { Workload, WorkloadOptions } from './workload.ts';
 
 export const workloads: readonly Workload[] = [
@@ -54,9 +54,9 @@ const maxOptionValue = 100_000;
  * range.
  */
 export function validateWorkloadOptions({ name, options: known = {} }: Workload, options: WorkloadOptions): void {
-    const usageError = (problem: string, remedy: string) =>
-      new UsageError('bad-option', `--workload ${name}: ${problem}`, { remedy });
-    const all = Object.keys(known);
+  const usageError = (problem: string, remedy: string) =>
+    new UsageError('bad-option', `--workload ${name}: ${problem}`, { remedy });
+  const all = Object.keys(known);
 
   for (const [option, value] of Object.entries(options)) {
     if (!all.includes(option)) {

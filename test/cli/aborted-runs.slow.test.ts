@@ -41,10 +41,7 @@ describe('a run is aborted with status 2', () => {
     ],
   ])('if it %s', (_, files, message) =>
     withService(files, async (args) => {
-      const { status, stderr } = await run(
-        args,
-        shortTimeout,
-      );
+      const { status, stderr } = await run(args, shortTimeout);
       expect(stderr).toMatch(message);
       expect(status).toBe(2);
     }),

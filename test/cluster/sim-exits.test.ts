@@ -40,8 +40,8 @@ function singleNodeCluster() {
       warn: () => undefined,
       obstacles: new Obstacles(() => undefined),
       onUnsupported: () => false,
+      onCrash: (crash) => crashes.push(crash),
     },
-    (crash) => crashes.push(crash),
   );
   const disks: DiskFaults = createDiskFaults(() => node);
   const drive = <T>(scenario: () => Promise<T>): Promise<T> => world.clock.drive(scenario());

@@ -5,7 +5,7 @@ import { reachableFrom, sourceOf } from '../support/modules.ts';
  * Used by a `Raft` that is given no ports. The runs below, in which the real world is trapped, show
  * that each node gets some.
  */
-const withoutPorts = ['raft/environment.ts', 'raft/thread/threaded-member.ts'];
+const withoutPorts = ['raft/environment.ts'];
 
 /** Everything that a simulated history comes from. */
 const simulated = reachableFrom(

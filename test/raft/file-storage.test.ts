@@ -5,7 +5,7 @@ import type { DiskFile } from '../../src/base/ports/disk.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
 import type { RecoveredState } from '../../src/raft/storage/storage.ts';
-import type { DiskOutcome } from '../../src/simulator/world/disk.ts';
+import type { DiskOutcome } from '../../src/simulator/world/disk-scheduler.ts';
 import type { DiskOperation } from '../../src/simulator/world/file-calls.ts';
 import { type MemoryHost, type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { scaled } from '../support/scale.ts';

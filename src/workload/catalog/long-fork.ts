@@ -8,8 +8,8 @@ import { validateTransaction } from '../results.ts';
 import type { Workload } from '../workload.ts';
 
 /**
- * Looks for a long fork, which snapshot isolation forbids: one read sees the write of x but not that
- * of y, and another sees the write of y but not that of x.
+ * Looks for a long fork, which snapshot isolation forbids: one read sees the write of x but not
+ * that of y, and another sees the write of y but not that of x.
  */
 export const longFork: Workload<TransactionClient> = {
   name: 'long-fork',

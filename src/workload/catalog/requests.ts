@@ -9,8 +9,9 @@ import { expectResult, resultTypes } from '../results.ts';
 import type { OperationGenerator, Workload } from '../workload.ts';
 
 /**
- * Tests that a service applies each request exactly once, such as an order or a payment. The requests
- * that have taken effect form a set, so the checker for sets finds the lost and the repeated ones.
+ * Tests that a service applies each request exactly once, such as an order or a payment. The
+ * requests that have taken effect form a set, so the checker for sets finds the lost and the
+ * repeated ones.
  */
 export const requests: Workload<KeyedRequestClient> = {
   name: 'requests',
@@ -68,7 +69,7 @@ function groupWorkload(group: string, { isIdempotent }: { readonly isIdempotent:
     if (repeatable !== null && (repeatable.isPending || random.fraction() < retryRatio)) {
       const { value } = repeatable;
       repeatable = null;
-    return { f: 'request', value };
+      return { f: 'request', value };
     }
     const fresh = request();
     repeatable = { value: fresh.value, isPending: true };

@@ -89,24 +89,24 @@ class SessionsRun implements WorkloadRun {
     } else if (invocation.f !== 'open-session') {
       this.#broadcast.completed?.(invocation, completion, client);
     } else if (completion.type === 'ok') {
-        this.#open(completion.value as Session['id']);
+      this.#open(completion.value as Session['id']);
     }
   }
 
   #completeSend({ session: id, number }: Attempt, completion: Completion): void {
-      const session = present(this.#sessions.get(id), 'unknown session ID');
-      const sent = present(session.unacknowledged.get(number), 'the message is not pending');
-      sent.isInFlight = false;
-      if (completion.type === 'ok') {
-        session.unacknowledged.delete(number);
-      } else {
-        sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;
-      }
+    const session = present(this.#sessions.get(id), 'unknown session ID');
+    const sent = present(session.unacknowledged.get(number), 'the message is not pending');
+    sent.isInFlight = false;
+    if (completion.type === 'ok') {
+      session.unacknowledged.delete(number);
+    } else {
+      sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;
+    }
 
-      // An abandoned message keeps its slot, so a dead session soon has none left.
-      if (sent.failures < maxFailures) {
-        this.#freeSlots.push(session);
-      }
+    // An abandoned message keeps its slot, so a dead session soon has none left.
+    if (sent.failures < maxFailures) {
+      this.#freeSlots.push(session);
+    }
   }
 
   /** Resends messages until they are acknowledged, so that none is left with an unknown outcome. */

@@ -3,8 +3,8 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { needsPostgres } from '../../support/needs.ts';
 import { run, withDirectory } from '../../cli/command-line.ts';
+import { needsPostgres } from '../../support/needs.ts';
 import { type Files, write } from './migrations.fixtures.ts';
 
 /** Runs a service whose IDs begin with the row that the migrations have put into the table `t`. */
@@ -36,7 +36,9 @@ function withProject(files: Files, test: (folder: string) => Promise<void>) {
 
 const withServer = it.runIf(needsPostgres());
 
-withServer(  'commits each migration of a folder on its own', () =>
+withServer(
+  'commits each migration of a folder on its own',
+  () =>
     withProject(
       {
         'm/1.sql': `create type e as enum ('a'); create table t (v e)`,
@@ -55,13 +57,12 @@ const migrate = `const client = new (require('pg').Client)({ host: process.env.D
   require('assert').match(process.env.DIRECT_URL, /@127.0.0.1:/);
   client.connect().then(() => client.query('create role r; create table t as select gen_random_uuid() v; grant all on t to r')).then(() => client.end());`;
 
-withServer(  'reuses the result of a command until the project changes', () =>
+withServer(
+  'reuses the result of a command until the project changes',
+  () =>
     withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://production/shop"' }, async (folder) => {
       const history = async (): Promise<string> => {
-        const { status, stderr } = await runService(
-          folder,
-          "migrations: { command: 'node migrate.cjs' }",
-        );
+        const { status, stderr } = await runService(folder, "migrations: { command: 'node migrate.cjs' }");
         expect(status, stderr).toBe(0);
         return readFileSync(join(folder, 'runs/latest/history.jsonl'), 'utf8');
       };

@@ -31,7 +31,10 @@ describe.skipIf(!needsPostgres())('the kind of server', () => {
     [lossy, 'power:nodes=db'],
   ])('refuses %j with %s', async (options, nemesis) => {
     const choice = serverOf(options, nemesis);
-    await expect(choice).rejects.toMatchObject({ code: 'not-simulated', remedy: expect.stringContaining('--backend docker') });
+    await expect(choice).rejects.toMatchObject({
+      code: 'not-simulated',
+      remedy: expect.stringContaining('--backend docker'),
+    });
   });
 
   it('is not chosen for Docker', async () => {
@@ -42,7 +45,10 @@ describe.skipIf(!needsPostgres())('the kind of server', () => {
     expect(postgres().chooseServer?.({ name: 'db', faults: [], recorded: 'installed' })).toBe('installed');
   });
 
-  it.each([[{}, 'unknown'], [{ server: 'installed' }, 'container']] as const)('is not replaced in a replay: %j, recorded as %s', (options, recorded) => {
+  it.each([
+    [{}, 'unknown'],
+    [{ server: 'installed' }, 'container'],
+  ] as const)('is not replaced in a replay: %j, recorded as %s', (options, recorded) => {
     const choose = () => postgres(options).chooseServer?.({ name: 'db', faults: [], recorded });
     expect(choose).toThrow(expect.objectContaining({ code: 'no-replay' }));
   });

@@ -9,7 +9,8 @@ import { moduleOf, serverOf, withService } from '../../support/tiny-service.ts';
 const withDb = (options = '') => ({ 'system.ts': moduleOf(`dependencies: { db: postgres(${options}) }`) });
 
 describe('with neither PostgreSQL nor Docker', () => {
-  // An empty PATH hides `docker` and `postgres`. Debian's folder is searched too, so this hides that.
+  // An empty PATH hides `docker` and `postgres`. Debian's folder is searched too, so this hides
+  // that.
   const preload = {
     'hide.cjs': `const fs = require('node:fs');
       const { existsSync } = fs;

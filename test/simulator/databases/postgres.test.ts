@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { needsPostgres } from '../../support/needs.ts';
 import { runWithPostgres } from '../../support/postgres-world.ts';
 import { scaled } from '../../support/scale.ts';
-import { needsPostgres } from '../../support/needs.ts';
 
 const withServer = it.runIf(needsPostgres());
 const clients = join(import.meta.dirname, 'programs/clients.mjs');

@@ -3,7 +3,8 @@ import { toPromise } from '../../../src/base/ports/clock.ts';
 import type { DirectoryLock, DiskFile } from '../../../src/base/ports/disk.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
-import { type DiskOutcome, memoryDisk } from '../../../src/simulator/world/disk.ts';
+import { memoryDisk } from '../../../src/simulator/world/disk.ts';
+import type { DiskOutcome } from '../../../src/simulator/world/disk-scheduler.ts';
 import type { DiskOperation } from '../../../src/simulator/world/file-calls.ts';
 import { scaled } from '../../support/scale.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { DiskOutcome } from '../../../src/simulator/world/disk.ts';
+import type { DiskOutcome } from '../../../src/simulator/world/disk-scheduler.ts';
 import { sectorBytes } from '../../../src/simulator/world/file-tree.ts';
 import { bytesOf, codeOf, filled, machine, outcomes, SEEDS, textOf } from './disk-machine.ts';
 

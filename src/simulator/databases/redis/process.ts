@@ -12,9 +12,9 @@ import type { FileSyscalls, FileSystem } from '../../../base/ports/file-system.t
 import type { Address } from '../../../base/ports/network.ts';
 import type { Sockets } from '../../../base/ports/sockets.ts';
 import type { SimulatedMachine } from '../../../system/definition.ts';
-import { toErrno } from './wasi-errno.ts';
 import { type OpenConnection, wrapSocket } from './socket.ts';
 import { type OpenStream, ProgramExit, Wasi } from './wasi.ts';
+import { toErrno } from './wasi-errno.ts';
 import { type WasmMemory, type WasmModule, webAssembly } from './web-assembly.ts';
 
 /** The functions exported by machine.c, plus those added by the compiler. */
