@@ -3,6 +3,7 @@ import type { Clock } from '../base/ports/clock.ts';
 import type { LeaderChange, RaftConfig } from './config.ts';
 import type { NoticeCode } from './notices.ts';
 
+/** Wraps the user's optional callbacks, so that one that throws cannot stop the node. */
 export function wrapCallbacks(
   config: Pick<RaftConfig, 'self' | 'onNotice' | 'onFailure' | 'onLeaderChange'>,
   clock: Clock,
@@ -10,6 +11,7 @@ export function wrapCallbacks(
   return {
     onNotice: (message: string, code: NoticeCode, count: number): void =>
       invokeCallback('onNotice', () => config.onNotice?.(message, { code, count })),
+
     /**
      * Notifies the user that the node has failed. If `onFailure` is not set, emits a process
      * warning instead, because the application may never inspect request errors.
@@ -22,6 +24,7 @@ export function wrapCallbacks(
         warn(`Raft node ${self} stopped: ${error.message}`, error);
       }
     },
+
     /**
      * Notifies the user of a leader change. The callback runs after the effects of the step that
      * caused the change.

@@ -1,3 +1,7 @@
+// Validates the configuration and the arguments of the public API, for callers without TypeScript
+// too. Each problem is a `bad-config` error that names the option, its value and a remedy. The
+// checks are written by hand, so that the library needs no dependency for them.
+
 import { closestMatch } from '../base/errors.ts';
 import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
 import { isNumber } from '../base/value-checks.ts';
@@ -46,6 +50,7 @@ export function resolveConfig(config: RaftConfig) {
   const addresses = resolveAddresses(config);
   const address = addresses[config.self]!;
   const timing = resolveTiming(config.params);
+
   checkName('clusterId', clusterId);
   checkPath(path, 'Pass the path of a data directory that only this node uses.');
   check(typeof join === 'boolean', 'join', join, 'Pass true if this node joins an existing cluster, or omit it.');
@@ -57,6 +62,7 @@ export function resolveConfig(config: RaftConfig) {
   for (const name of ['onNotice', 'onFailure', 'onLeaderChange'] as const) {
     check(['function', 'undefined'].includes(typeof config[name]), name, config[name], 'Pass a function.');
   }
+
   return {
     addresses,
     self: config.self,
@@ -75,16 +81,17 @@ export function resolveConfig(config: RaftConfig) {
   };
 }
 
-/** Validates member names and addresses. `where` names the option they came from. */
-function checkMembers(...groups: readonly (readonly [where: string, Readonly<Record<NodeId, string>>])[]): void {
+/** Validates member names and addresses, which must be unique across all the given options. */
+function checkMembers(byOption: Readonly<Record<string, Readonly<Record<NodeId, string>>>>): void {
   const names = new Set<NodeId>();
   const idByAddress = new Map<string, NodeId>();
-  for (const [option, addresses] of groups) {
+  for (const [option, addresses] of Object.entries(byOption)) {
     const isObject = typeof addresses === 'object' && addresses !== null;
     check(isObject, option, addresses, 'Pass an object that maps member names to addresses.');
     for (const [id, address] of Object.entries(addresses)) {
       checkName(`a name in ${option}`, id);
       parseAddressOption(`the address of ${id} in ${option}`, address);
+
       const other = idByAddress.get(address);
       if (names.has(id)) {
         throw badConfig(option, `invalid: duplicate member ${id}`, 'List each member only once.');
@@ -105,7 +112,7 @@ function checkMembers(...groups: readonly (readonly [where: string, Readonly<Rec
 export function checkMembership<T extends Membership>(members: T): T {
   checkKeys('the membership', members, ['voters', 'learners']);
   const { voters, learners = {} } = members;
-  checkMembers(['voters', voters], ['learners', learners]);
+  checkMembers({ voters, learners });
   return members;
 }
 
@@ -152,19 +159,22 @@ export function checkName(option: string, name: string): void {
   check(isName, option, name, 'Use 1 to 255 characters, without control characters.');
 }
 
+/** Returns `peers` as addresses by name. In a list, each address is also the node's name. */
 function resolveAddresses({ peers, self, join }: RaftConfig): Readonly<Record<NodeId, string>> {
   const list: readonly string[] = Array.isArray(peers) ? peers : [];
   const duplicate = list.find((peer, index) => list.indexOf(peer) !== index);
   if (duplicate !== undefined) {
     throw badConfig('peers', `invalid: duplicate ${formatValue(duplicate)}`, 'List each node only once.');
   }
+
   const addresses = Array.isArray(peers)
     ? Object.fromEntries(list.map((peer) => [peer, peer]))
     : { ...(peers as Readonly<Record<NodeId, string>>) };
   if (typeof peers !== 'object' || Object.keys(addresses).length === 0) {
     throw badConfig('peers', 'empty', 'List the initial members. A joining node lists at least itself.');
   }
-  checkMembers(['peers', addresses]);
+  checkMembers({ peers: addresses });
+
   if (typeof self !== 'string' || !Object.hasOwn(addresses, self)) {
     throw badConfig(
       'self',
@@ -193,6 +203,7 @@ function resolveTiming(params: Partial<Timing> = {}): Timing {
   const remedy = 'Pass [min, max] as integer milliseconds, such as [300, 600].';
   check(isIntegerAtLeast(minMs, 1) && isIntegerAtLeast(maxMs, minMs), 'params.electionTimeoutMs', range, remedy);
   check(range.length === 2 && maxMs <= maxTimerMs, 'params.electionTimeoutMs', range, remedy);
+
   const heartbeatMs = params.heartbeatIntervalMs ?? Math.min(defaultTiming.heartbeatIntervalMs, minMs / 4);
   if (!isNumber(heartbeatMs) || heartbeatMs <= 0 || heartbeatMs > minMs / 2) {
     throw badConfig(
@@ -219,6 +230,7 @@ function validateDrift(
   }
   const isFraction = isNumber(drift) && drift >= 0 && drift < 1;
   check(isFraction, 'leaseClockDrift', drift, 'Pass a number >= 0 and < 1, such as 0.1, or null.');
+
   const leaseMs = minMs * (1 - drift);
   if (leaseMs > heartbeatIntervalMs) {
     return drift;
@@ -285,6 +297,7 @@ export function checkKeys(option: string, value: object, allowedKeys: readonly s
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw badConfig(option, formatValue(value), `Pass an object with ${allowedKeys.join(', ')}.`);
   }
+
   const unknown = Object.keys(value).find((key) => !allowedKeys.includes(key));
   if (unknown === undefined) {
     return;
@@ -308,7 +321,7 @@ function badConfig(option: string, problem: string, remedy: string): RaftError {
 }
 
 export function isIntegerAtLeast(value: unknown, min: number): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= min;
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= min;
 }
 
 function formatValue(value: unknown): string {

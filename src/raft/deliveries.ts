@@ -54,6 +54,7 @@ export class Deliveries {
     this.#waiters.check();
   }
 
+  /** Lets readers throw `error` once they have read all messages, because no more will come. */
   end(error: RaftError): void {
     this.#endError ??= error;
     this.#waiters.check();
@@ -67,12 +68,15 @@ export class Deliveries {
   iterateFrom(from: number, signal: AbortSignal | null): AsyncIterableIterator<DeliveredMessage> {
     let position = from;
     let hasEnded = false;
+
     const check = (): void => this.#waiters.check();
+
     const end = (): IteratorStep => {
       hasEnded = true;
       signal?.removeEventListener('abort', check);
       return { done: true, value: undefined };
     };
+
     const poll = (): IteratorStep | null => {
       if (hasEnded) {
         return end();
@@ -90,6 +94,7 @@ export class Deliveries {
         throw error;
       }
     };
+
     signal?.addEventListener('abort', check, { once: true });
     return {
       next: () => this.#waiters.until(poll),

@@ -50,11 +50,13 @@ export class LocalApplication<Result> implements Application {
     this.deliveries = new Deliveries(clock);
     this.#waiters = new Waiters(clock);
     this.#machine = stateMachine === null ? null : new GuardedStateMachine(stateMachine);
+
     const restoreFrom = this.#machine?.restoreFrom ?? null;
     if (restoreFrom === null) {
       return;
     }
     this.restoreFrom = async (chunks, position) => {
+      // A state machine whose own storage already has these messages needs no snapshot.
       if (position > this.#stored.position) {
         await restoreFrom(chunks, position);
       }
@@ -91,6 +93,8 @@ export class LocalApplication<Result> implements Application {
     let count = 0;
     for (const delivery of deliveries) {
       count++;
+
+      // The state machine stored this message before the restart.
       if (delivery.position <= this.#stored.position) {
         continue;
       }
@@ -179,6 +183,7 @@ export class LocalApplication<Result> implements Application {
         remedy: 'Set `stateMachine`, or use `broadcast`.',
       });
     }
+
     const deadlineMs = nowMs(this.#clock) + timeoutMs;
     const call = { startPosition: this.position };
     this.#calls.add(call);
@@ -187,6 +192,7 @@ export class LocalApplication<Result> implements Application {
       await this.waitUntilApplied(position, deadlineMs - nowMs(this.#clock)).catch((error) => {
         throw unknownResultError(position, error.message, error);
       });
+
       if (this.#results.has(position)) {
         return { position, result: this.#results.get(position) as Result };
       }
@@ -197,6 +203,7 @@ export class LocalApplication<Result> implements Application {
     }
   }
 
+  /** Forgets the results from before the oldest waiting call, which no caller can need. */
   #pruneResults(): void {
     const [oldest] = this.#calls;
     for (const position of this.#results.keys()) {

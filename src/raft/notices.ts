@@ -129,6 +129,7 @@ export class NoticeFilter {
     if (this.#reported.has(message)) {
       return;
     }
+
     const timeMs = nowMs(this.#clock);
     const rateLimit = this.#rateLimits.get(code);
     if (rateLimit !== undefined && timeMs - rateLimit.sinceMs < rateLimitWindowMs) {
@@ -139,6 +140,8 @@ export class NoticeFilter {
     if (rateLimitedCodes.includes(code)) {
       this.#rateLimits.set(code, { sinceMs: timeMs, count: 0 });
     }
+
+    // A set iterates in insertion order, so this makes room by forgetting the oldest notices.
     for (const oldest of this.#reported) {
       if (this.#reported.size < maxNotices) {
         break;

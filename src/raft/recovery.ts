@@ -1,3 +1,13 @@
+// Backups, and new clusters from them. Each of the three entry points copies a snapshot and the
+// entries after it into an empty directory:
+//
+//   backUp           a node's files            -> a backup
+//   backUpState      a running node's state    -> a backup (for `Raft.backup`)
+//   recoverCluster   a backup or stopped node  -> the first node of a new cluster
+//
+// The file that makes a copy usable is written last: the manifest of a backup, or the boot record
+// of a node. So an interrupted copy is never taken for a complete one.
+
 import { resolve } from 'node:path';
 import { assert } from '../base/assert.ts';
 import { type Callback, ChaosError, failure, success } from '../base/errors.ts';
@@ -13,7 +23,7 @@ import type { Configuration, Entry, NodeId, SnapshotMeta } from './protocol/mess
 import type { State } from './protocol/state.ts';
 import { configurationsIn } from './protocol/step-context.ts';
 import { type BootRecord, backupOwner, type DirectoryOwner, readBoot, storeBoot } from './storage/boot-record.ts';
-import { createDirectoryHandle, type Directory, isLockName } from './storage/directory.ts';
+import { Directory, isLockName } from './storage/directory.ts';
 import { markFileName } from './storage/durable-mark.ts';
 import { logFile } from './storage/file-format.ts';
 import { FileStorage, readStored } from './storage/file-storage.ts';
@@ -75,6 +85,8 @@ const chunkBytes = 1024 * 1024;
  */
 const maxAttempts = 10;
 const retryDelayMs = 100;
+/** The errors that a reader gets if the node changes its files at that moment. */
+const replacedFileCodes = ['ENOENT', 'no-snapshot', 'corrupt-log', 'corrupt-snapshot'];
 
 /**
  * Copies a node's state to a new directory, even while the node is running. The copy reflects the
@@ -101,7 +113,7 @@ export async function backUpState(
   clusterId: string,
   node: { readonly state: () => State; readonly readSnapshotChunks: (index: number) => AsyncIterable<Uint8Array> },
 ): Promise<Recovery> {
-  const to = createDirectoryHandle(clock, disk, path);
+  const to = new Directory(clock, disk, path);
   checkOutside(to, from);
   return await copyWithRetries(clock, to, () => {
     const { snapshot, log, commitIndex, term, config } = node.state();
@@ -125,8 +137,7 @@ async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promi
       try {
         return await copy();
       } catch (error) {
-        const isReplaced =
-          error instanceof ChaosError && /^(ENOENT|no-snapshot|corrupt-log|corrupt-snapshot)$/.test(error.code);
+        const isReplaced = error instanceof ChaosError && replacedFileCodes.includes(error.code);
         if (!isReplaced || attempt === maxAttempts) {
           throw error;
         }
@@ -155,22 +166,27 @@ async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promi
  */
 export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps | null = null): Promise<Recovery> {
   checkKeys('the recovery configuration', config, ['from', 'path', 'self', 'address', 'clusterId']);
+
   const { self, address } = config;
   checkName('self', self);
   parseAddressOption('address', address);
   if (config.clusterId !== undefined) {
     checkName('clusterId', config.clusterId);
   }
+
   const { clock, disk, from, to } = resolveDirectories(config, ports);
   checkOutside(to, from.path);
   const source = await verifySource(from);
   const { owner, initialMembers } = source;
+
+  // The lock proves that the source's node has stopped. A backup has no node.
   const unlock = owner.id === backupOwner.id ? async () => {} : await lockUnlessReadOnly(from);
   try {
     const state = await readState(from, source);
     const singleVoter = toVoters({ [self]: address });
     const random = seededRandom(0).fork(`${clock.wallMs()} ${clock.nowNs()}`);
     const logId = newId(random);
+
     return await writeToEmptyDirectory(to, async () => {
       const { snapshot, entries } = state;
       await storeState(clock, disk, to, {
@@ -178,6 +194,7 @@ export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps
         snapshot: snapshot && { ...snapshot, configuration: singleVoter },
         entries: entries.map((entry) => rewriteEntry(entry, singleVoter, logId)),
       });
+
       const { clusterId = owner.clusterId } = config;
       await storeIdentity(to, { count: 0, incarnationIds: [], logId, peerIncarnations: new Map() });
       await storeBoot(
@@ -205,7 +222,7 @@ interface CopiedState {
 
 function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryDeps | null) {
   const { clock, disk } = ports ?? { clock: realClock(), disk: realDisk('/') };
-  const directory = (name: string) => createDirectoryHandle(clock, disk, ports === null ? resolve(name) : name);
+  const directory = (name: string) => new Directory(clock, disk, ports === null ? resolve(name) : name);
   return { clock, disk, from: directory(from), to: directory(path) };
 }
 
@@ -300,8 +317,11 @@ async function readState(from: Directory, { manifest, initialMembers }: Source):
   if (replay.segments.length === 0) {
     throw logFile.corruptionError(from.path, 0, 'has a boot record, but no log');
   }
+
   async function* chunks(): AsyncGenerator<Uint8Array> {
-    for (let [offset, isLast] = [0, false]; !isLast; ) {
+    let offset = 0;
+    let isLast = false;
+    while (!isLast) {
       const chunk = await snapshots.read(snapshot?.index ?? 0, offset, chunkBytes);
       assert(chunk !== null, 'the snapshot disappeared while it was being copied');
       yield chunk.data;
@@ -310,6 +330,7 @@ async function readState(from: Directory, { manifest, initialMembers }: Source):
     }
   }
   const state = { term: replay.image.term, snapshot, chunks, entries: entries === 'stale' ? [] : entries };
+
   const { lastIndex, lastTerm } = summarizeState(state, initialMembers);
   if (manifest === null || (manifest.lastIndex === lastIndex && manifest.lastTerm === lastTerm)) {
     return state;
@@ -353,6 +374,7 @@ async function storeState(
     },
     onFailure: (error: ChaosError) => onDone(failure(error)),
   };
+
   await toPromise<RecoveredState>(clock, (done) => storage.open(events, done));
   try {
     if (snapshot !== null) {
@@ -366,6 +388,8 @@ async function storeState(
       }
       await store(new Uint8Array(), true);
     }
+
+    // Write 1 starts the log after the snapshot, and each entry follows in a write of its own.
     const restartAfter = snapshot === null ? null : { index: snapshot.index, term: snapshot.term };
     const write = (number: number, fields: Partial<Write>): void => {
       const defaults = { votedFor: null, restartAfter: null, truncateFrom: null, entries: [] };
@@ -385,7 +409,8 @@ async function storeState(
 
 function summarizeState({ snapshot, entries }: CopiedState, initialMembers: Configuration): Recovery {
   const first = (snapshot?.index ?? 0) + 1;
-  const { configuration = snapshot?.configuration ?? initialMembers } = configurationsIn(first, entries).at(-1) ?? {};
+  const lastInLog = configurationsIn(first, entries).at(-1);
+  const configuration = lastInLog?.configuration ?? snapshot?.configuration ?? initialMembers;
   return {
     lastTerm: entries.at(-1)?.term ?? snapshot?.term ?? 0,
     lastIndex: first - 1 + entries.length,

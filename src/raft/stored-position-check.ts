@@ -66,6 +66,8 @@ export class StoredPositionCheck {
     if (this.hasPassed) {
       return;
     }
+
+    // A successful read tells how many messages the cluster has.
     for (const event of events) {
       if (event.type === 'read') {
         this.#reads.add(event.requestId);
@@ -78,6 +80,7 @@ export class StoredPositionCheck {
         throw error;
       }
     }
+
     this.#committedPosition = state.applied.position;
     // A log written before log IDs existed has none. Skip the ID check in that case, or the node
     // would wait forever.

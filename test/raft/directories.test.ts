@@ -7,7 +7,7 @@ import { seededRandom } from '../../src/base/random.ts';
 import { type ChaosError, FileStorage, type RaftConfig, realClock, realDisk } from '../../src/raft/index.ts';
 import { toVoters } from '../../src/raft/member.ts';
 import { type BootInfo, recordBoot } from '../../src/raft/storage/boot-record.ts';
-import { createDirectoryHandle } from '../../src/raft/storage/directory.ts';
+import { Directory } from '../../src/raft/storage/directory.ts';
 import { bootFile, writePreamble } from '../../src/raft/storage/file-format.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { fastClock, PlainDisk } from './plain-disk.ts';
@@ -104,7 +104,7 @@ describe('a directory', () => {
     }
     const error = await rejection(node(config as RaftConfig).start());
     expect(error).toMatchObject({ code: 'corrupt-log' });
-    expect(error.message).toMatch(/has no log, although its node was started 1 time/);
+    expect(error.message).toMatch(/no log.* 1 time/);
     expect(error.remedy).toMatch(/new name/);
   });
 
@@ -140,14 +140,14 @@ describe('the boot record', () => {
     const cuts = new PowerCuts(new Map());
     const moments: (() => void)[] = [];
     const disk = new PlainDisk(new Map(), (change) => moments.push(() => cuts.add(change)));
-    await recordBoot(createDirectoryHandle(fastClock, disk, 'data'), owner, initialMembers, seededRandom(1));
+    await recordBoot(new Directory(fastClock, disk, 'data'), owner, initialMembers, seededRandom(1));
     const firstStart = moments.length;
-    await recordBoot(createDirectoryHandle(fastClock, disk, 'data'), owner, others, seededRandom(1));
+    await recordBoot(new Directory(fastClock, disk, 'data'), owner, others, seededRandom(1));
     for (const [at, moment] of moments.entries()) {
       moment();
       for (const cut of cuts.cuts(random, { allSubsetsOf: 8, drawnSubsets: 0 })) {
         cutsTried += 1;
-        const left = createDirectoryHandle(fastClock, new PlainDisk(cut.files), 'data');
+        const left = new Directory(fastClock, new PlainDisk(cut.files), 'data');
         const found = await recordBoot(left, owner, others, seededRandom(1));
         const starts = at === moments.length - 1 ? [2] : at >= firstStart - 1 ? [1, 2] : [0, 1];
         expect(starts, cut.kept).toContain(found.count - 1);

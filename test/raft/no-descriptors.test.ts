@@ -108,5 +108,7 @@ it('a remedy fits the error code', () => {
   for (const code of ['EIO', 'EACCES', 'EROFS', 'ENOENT', 'ENOMEM']) {
     expect(remedyOf(code)).not.toContain('room');
   }
-  expect(explainClose(false, null, new ChaosError('EMFILE', 'connect')).remedy).toContain('ulimit -n');
+  expect(
+    explainClose({ isConnected: false, expiredTimeoutMs: null, error: new ChaosError('EMFILE', 'connect') }).remedy,
+  ).toContain('ulimit -n');
 });

@@ -1,3 +1,7 @@
+// The IDs by which nodes recognize each other's data directories, and their codecs. They are stored
+// on disk and exchanged in handshakes; transport/peer-identities.ts explains how they are checked.
+// An *incarnation* is one run of a node's process, from a start to the next stop or crash.
+
 import type { NodeId } from '../protocol/messages.ts';
 import { type Codec, list, record, text, u53 } from './values.ts';
 
@@ -33,6 +37,7 @@ export const incarnation = record<Incarnation>((field) => ({ count: field(u53), 
 export const directoryIds = mapByNode(u53);
 export const incarnationsByNode = mapByNode(incarnation);
 
+/** Encodes a map as a list of its entries. */
 function mapByNode<T>(codec: Codec<T>): Codec<ReadonlyMap<NodeId, T>> {
   const values = list(
     record<{ readonly node: NodeId; readonly value: T }>((field) => ({ node: field(text), value: field(codec) })),

@@ -1,10 +1,10 @@
+// The encoding of log entries and of a snapshot's metadata, which is the same on disk and on the
+// wire. The order of kinds and fields is part of both formats.
+
 import type { Configuration, Entry, SessionRecord, SessionStamp, SnapshotMeta } from '../protocol/messages.ts';
 import { type Codec, enumOf, list, oneOf, optional, payload, record, text, u53 } from './values.ts';
 
-/**
- * The codec for a message's optional session ID and sequence number. The encoding is the same on
- * disk and on the wire.
- */
+/** A message's optional session ID and sequence number. */
 export const stamp = optional(
   record<SessionStamp>((field) => ({ session: field(u53), sequence: field(u53), acknowledged: field(u53) })),
 );

@@ -1,8 +1,10 @@
+// The encoding of the requests that a follower forwards to its leader, and of the responses. The
+// order of kinds, codes and fields is part of the peer protocol.
+
 import type { ClientRequest, ClientResponse, Request, RequestErrorCode, RequestReply } from '../protocol/messages.ts';
 import { configuration, stamp } from './entries.ts';
 import { type Codec, enumOf, flag, list, oneOf, payload, record, text, u53 } from './values.ts';
 
-/** The codec for a client request that a follower forwards to its leader. */
 const request = oneOf<Request, 'type'>('type', {
   // The `leaderTerm` field is not encoded. It restricts a message to the leader of one term, and
   // followers never forward such messages.
@@ -32,12 +34,15 @@ const errorCode = enumOf<RequestErrorCode>([
   'already-acknowledged',
   'deposed',
 ]);
+
 const success = record<RequestReply & { ok: true }>((field) => ({ ok: true, index: field(u53), position: field(u53) }));
 const failure = record<RequestReply & { ok: false }>((field) => ({
   ok: false,
   code: field(errorCode),
   definite: field(flag),
 }));
+
+/** The `ok` flag, followed by the fields of a success or a failure. */
 const reply: Codec<RequestReply> = {
   minBytes: 1 + failure.minBytes,
   write: (writer, value) => {
@@ -50,6 +55,7 @@ const reply: Codec<RequestReply> = {
   },
   read: (reader) => (flag.read(reader) ? success : failure).read(reader),
 };
+
 export const clientResponses = list(
   record<ClientResponse>((field) => ({ requestId: field(u53), reply: field(reply) })),
 );

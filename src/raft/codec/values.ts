@@ -1,3 +1,11 @@
+// Combinators for the binary formats on disk and on the wire. A format is declared once, and both
+// its encoder and its decoder follow from that:
+//
+//   const vote = record<Vote>((field) => ({ term: field(u53), granted: field(flag) }));
+//
+// This writes 8 bytes for the term and 1 for the flag. Names are not encoded, so the order of
+// fields and of variants is part of the format.
+
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 
@@ -9,6 +17,7 @@ export interface Codec<T> {
   read(reader: ByteReader): T;
 }
 
+/** An integer from 0 to `Number.MAX_SAFE_INTEGER`. */
 export const u53: Codec<number> = {
   minBytes: 8,
   write: (writer, value) => void writer.u53(value),
@@ -86,6 +95,7 @@ function readVariant<T>(variants: readonly T[], reader: ByteReader): T {
   return variant;
 }
 
+/** Encodes the number of items (u32), followed by the items. */
 export function list<T>(item: Codec<T>): Codec<readonly T[]> {
   return {
     minBytes: 4,
@@ -104,6 +114,7 @@ export function list<T>(item: Codec<T>): Codec<readonly T[]> {
           `list of ${count} items does not fit in the remaining ${reader.remaining} bytes`,
         );
       }
+
       const items: T[] = [];
       while (items.length < count) {
         items.push(item.read(reader));
@@ -126,11 +137,12 @@ export function list<T>(item: Codec<T>): Codec<readonly T[]> {
 export type RecordBuilder<T> = (field: <V>(codec: Codec<V>) => V) => T;
 
 export function record<T extends object>(build: RecordBuilder<T>): Codec<T> {
+  // To find the fields, build a record that holds each field's codec in place of its value. The
+  // constants are primitives, so the objects in it are exactly the codecs.
   const withCodecs = build((codec) => codec as never);
-  const fields = Object.entries(withCodecs).filter(([, value]) => typeof value === 'object') as [
-    keyof T,
-    Codec<T[keyof T]>,
-  ][];
+  type Field = [name: keyof T, codec: Codec<T[keyof T]>];
+  const fields = Object.entries(withCodecs).filter(([, value]) => typeof value === 'object') as Field[];
+
   return {
     minBytes: fields.reduce((bytes, [, codec]) => bytes + codec.minBytes, 0),
     write: (writer, value) => {

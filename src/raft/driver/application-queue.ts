@@ -51,30 +51,26 @@ export class ApplicationQueue {
    * `onRestored`.
    */
   restore(position: number, chunks: AsyncIterable<Uint8Array>, onRestored: () => void): void {
-    const end = (finish: () => void): void =>
+    const { restoreFrom } = this.#application;
+    // Both handlers are guarded, so they do nothing if the node has stopped in the meantime.
+    const onRead = (data: Uint8Array | null): void =>
       this.#runGuarded(() => {
-        finish();
+        if (data !== null) {
+          this.#application.restore(data, position);
+        }
         this.#resume();
         onRestored();
       });
+    const onError = (error: unknown): void =>
+      this.#runGuarded(() => {
+        throw error;
+      });
+
     this.enqueue(() => {
       this.paused = true;
-      const { restoreFrom } = this.#application;
-      // Without streaming, the snapshot is read in full and restored inside `end`, which skips the
-      // restore if the node has stopped meanwhile.
+      // An application that streams has restored the snapshot once it has read it.
       const reading = restoreFrom === undefined ? readAll(chunks) : restoreFrom(chunks, position).then(() => null);
-      reading.then(
-        (data) =>
-          end(() => {
-            if (data !== null) {
-              this.#application.restore(data, position);
-            }
-          }),
-        (error: unknown) =>
-          end(() => {
-            throw error;
-          }),
-      );
+      reading.then(onRead, onError);
     });
   }
 
@@ -87,13 +83,17 @@ export class ApplicationQueue {
     }
   }
 
+  /** Delivers a batch from offset `start`, and leaves the rest to the next event loop turn. */
   #deliverFrom(deliveries: readonly Delivery[], start: number): void {
     const startMs = nowMs(this.#clock);
     const endMs = this.#sliceEndMs ?? startMs + timeSliceMs;
     const shouldYield = (): boolean => nowMs(this.#clock) >= endMs;
+
     const fitsInOneBatch = start === 0 && deliveries.length <= maxBatchSize;
     const batch = fitsInOneBatch ? deliveries : deliveries.slice(start, start + maxBatchSize);
-    const next = start + (startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield));
+    const deliveredCount = startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield);
+    const next = start + deliveredCount;
+
     // Record when this event loop turn's time slice for applying messages ends, so that later
     // batches in the turn share it. Skip this if applying took no time, which is always the case on
     // a simulated clock.
@@ -103,6 +103,7 @@ export class ApplicationQueue {
         this.#sliceEndMs = null;
       });
     }
+
     if (next >= deliveries.length) {
       if (this.paused) {
         this.#resume();
@@ -131,6 +132,7 @@ async function readAll(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   return concatBytes(parts);
 }
 
+/** What the driver hands committed messages and snapshots to. */
 export interface Application {
   /**
    * Applies committed messages in order and returns how many were applied, which is always at least

@@ -51,6 +51,8 @@ export class Compactor {
     if (snapshotEvery === null || this.#application.paused || this.#snapshots.saving) {
       return;
     }
+
+    // A growth of 1 means that the log has reached the configured number of entries or bytes.
     const entries = state.commitIndex - (state.snapshot?.index ?? 0);
     const growth = Math.max(entries / snapshotEvery, this.#bytesSinceSnapshot / snapshotBytes);
     // This node's snapshot threshold, as a fraction of the configured log length.
@@ -58,12 +60,14 @@ export class Compactor {
     if (growth < threshold) {
       return;
     }
+
     // Postpone the snapshot while a follower needs or is receiving the current one. A new snapshot
     // would compact away the entries that the follower needs next, forcing it to start over. The
     // postponement ends once the log reaches `maxLogGrowth` times the threshold.
     if (growth < maxLogGrowth && (isCatchingUp(state) || this.#snapshots.isSending)) {
       return;
     }
+
     const snapshot = snapshotOf(state);
     if (snapshot === null) {
       return;
@@ -72,6 +76,7 @@ export class Compactor {
     if (data === null) {
       return;
     }
+
     this.#bytesSinceSnapshot = 0;
     this.#followerThreshold = this.#randomThreshold();
     this.#snapshots.save(snapshot, data, () => onStored(snapshot));

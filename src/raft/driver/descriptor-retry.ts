@@ -18,31 +18,49 @@ export function withDescriptorRetry(
   stopError: () => ChaosError | null,
 ): Disk {
   let waitingCalls = 0;
-  const call = <T>(attempt: (callback: Callback<T>) => void, done: Callback<T>, isRetry = false): void =>
+
+  // Notices mark the start and the end of a shortage, however many calls wait in between.
+  const beginWait = (error: ChaosError): void => {
+    waitingCalls++;
+    if (waitingCalls === 1) {
+      const remedy = descriptorRemedies[error.code];
+      notify(`waiting for a free file descriptor: ${error.message}. ${remedy}`, 'no-file-descriptors', 1);
+    }
+  };
+  const endWait = (): void => {
+    waitingCalls--;
+    if (waitingCalls === 0) {
+      notify('file descriptors are available again', 'file-descriptors-free', 1);
+    }
+  };
+
+  const call = <T>(attempt: (callback: Callback<T>) => void, done: Callback<T>, retries = 0): void =>
     attempt((outcome) => {
-      const remedy = outcome.ok ? undefined : descriptorRemedies[outcome.error.code];
-      if (outcome.ok || remedy === undefined) {
-        if (isRetry && --waitingCalls === 0) {
-          notify('file descriptors are available again', 'file-descriptors-free', 1);
+      if (outcome.ok || descriptorRemedies[outcome.error.code] === undefined) {
+        if (retries > 0) {
+          endWait();
         }
         return done(outcome);
       }
+
       const error = stopError();
       if (error !== null) {
         return done(failure(error));
       }
-      clock.setTimer(retryMs, () => call(attempt, done, true));
-      if (isRetry || waitingCalls++ > 0) {
-        return;
+      clock.setTimer(retryMs, () => call(attempt, done, retries + 1));
+      if (retries === 0) {
+        beginWait(outcome.error);
       }
-      notify(`waiting for a free file descriptor: ${outcome.error.message}. ${remedy}`, 'no-file-descriptors', 1);
     });
+
   return {
     open: (path, done, access) => call((callback) => disk.open(path, callback, access), done),
     readFile: (path, done) => call((callback) => disk.readFile(path, callback), done),
     list: (path, done) => call((callback) => disk.list(path, callback), done),
     syncDirectory: (path, done) => call((callback) => disk.syncDirectory(path, callback), done),
     lock: (path, done) => call((callback) => disk.lock(path, callback), done),
+
+    // These need no file descriptor.
     makeDirectory: (path, done) => disk.makeDirectory(path, done),
     rename: (from, to, done) => disk.rename(from, to, done),
     remove: (path, done) => disk.remove(path, done),

@@ -79,12 +79,14 @@ export class DiskWatchdog {
     });
   }
 
+  /** Starts timing a call. Returns the callback that ends the timing and then calls `done`. */
   #track<T>(operation: string, path: string, done: Callback<T>): Callback<T> {
     const call: PendingCall = { operation, path, startedMs: nowMs(this.#clock) };
     this.#pending.add(call);
     if (this.#timer === null) {
       this.#scheduleCheck(stallThresholdMs);
     }
+
     return (outcome) => {
       this.#pending.delete(call);
       // Exclude writes to the `durable` marker file. They are never synced, so counting them would
@@ -93,6 +95,7 @@ export class DiskWatchdog {
         this.writes++;
         this.writesMs += this.#ageMs(call);
       }
+
       if (this.#reported?.call === call) {
         this.#reported = null;
         this.#notify(
@@ -127,11 +130,13 @@ export class DiskWatchdog {
     });
   }
 
+  /** Reports a hung call, and again whenever its age has doubled. Schedules the next check. */
   #checkForStall(): void {
     const [oldest] = this.#pending;
     if (oldest === undefined) {
       return;
     }
+
     const ageMs = this.#ageMs(oldest);
     if (ageMs >= (this.#reported?.nextReportMs ?? stallThresholdMs)) {
       this.#reported = { call: oldest, nextReportMs: 2 * ageMs };
@@ -145,6 +150,7 @@ export class DiskWatchdog {
         reject(stalledDiskError(oldest));
       }
     }
+
     if (this.#timer === null) {
       this.#scheduleCheck((this.#reported?.nextReportMs ?? stallThresholdMs) - ageMs);
     }
@@ -163,6 +169,7 @@ function stalledDiskError(call: PendingCall): ChaosError {
   });
 }
 
+/** Wraps a disk, and the files and locks that it returns, so that every call is tracked. */
 function instrumentDisk(disk: Disk, track: TrackCall): Disk {
   return {
     open: (path, done, access) => {
@@ -171,12 +178,14 @@ function instrumentDisk(disk: Disk, track: TrackCall): Disk {
       );
       disk.open(path, onOpened, access);
     },
+
     readFile: (path, done) => disk.readFile(path, track('read', path, done)),
     list: (directory, done) => disk.list(directory, track('list', directory, done)),
     makeDirectory: (path, done) => disk.makeDirectory(path, track('make directory', path, done)),
     rename: (from, to, done) => disk.rename(from, to, track('rename', from, done)),
     remove: (path, done) => disk.remove(path, track('remove', path, done)),
     syncDirectory: (path, done) => disk.syncDirectory(path, track('sync directory', path, done)),
+
     lock: (directory, done) => {
       const onLocked = track<DirectoryLock>('lock', directory, (outcome) => {
         if (!outcome.ok) {

@@ -1,3 +1,13 @@
+// The driver connects the pure protocol to the outside world. It repeats one cycle:
+//
+// 1. Messages, timeouts, completed writes and requests collect during one event loop turn.
+// 2. One protocol step handles them all, and returns the new state and a list of effects.
+// 3. The effects are performed in order. One that depends on a write waits in the `EffectQueue`
+//    until that write is durable.
+//
+// Steps never nest: an effect's result comes back as an event for a later step. Whatever a step or
+// an effect throws stops the node, and a stopped node performs no more effects.
+
 import { present, unreachable } from '../../base/assert.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { nowMs } from '../../base/ports/clock.ts';
@@ -79,16 +89,16 @@ export class RaftDriver {
       onFailure: (error: ChaosError) => this.fail(withDiskRemedy(error)),
     };
     const started = (outcome: Outcome<void>): void => {
-      if (outcome.ok && this.#stopped) {
+      if (!outcome.ok) {
+        // Close the storage and transport before reporting the failure.
+        this.stop(() => done(outcome));
+      } else if (this.#stopped) {
         done(failure(stoppedError(null, false)));
-      } else if (outcome.ok) {
+      } else {
         done(outcome);
       }
-      // Close the storage and transport before reporting the failure.
-      else {
-        this.stop(() => done(outcome));
-      }
     };
+
     this.#ports.storage.open(storageEvents, (opened) => {
       if (opened.ok && !this.#stopped) {
         this.#recover(opened.value, started);
@@ -254,17 +264,20 @@ export class RaftDriver {
     this.#ports.clock.soon(() => this.#runStep());
   }
 
-  #runStep(): void {
-    this.#isStepScheduled = false;
+  /** Collects the events for the next step: the inbox, and then what clients have asked for. */
+  #takeEvents(): Event[] {
     const events = this.#inbox.splice(0);
+
+    // Requests that were forwarded to a former leader fail at a deadline. Report backlogs well
+    // before it, because they extend it: a large request may still be on its way.
     const drainDeadlineMs = this.#state?.draining?.untilMs;
     const marginMs = this.#settings.config.minElectionTimeoutMs * 0.9;
     if (drainDeadlineMs !== undefined && nowMs(this.#ports.clock) > drainDeadlineMs - marginMs) {
       events.unshift(...this.#backlogEvents());
     }
-    const requests = this.#throttle.take(this.#state?.role.name === 'leader', (requestId) =>
-      this.#pendingCalls.has(requestId),
-    );
+
+    const isLeader = this.#state?.role.name === 'leader';
+    const requests = this.#throttle.take(isLeader, (requestId) => this.#pendingCalls.has(requestId));
     if (requests.length > 0) {
       events.push({ type: 'request', requests });
     }
@@ -276,11 +289,18 @@ export class RaftDriver {
     if (requestIds.length > 0) {
       events.push({ type: 'give-up', requestIds });
     }
+    return events;
+  }
+
+  #runStep(): void {
+    this.#isStepScheduled = false;
+    const events = this.#takeEvents();
     this.#runGuarded(() => {
       const before = present(this.#state, 'the node must have started');
       const { state, effects } = this.#step(before, events);
       this.#state = state;
       this.#backoff?.onStep(state, events);
+
       // Determine the log ID first, because the observers of the step that delivers the first
       // message need it.
       if (!this.#hasLog && state.commitIndex > 0) {
@@ -288,11 +308,14 @@ export class RaftDriver {
       }
       this.#events.trace?.onStep(before, state, events, effects);
       this.#effects.submit(effects);
+
       // If the step committed a membership change, disconnect the removed members. Their responses
       // have already been sent.
       if (state.configurations.length < before.configurations.length) {
         this.#updatePeers(state);
       }
+
+      // The step has decided whether to restore a received snapshot, so its hold can end.
       for (const event of events) {
         if (event.type === 'snapshot-stored' && event.origin === 'leader') {
           this.#snapshots.release();
@@ -304,6 +327,7 @@ export class RaftDriver {
     });
   }
 
+  /** Tells the transport which log this node has, so that it rejects nodes with another one. */
   #joinLog(state: State): void {
     const first = state.logStart.index === 0 ? state.log.get(1) : null;
     const logId = first?.kind === 'log-id' ? first.logId : null;
@@ -333,6 +357,7 @@ export class RaftDriver {
     }
     switch (effect.type) {
       case 'persist':
+        // Entry 1 is committed, so a leader that replaces it has another cluster's log.
         if (this.#hasLog && effect.write.truncateFrom === 1) {
           throw logMismatchError();
         }
@@ -424,8 +449,8 @@ export class RaftDriver {
 
   #sendSnapshot({ to, term, snapshot, offset, round }: Effect & { type: 'send-snapshot' }): void {
     const { config, maxChunkBytes } = this.#settings;
-    const lengths = [config.chunkBytes, maxChunkBytes] as const;
-    this.#snapshots.readChunkFor(to, snapshot.index, offset, lengths, (chunk) => {
+    const lengths = { minChunkBytes: config.chunkBytes, maxChunkBytes };
+    this.#snapshots.readChunkFor(to, { index: snapshot.index, offset, ...lengths }, (chunk) => {
       if (this.#stopped) {
         return;
       }

@@ -71,6 +71,7 @@ export class ElectionBackoff {
       this.#hasTimedOut = true;
     }
     this.#observeLeader(state);
+
     if (termAt(state, state.commitIndex) !== state.term) {
       return;
     }

@@ -31,9 +31,11 @@ export class GuardedStateMachine<Result> {
     if (!('restoreFrom' in machine) || machine.storedPosition === undefined) {
       return { position: 0, logId: null };
     }
+
     const action = () => 'report its stored position';
     const stored: unknown = guardSync(action, () => machine.storedPosition?.());
-    const { position, logId = null } = (isRecord(stored) ? stored : { position: stored }) as Partial<StoredPosition>;
+    const fields = isRecord(stored) ? stored : { position: stored };
+    const { position, logId = null } = fields as Partial<StoredPosition>;
     if (isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))) {
       return { position, logId };
     }
@@ -66,10 +68,8 @@ export class GuardedStateMachine<Result> {
     const machine = this.#machine;
     assert('restore' in machine, 'the state machine must implement `restore`');
     const action = restoreAction(position);
-    rejectPromiseResult(
-      action,
-      guardSync(action, (): unknown => machine.restore(snapshot, position)),
-    );
+    const result = guardSync(action, (): unknown => machine.restore(snapshot, position));
+    rejectPromiseResult(action, result);
   }
 }
 
@@ -81,6 +81,7 @@ function isAsyncIterable(value: unknown): value is AsyncIterable<unknown> {
   return typeof value === 'object' && value !== null && Symbol.asyncIterator in value;
 }
 
+/** Passes on the chunks of the user's snapshot, and checks that each is a Uint8Array. */
 async function* validateChunks(action: () => string, chunks: AsyncIterable<unknown>): AsyncGenerator<Uint8Array> {
   const iterator = chunks[Symbol.asyncIterator]();
   try {
@@ -119,6 +120,7 @@ function rejectPromiseResult(action: () => string, result: unknown): void {
   throw stateMachineError(action(), new Error('it must not return a promise'));
 }
 
+/** Calls user code. `action` describes the call, and is evaluated only if the call throws. */
 function guardSync<T>(action: () => string, call: () => T): T {
   try {
     return call();

@@ -28,6 +28,7 @@ export class LeaderRetryGate implements RetryGate {
    */
   #generation = 0;
   #hasLeader = false;
+  /** True only during `#wakeWaiters`, where it lets each waiter that is polled go. */
   #mayRetry = false;
   #nextProbe: Timer | null = null;
 

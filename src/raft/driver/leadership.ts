@@ -84,14 +84,20 @@ export class LeaderTaskRunner {
     work: (term: number, signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
     let last: LeaderTerm | null = null;
+    const pollNextTerm = (): LeaderTerm | 'ended' | null => {
+      if (this.#hasEnded) {
+        return 'ended';
+      }
+      return this.#current === last ? null : this.#current;
+    };
+
     for (;;) {
-      const current = await this.#waiters.until(() =>
-        this.#hasEnded ? 'ended' : this.#current === last ? null : this.#current,
-      );
+      const current = await this.#waiters.until(pollNextTerm);
       if (current === 'ended') {
         return;
       }
       last = current;
+
       const { term, controller } = current;
       const { signal } = controller;
       this.#running++;
@@ -100,6 +106,7 @@ export class LeaderTaskRunner {
           await work(term, signal);
         }
       } catch (error) {
+        // Work that has lost its leadership is expected to fail.
         if (!signal.aborted) {
           throw error;
         }

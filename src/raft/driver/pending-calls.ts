@@ -12,6 +12,9 @@ export interface LogPosition {
   readonly position: number;
 }
 
+/** A request id has the boot count in its high bits, and a sequence number in the low 32. */
+const requestIdsPerBoot = 0x1_0000_0000;
+
 interface Waiter {
   readonly done: Callback<LogPosition>;
   readonly timeout: Timer;
@@ -111,7 +114,8 @@ export class PendingCalls {
   }
 
   #register(group: WaiterGroup): number {
-    const requestId = this.#boot * 0x1_0000_0000 + ++this.#lastSequence;
+    this.#lastSequence++;
+    const requestId = this.#boot * requestIdsPerBoot + this.#lastSequence;
     group.requestId = requestId;
     this.#groups.set(requestId, group);
     return requestId;

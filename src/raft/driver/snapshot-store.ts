@@ -1,3 +1,12 @@
+// Moves the bytes of snapshots, of which the protocol sees only the metadata. There are four flows:
+//
+//   save           application -> storage
+//   readChunks     storage     -> application or backup
+//   readChunkFor   storage     -> follower
+//   receive        leader      -> storage
+//
+// Each works in chunks, so that a large snapshot delays neither heartbeats nor log writes.
+
 import { asChaosError, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { NodeId, SnapshotMeta } from '../protocol/messages.ts';
@@ -28,6 +37,16 @@ const fastAckMs = 100;
  * milliseconds. By then, the follower either has the entire snapshot or is down.
  */
 const transferIdleMs = 2000;
+/** Acknowledgements to the leader are delayed while more received bytes than this are unstored. */
+const maxBacklogBytes = 4 * chunkBytes;
+
+/** Where a chunk begins in the snapshot at log index `index`, and how large it may be. */
+interface ChunkRequest {
+  readonly index: number;
+  readonly offset: number;
+  readonly minChunkBytes: number;
+  readonly maxChunkBytes: number;
+}
 
 /** The number of snapshots taken by this node, and the duration of the last one. */
 export interface SnapshotStats {
@@ -87,6 +106,7 @@ export class SnapshotStore {
       this.stats = { count: this.stats.count + 1, lastMs: nowMs(this.#clock) - startedMs };
       onStored();
     };
+
     if (state instanceof Uint8Array && state.length <= chunkBytes) {
       this.#storage.saveSnapshot({ snapshot, offset: 0, data: state, last: true }, onSaved);
       return;
@@ -111,6 +131,7 @@ export class SnapshotStore {
       offset += length;
       length = 0;
     };
+
     for await (const input of state) {
       for (let inputOffset = 0; inputOffset < input.length; ) {
         // A full buffer is written only here, once more data is known to follow. If the data ends
@@ -122,6 +143,7 @@ export class SnapshotStore {
           // Pause for as long as the write took, up to `maxPauseMs`.
           await sleep(this.#clock, Math.min(maxPauseMs, nowMs(this.#clock) - startedMs));
         }
+
         if (length === buffer.length) {
           const largerBuffer = new Uint8Array(Math.min(chunkBytes, 4 * length));
           largerBuffer.set(buffer);
@@ -158,7 +180,7 @@ export class SnapshotStore {
 
   #notifyIfDrained(): void {
     const waitingBytes = this.#received.reduce((bytes, { chunk }) => bytes + chunk.data.length, 0);
-    if (waitingBytes <= 4 * chunkBytes) {
+    if (waitingBytes <= maxBacklogBytes) {
       for (const callback of this.#drainCallbacks.splice(0)) {
         callback();
       }
@@ -174,6 +196,7 @@ export class SnapshotStore {
     if (!isReady) {
       return;
     }
+
     this.#received.shift();
     this.#notifyIfDrained();
     this.#storage.receiveSnapshot(next.chunk, (outcome) => {
@@ -194,14 +217,13 @@ export class SnapshotStore {
    */
   readChunkFor(
     to: NodeId,
-    index: number,
-    offset: number,
-    [minChunkBytes, maxChunkBytes]: readonly [min: number, max: number],
+    { index, offset, minChunkBytes, maxChunkBytes }: ChunkRequest,
     done: (chunk: SnapshotChunk | null) => void,
   ): void {
     const previous = this.#sent.get(to);
     const isFastAck = previous?.end === offset && nowMs(this.#clock) - previous.sentMs < fastAckMs;
     const maxBytes = isFastAck ? Math.min(2 * previous.maxBytes, maxChunkBytes) : minChunkBytes;
+
     this.#storage.readSnapshot(index, offset, maxBytes, (outcome) => {
       if (!outcome.ok) {
         this.#onFailure(outcome.error);
@@ -254,7 +276,9 @@ export class SnapshotStore {
 
   /** Streams the stored snapshot with this index. Throws `no-snapshot` if it is missing. */
   async *readChunks(index: number): AsyncGenerator<Uint8Array> {
-    for (let [offset, isLast] = [0, false]; !isLast; ) {
+    let offset = 0;
+    let isLast = false;
+    while (!isLast) {
       const chunk = await toPromise<SnapshotChunk | null>(this.#clock, (done) =>
         this.#storage.readSnapshot(index, offset, chunkBytes, done),
       );

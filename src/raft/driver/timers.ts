@@ -78,12 +78,12 @@ export class Timers {
     return name === 'heartbeat' ? heartbeatIntervalMs : this.#random.integer(...electionTimeoutMs);
   }
 
-  #start(name: TimerName, delayMs: number, wasLate = false): void {
+  #start(name: TimerName, delayMs: number, { wasLate } = { wasLate: false }): void {
     const deadlineMs = nowMs(this.#clock) + delayMs;
     this.#running[name] = this.#clock.setTimer(delayMs, () => {
       this.#running[name] = null;
       if (!wasLate && nowMs(this.#clock) > deadlineMs + lateThresholdMs) {
-        this.#start(name, 1, true);
+        this.#start(name, 1, { wasLate: true });
       } else {
         this.#onTimeout(name);
       }

@@ -1,3 +1,8 @@
+// How a leader handles its followers' responses, and their silence. A response updates the
+// follower's `Progress`, and may commit entries or confirm reads. Responses can be late or
+// reordered, so a follower's `match` and `round` only ever rise. See replication.ts for the sending
+// side.
+
 import { assert } from '../../base/assert.ts';
 import { advanceCommitIndex } from './commitment.ts';
 import { hasQuorum, latestConfiguration } from './configuration.ts';
@@ -33,9 +38,12 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
   if (state.role.name !== 'leader' || response.term !== state.term || !isTrackedPeer(state, from)) {
     return;
   }
+
+  // This rejects a request from an earlier term of this leader (see `rejectStaleTerm`).
   if (response.kind === 'append-rejected' && response.prevLogIndex === 0) {
     return;
   }
+
   const progress = progressOf(state, from);
   const round = Math.max(progress.round, response.round);
   setProgress(context, from, { round, missedQuorumChecks: 0 });
@@ -46,10 +54,12 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
   } else {
     onSnapshotAck(context, from, response);
   }
+
   context.shouldReplicate = true;
   confirmReads(context);
 }
 
+/** Records that a follower's log matches up to `matchIndex`, and starts pipelining to it. */
 function onAccepted(context: StepContext, from: NodeId, matchIndex: number): void {
   assert(matchIndex <= context.state.log.last, "a follower's match index must not exceed the leader's last index");
   const progress = progressOf(context.state, from);
@@ -65,6 +75,7 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   if (mode.name === 'probe' && matchIndex === 0 && progress.next > 1) {
     return;
   }
+
   const match = Math.max(progress.match, matchIndex);
   const next = Math.max(progress.next, match + 1);
   let inflight = 0;
@@ -75,6 +86,7 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   }
   const replicate = { name: 'replicate', inflight: Math.max(0, inflight) } as const;
   setProgress(context, from, { match, next, mode: replicate });
+
   if (match > context.state.commitIndex) {
     advanceCommitIndex(context);
   }
@@ -92,16 +104,21 @@ function onRejected(context: StepContext, from: NodeId, response: MessageOf<'app
   const progress = progressOf(context.state, from);
   const { prevLogIndex, hintIndex, hintTerm } = response;
   const { name } = progress.mode;
+
+  // A rejection is stale if the follower has since accepted that entry, or if it does not answer
+  // the current probe.
   const isStale = prevLogIndex <= progress.match || (name === 'probe' && prevLogIndex !== progress.next - 1);
   if (isStale || name === 'snapshot') {
     return;
   }
+
   const { state } = context;
   const possibleMatch = lastPossibleMatch(state, Math.min(hintIndex, prevLogIndex - 1), hintTerm, state.logStart.index);
   const next = Math.max(progress.match, possibleMatch) + 1;
   setProgress(context, from, { next, mode: readyToProbe });
 }
 
+/** Sends the next chunk, from the offset that the follower reports. */
 function onSnapshotAck(context: StepContext, from: NodeId, ack: MessageOf<'snapshot-ack'>): void {
   const progress = progressOf(context.state, from);
   const { mode } = progress;
@@ -143,11 +160,14 @@ export function onLeaderTimeout(context: StepContext): void {
     becomeFollower(context, null);
     return;
   }
+
+  // The transfer had paused any membership change.
   if (hadTransfer) {
     advanceChange(context);
   }
   abortStalledChange(context);
   countQuorumCheck(context);
+
   const { role } = context.state;
   const needsNextCheck = config.checkQuorum || (role.name === 'leader' && role.change !== null);
   if (needsNextCheck) {

@@ -1,3 +1,13 @@
+// Applies committed entries: numbers the messages, and drops the duplicates within a session. The
+// result depends only on the log, so it is the same on all nodes. For example:
+//
+//   index  entry                              result
+//   1      no-op
+//   2      session                            opens session 2
+//   3      message, session 2, sequence 1     delivered at position 1
+//   4      message, session 2, sequence 1     a retry: not delivered, answered with position 1
+//   5      message                            delivered at position 2
+
 import type { Delivery } from './events.ts';
 import type { Entry, RequestReply, SessionRecord, SessionStamp } from './messages.ts';
 import type { AppliedState } from './state.ts';
@@ -43,11 +53,13 @@ function applySessionMessage(
   if (session === undefined) {
     return failureResult(applied, 'session-expired');
   }
+
   const duplicate = session.delivered.find(({ sequence }) => sequence === stamp.sequence);
   const isNew = duplicate === undefined && stamp.sequence > session.acknowledged;
   const next = touchSession(session, index, stamp, isNew ? applied.position + 1 : null);
   const sessions = applied.sessions.with(sessionIndex, next);
   const after = { position: applied.position, sessions };
+
   if (isNew) {
     return deliver(after, index, payload);
   }
@@ -66,6 +78,10 @@ export function positionOf({ sessions }: AppliedState, { session, sequence }: Se
   return delivered?.find((message) => message.sequence === sequence)?.position ?? null;
 }
 
+/**
+ * Marks a session as used, forgets its acknowledged messages, and remembers the new message's
+ * `position`, which is null for a duplicate.
+ */
 function touchSession(
   session: SessionRecord,
   lastUsed: number,
@@ -87,6 +103,7 @@ function touchSession(
  */
 export const dedupWindowSize = 100;
 
+/** Opens a session. At the limit, the least recently used one is evicted. */
 function addSession(sessions: readonly SessionRecord[], index: number, maxSessions: number): readonly SessionRecord[] {
   const session: SessionRecord = { id: index, lastUsed: index, acknowledged: 0, delivered: [] };
   if (sessions.length < maxSessions) {

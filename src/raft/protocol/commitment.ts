@@ -23,15 +23,19 @@ export function advanceCommitIndex(context: StepContext): void {
   if (state.role.name !== 'leader') {
     return;
   }
+
   const quorumIndex = quorumValue(latestConfiguration(state), (id) =>
     id === state.config.id ? state.durableIndex : progressOf(state, id).match,
   );
   if (quorumIndex <= state.commitIndex || termAt(state, quorumIndex) !== state.term) {
     return;
   }
+
   const replies = commitTo(context, quorumIndex);
   replyToCommitted(context, state.commitIndex + 1, replies);
   reduceUncommittedBytes(context, state);
+
+  // Continue everything that may have been waiting for a commit.
   advanceChange(context);
   advanceReads(context);
   context.shouldReplicate = true;
@@ -60,6 +64,7 @@ export function commitTo(context: StepContext, index: number): RequestReply[] {
     index > commitIndex && index <= log.last,
     () => `new commit index ${index} must be above ${commitIndex} and at most ${log.last}`,
   );
+
   let { applied } = context.state;
   const deliveries: Delivery[] = [];
   const replies: RequestReply[] = [];
@@ -71,6 +76,7 @@ export function commitTo(context: StepContext, index: number): RequestReply[] {
     }
     replies.push(result.reply);
   }
+
   context.update({ commitIndex: index, applied, configurations: activeConfigurations(context.state, index) });
   if (deliveries.length > 0) {
     context.emit({ type: 'deliver', deliveries });
@@ -88,11 +94,13 @@ function activeConfigurations({ configurations }: State, commitIndex: number): S
   return committed <= 0 ? configurations : configurations.slice(committed);
 }
 
+/** Answers the requests whose entries are committed. `replies` begins at log index `first`. */
 function replyToCommitted(context: StepContext, first: number, replies: readonly RequestReply[]): void {
   const { role, commitIndex } = context.state;
   if (role.name !== 'leader') {
     return;
   }
+
   const responses = [];
   let { pending } = role;
   while (pending.length > 0 && pending.get(pending.first).index <= commitIndex) {
@@ -102,6 +110,7 @@ function replyToCommitted(context: StepContext, first: number, replies: readonly
     responses.push({ origin, requestId, reply });
     pending = pending.dropBefore(pending.first + 1);
   }
+
   context.updateLeader({ pending });
   replyToAll(context, responses);
 }

@@ -1,10 +1,14 @@
+// Configurations (lists of members) and their quorums. During joint consensus, elections and
+// commits require separate majorities of the old and the new voters (section 6). One list holds
+// both groups, which the roles tell apart. For example, replacing n3 with n4:
+//
+//                       n1     n2     n3        n4
+//   withLearners        voter  voter  voter     learner
+//   jointConfiguration  voter  voter  outgoing  incoming
+//   finalConfiguration  voter  voter            voter
+
 import type { Configuration, Member, MemberRole, NodeId } from './messages.ts';
 import type { State } from './state.ts';
-
-/**
- * Configurations and their quorums. During joint consensus, elections and commits require separate
- * majorities of the old and the new voters (section 6).
- */
 
 /** The last configuration in the log, committed or not. */
 export function latestConfiguration(state: State): Configuration {
@@ -82,6 +86,8 @@ function majorityValue(members: Configuration, roles: readonly MemberRole[], val
       values.push(valueFor(id));
     }
   }
+
+  // In descending order, the middle value and those before it are the smallest majority.
   return values.sort((a, b) => b - a)[values.length >> 1] ?? 0;
 }
 
@@ -162,5 +168,10 @@ function withRole({ id, address }: Member, role: MemberRole): Member {
 }
 
 export function sortById(members: readonly Member[]): Configuration {
-  return [...members].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
+  return [...members].sort((a, b) => {
+    if (a.id === b.id) {
+      return 0;
+    }
+    return a.id < b.id ? -1 : 1;
+  });
 }

@@ -1,3 +1,12 @@
+// Leader election (section 5.2), the election restriction (section 5.4.1), and prevotes
+// (dissertation, section 9.6):
+//
+//   follower --timeout--> pre-candidate --prevotes--> candidate --votes--> leader
+//
+// The prevotes change no term, so a node that cannot win does not disrupt the cluster. A term has
+// at most one leader, because a node votes once per term, and its vote is durable before it is sent
+// or counted.
+
 import { hasQuorum, isVoter, latestConfiguration, votersOf } from './configuration.ts';
 import { bytesOf, type MessageOf, type NodeId } from './messages.ts';
 import { appendAsLeader, leaderProgress } from './replication.ts';
@@ -5,11 +14,6 @@ import { Sequence } from './sequence.ts';
 import type { State } from './state.ts';
 import { type StepContext, termAt } from './step-context.ts';
 import { abandonForwarded, adoptTerm, becomeFollower } from './step-down.ts';
-
-/**
- * Leader election (section 5.2), the election restriction (section 5.4.1), and prevotes
- * (dissertation, section 9.6).
- */
 
 /**
  * Handles an election timeout, which fires when no leader has been heard from in time. Starts an
@@ -23,7 +27,7 @@ export function onElectionTimeout(context: StepContext): void {
   } else if (context.state.config.preVote) {
     becomePreCandidate(context);
   } else {
-    becomeCandidate(context, false);
+    becomeCandidate(context, { transfer: false });
   }
 }
 
@@ -44,6 +48,7 @@ function becomePreCandidate(context: StepContext): void {
   const receiving = role.name === 'follower' || role.name === 'pre-candidate' ? role.receiving : null;
   context.update({ role: { name: 'pre-candidate', votes: [], receiving } });
   context.emit({ type: 'set-timer', timer: 'election' });
+
   for (const peer of otherVoters(context.state)) {
     context.send(peer, { kind: 'request-prevote', term: term + 1, ...lastEntry(context.state) });
   }
@@ -76,7 +81,7 @@ function countPreVote(context: StepContext, voter: NodeId): void {
   const votes = [...role.votes, voter];
   context.update({ role: { ...role, votes } });
   if (winsElection(context.state, votes)) {
-    becomeCandidate(context, false);
+    becomeCandidate(context, { transfer: false });
   }
 }
 
@@ -84,11 +89,12 @@ function countPreVote(context: StepContext, voter: NodeId): void {
  * Starts an election in the next term. `transfer` is true if the leader requested the election, in
  * which case other nodes vote even if they are still hearing from the leader.
  */
-export function becomeCandidate(context: StepContext, transfer: boolean): void {
+export function becomeCandidate(context: StepContext, { transfer }: { readonly transfer: boolean }): void {
   const { role, term, config } = context.state;
   if (role.name === 'follower') {
     abandonForwarded(context, role.forwarded);
   }
+
   context.persistTermAndVote(term + 1, config.id);
   context.update({ role: { name: 'candidate', votes: [], selfVoteWrite: context.state.lastWrite } });
   context.emit({ type: 'set-timer', timer: 'election' });
@@ -214,8 +220,11 @@ function becomeLeader(context: StepContext): void {
       change: null,
     },
   });
+
+  // A leader uses the election timer for its quorum checks.
   context.emit({ type: state.config.checkQuorum ? 'set-timer' : 'cancel-timer', timer: 'election' });
   context.emit({ type: 'set-timer', timer: 'heartbeat' });
+
   const { term, config, log } = state;
   const isFirstEntry = log.last === 0 && config.newLogId !== null;
   appendAsLeader(context, [isFirstEntry ? { kind: 'log-id', term, logId: config.newLogId } : { kind: 'noop', term }]);

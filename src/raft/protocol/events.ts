@@ -1,3 +1,6 @@
+// The protocol's interface to its driver. Events go in, and effects come out. An effect that takes
+// time reports back with an event: `persist` with `persisted`, and `set-timer` with `timeout`.
+
 import type { ClientRequest, Configuration, Entry, Message, NodeId, RequestReply, SnapshotMeta } from './messages.ts';
 import type { LogStart, State } from './state.ts';
 

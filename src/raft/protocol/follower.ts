@@ -1,3 +1,7 @@
+// The follower's side of log replication (section 5.3). A follower accepts entries only if its log
+// has the entry before them, so by induction its log matches the leader's up to the last one
+// accepted. It acknowledges only durable entries, and never truncates committed ones.
+
 import { assert } from '../../base/assert.ts';
 import { commitTo } from './commitment.ts';
 import type { MessageOf, NodeId } from './messages.ts';
@@ -15,15 +19,18 @@ export function onAppendEntries(context: StepContext, from: NodeId, append: Mess
     return;
   }
   followLeader(context, from);
+
   if (!logMatchesAt(context.state, append.prevLogIndex, append.prevLogTerm)) {
     const { prevLogIndex, prevLogTerm } = append;
     const { state } = context;
     reject(context, from, append, lastPossibleMatch(state, prevLogIndex - 1, prevLogTerm, state.commitIndex));
     return;
   }
+
   storeEntries(context, append);
   const matchIndex = append.prevLogIndex + append.entries.length;
   accept(context, from, append, matchIndex);
+
   // Entries after matchIndex may differ from the leader's, so do not commit them yet.
   const commitIndex = Math.min(append.leaderCommit, matchIndex);
   if (commitIndex > context.state.commitIndex) {
@@ -87,6 +94,8 @@ function logMatchesAt(state: State, prevLogIndex: number, prevLogTerm: number): 
  */
 function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf<'append-entries'>): void {
   const { log, logStart } = context.state;
+
+  // Count the leading entries that this node already has, in its snapshot or in its log.
   let matched = Math.min(entries.length, Math.max(0, logStart.index - prevLogIndex));
   while (matched < entries.length && prevLogIndex + matched + 1 <= log.last) {
     if (log.get(prevLogIndex + matched + 1).term !== entries[matched]?.term) {
@@ -97,6 +106,7 @@ function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf
   if (matched === entries.length) {
     return;
   }
+
   const firstNew = prevLogIndex + matched + 1;
   context.persistLog(firstNew <= log.last ? firstNew : null, entries.slice(matched));
 }
@@ -129,6 +139,7 @@ export function rejectStaleTerm(context: StepContext, to: NodeId): void {
   context.sendWhenDurable(to, { kind: 'append-rejected', term, prevLogIndex: 0, hintIndex: 0, hintTerm: 0, round: 0 });
 }
 
+/** Rejects entries. `hintIndex` is the last index at which the two logs might match. */
 function reject(context: StepContext, to: NodeId, append: MessageOf<'append-entries'>, hintIndex: number): void {
   const { prevLogIndex, round } = append;
   const { state } = context;

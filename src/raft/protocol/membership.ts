@@ -1,3 +1,7 @@
+// Membership changes, as the leader performs them. A configuration takes effect as soon as it is in
+// the log, and the next is appended only after it is committed. Together with joint consensus, that
+// keeps two disjoint majorities from deciding at once. configuration.ts has an example.
+
 import { present } from '../../base/assert.ts';
 import {
   finalConfiguration,
@@ -30,6 +34,7 @@ export function startChange(context: StepContext, requester: Requester, members:
   if (state.role.name !== 'leader') {
     return;
   }
+
   const target = sortById(members);
   if (!isValidTarget(target)) {
     reply(context, requester, definiteFailure('bad-membership'));
@@ -41,6 +46,8 @@ export function startChange(context: StepContext, requester: Requester, members:
     reply(context, requester, definiteFailure('leader-too-new'));
     return;
   }
+
+  // A repeated request joins the change in progress.
   const { change } = state.role;
   if (change !== null && sameConfiguration(change.target, target)) {
     context.updateLeader({ change: { ...change, requesters: [...change.requesters, requester] } });
@@ -50,6 +57,7 @@ export function startChange(context: StepContext, requester: Requester, members:
     reply(context, requester, definiteFailure('change-in-progress'));
     return;
   }
+
   // The new request replaces an earlier change whose new members are still catching up.
   abandonChange(context, 'change-replaced');
   context.updateLeader({
@@ -63,9 +71,12 @@ export function startChange(context: StepContext, requester: Requester, members:
       unresponsiveChecks: 0,
     },
   });
+
+  // Quorum checks detect unresponsive new members, so start them if they are not running.
   if (!state.config.checkQuorum) {
     context.emit({ type: 'set-timer', timer: 'election' });
   }
+
   const current = latestConfiguration(state);
   const prepared = withLearners(current, target);
   if (!sameConfiguration(prepared, current)) {
@@ -84,6 +95,7 @@ export function advanceChange(context: StepContext): void {
   if (role.name !== 'leader' || !isConfigurationCommitted(state)) {
     return;
   }
+
   const current = latestConfiguration(state);
   if (isJoint(current)) {
     // The joint configuration encodes the target membership, so any leader can complete the change,
@@ -146,6 +158,7 @@ function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
   if (behind.length === 0) {
     return true;
   }
+
   const isRoundComplete = behind.every((id) => progressOf(state, id).match > change.roundEnd);
   if (!isRoundComplete) {
     return false;
@@ -193,6 +206,7 @@ export function abortStalledChange(context: StepContext): void {
   if (isJoint(latestConfiguration(state))) {
     return;
   }
+
   const isSilent = laggingVoters(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
   const unresponsiveChecks = isSilent ? role.change.unresponsiveChecks + 1 : 0;
   // Count the quorum checks during the current catch-up round, as a measure of its duration. Stop
@@ -221,6 +235,7 @@ export function stepDownIfRemoved(context: StepContext): void {
   if (isVoter(latest, state.config.id)) {
     return;
   }
+
   replicateToAll(context);
   // If a transfer has already named a successor, a second one would split the vote.
   const transferee = votersOf(latest).find((id) => progressOf(state, id).match === state.log.last);

@@ -1,8 +1,5 @@
-/**
- * The protocol follows Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm
- * (Extended Version)", 2014. Section and figure numbers in comments refer to that paper. Citations
- * marked "dissertation" refer to Ongaro, "Consensus: Bridging Theory and Practice", 2014.
- */
+// What nodes send to each other and keep in their logs: messages, client requests, members, entries
+// and sessions. Section numbers refer to the Raft paper, which step.ts cites.
 
 /** The message type for a given kind. */
 export type MessageOf<Kind extends Message['kind']> = Message & { readonly kind: Kind };

@@ -14,6 +14,7 @@ export function isPlausible({ term, log }: State, message: Message): boolean {
   if (message.term > term + maxTermOrIndexJump) {
     return false;
   }
+
   const maxIndex = log.last + maxTermOrIndexJump;
   switch (message.kind) {
     case 'request-prevote':

@@ -35,6 +35,7 @@ export function onForwardRead(context: StepContext, origin: NodeId, requestId: n
   }
 }
 
+/** Handles the leader's response to a forwarded read. A null `index` is a rejection. */
 export function onReadIndex(context: StepContext, requestId: number, index: number | null): void {
   if (takeForwarded(context, [requestId]).size === 0) {
     return;
@@ -46,11 +47,13 @@ export function onReadIndex(context: StepContext, requestId: number, index: numb
   }
 }
 
+/** Releases a read at once under a lease, and otherwise queues it for the next round. */
 function registerRead(context: StepContext, origin: NodeId, requestId: number): void {
   const { role, commitIndex } = context.state;
   if (role.name !== 'leader') {
     return;
   }
+
   // A new leader does not know which entries earlier leaders committed until its own no-op is
   // committed, so the read must wait for that no-op.
   const index = Math.max(commitIndex, role.termStart);
@@ -58,11 +61,13 @@ function registerRead(context: StepContext, origin: NodeId, requestId: number): 
     releaseRead(context, origin, requestId, index);
     return;
   }
+
   const read = { origin, requestId, index, round: role.round + 1 };
   context.updateLeader({ reads: [...role.reads, read] });
   advanceReads(context);
 }
 
+/** Hands a confirmed read back to the node whose client asked for it. */
 function releaseRead(context: StepContext, origin: NodeId, requestId: number, index: number): void {
   if (origin === context.state.config.id) {
     serveRead(context, requestId, index);
@@ -94,12 +99,14 @@ export function confirmReads(context: StepContext): void {
   if (role.name !== 'leader' || role.confirmedRound === role.round) {
     return;
   }
+
   const confirmedRound = quorumValue(latestConfiguration(state), (id) =>
     id === config.id ? role.round : progressOf(state, id).round,
   );
   if (confirmedRound <= role.confirmedRound) {
     return;
   }
+
   const isConfirmed = (read: PendingRead) => read.round <= confirmedRound && read.index <= state.commitIndex;
   const confirmed = role.reads.filter(isConfirmed);
   const reads = role.reads.filter((read) => !isConfirmed(read));

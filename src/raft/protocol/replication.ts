@@ -1,14 +1,19 @@
+// The leader's side of log replication (section 5.3). Each follower is in one of three modes:
+//
+// - `probe`: it is unknown where the two logs match. The leader sends one message at a time, and
+//   backs up after each rejection. Every follower starts in this mode.
+// - `replicate`: the follower has accepted a message. The leader pipelines entries, up to
+//   `maxInflightMessages`. A rejection leads back to `probe`.
+// - `snapshot`: the entries that the follower needs have been compacted (section 7). The leader
+//   sends its snapshot, one chunk at a time.
+//
+// See acknowledgement.ts for the responses, and follower.ts for the follower's side.
+
 import { assert, present } from '../../base/assert.ts';
 import { latestConfiguration, peersOf } from './configuration.ts';
 import { bytesOf, type Entry, type NodeId, payloadBytesOf } from './messages.ts';
 import type { Progress, State } from './state.ts';
 import { type StepContext, termAt } from './step-context.ts';
-
-/**
- * The leader's side of log replication (section 5.3). The leader sends entries, or a snapshot if
- * the entries that a follower needs have been compacted (section 7). See acknowledgement.ts for
- * response handling and follower.ts for the follower's side.
- */
 
 /**
  * Returns a new leader's initial progress for each member. The leader optimistically assumes that
@@ -48,6 +53,8 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
     entries.every((entry) => entry.term === term),
     'a leader must append only entries of its own term',
   );
+
+  // `progress` is in the order of the members, so a new configuration rearranges it.
   const after = latestConfiguration(context.state);
   if (after === before) {
     return;
@@ -85,7 +92,8 @@ export function replicateToAll(context: StepContext): void {
  * entries, sends any new commit index instead.
  */
 function replicate(context: StepContext, peer: NodeId): void {
-  let { next, mode } = progressOf(context.state, peer);
+  let progress = progressOf(context.state, peer);
+  const { next, mode } = progress;
   if (mode.name === 'snapshot') {
     return;
   }
@@ -93,6 +101,7 @@ function replicate(context: StepContext, peer: NodeId): void {
     beginSnapshot(context, peer);
     return;
   }
+
   if (mode.name === 'probe') {
     if (mode.awaitsResponse) {
       return;
@@ -103,14 +112,20 @@ function replicate(context: StepContext, peer: NodeId): void {
     sendEntries(context, peer, inflightCost(context.state, batch) > 1 ? [] : batch);
     return;
   }
+
   const { log, config } = context.state;
-  while (mode.name === 'replicate' && next <= log.last && mode.inflight < config.maxInflightMessages) {
-    sendEntries(context, peer, batchFrom(context.state, next));
-    ({ next, mode } = progressOf(context.state, peer));
+
+  while (progress.next <= log.last && hasRoomInFlight(progress, config.maxInflightMessages)) {
+    sendEntries(context, peer, batchFrom(context.state, progress.next));
+    progress = progressOf(context.state, peer);
   }
-  if (mode.name === 'replicate' && mode.inflight === 0) {
+  if (progress.mode.name === 'replicate' && progress.mode.inflight === 0) {
     sendCommitIndex(context, peer);
   }
+}
+
+function hasRoomInFlight({ mode }: Progress, maxInflightMessages: number): boolean {
+  return mode.name === 'replicate' && mode.inflight < maxInflightMessages;
 }
 
 /**
@@ -146,6 +161,7 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
     leaderCommit: state.commitIndex,
     round: leader.round,
   });
+
   const { mode } = progress;
   // Track the commit index that the follower learns from this message. The follower caps it at the
   // message's last entry, because any later entries in its log may differ from the leader's.
@@ -171,6 +187,7 @@ function inflightCost({ config }: State, entries: readonly Entry[]): number {
   return entries.length === 0 ? 0 : Math.max(1, Math.ceil(bytes / config.maxBytesPerMessage));
 }
 
+/** Returns the entries from index `from` that fit in one message. The first one always fits. */
 function batchFrom(state: State, from: number): Entry[] {
   const { maxEntriesPerMessage, maxBytesPerMessage } = state.config;
   const maxIndex = Math.min(state.log.last, from + maxEntriesPerMessage - 1);
@@ -281,6 +298,7 @@ export function sendSnapshotChunk(context: StepContext, peer: NodeId): void {
   context.emit({ type: 'send-snapshot', to: peer, term, snapshot, offset, round: context.leader.round });
 }
 
+/** Counts a heartbeat for the chunk in flight, and resends it if it is overdue. */
 function resendLostChunk(context: StepContext, peer: NodeId): void {
   const progress = progressOf(context.state, peer);
   const { mode } = progress;

@@ -1,3 +1,7 @@
+// Client requests: forwarding them to the leader, appending them to its log, and leadership
+// transfers. A request's *origin* is the node whose client made it, and gets the response. Every
+// rejection in this file is definite, because the request has not been appended.
+
 import { isVoter, latestConfiguration, leavingMembers } from './configuration.ts';
 import { becomeCandidate } from './election.ts';
 import { startChange } from './membership.ts';
@@ -13,10 +17,12 @@ export function onRequests(context: StepContext, requests: readonly ClientReques
     handleAsLeader(context, config.id, requests);
     return;
   }
+
   const termBound = requests.filter(isTermBound);
   if (termBound.length > 0) {
     rejectRequests(context, config.id, termBound, 'deposed');
   }
+
   const others = termBound.length === 0 ? requests : requests.filter((item) => !isTermBound(item));
   if (others.length === 0) {
     return;
@@ -93,6 +99,8 @@ function forward(context: StepContext, leader: NodeId, requests: readonly Client
     return;
   }
   context.updateFollower({ forwarded: [...role.forwarded, ...requests.map(({ requestId }) => requestId)] });
+
+  // Split the requests into messages of at most `maxBytesPerMessage`, or of one request.
   let batch: ClientRequest[] = [];
   let bytes = 0;
   for (const item of requests) {
@@ -139,11 +147,20 @@ function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly
     rejectRequests(context, origin, requests, 'transferring');
     return;
   }
-  const { term, log, role: leader, config } = context.state;
-  if (leader.name === 'leader' && leader.uncommittedBytes > config.maxUncommittedBytes) {
+  if (context.leader.uncommittedBytes > context.state.config.maxUncommittedBytes) {
     rejectRequests(context, origin, requests, 'overloaded');
     return;
   }
+
+  appendRequests(context, origin, requests);
+  for (const request of requests) {
+    handleAdminRequest(context, origin, request);
+  }
+}
+
+/** Appends an entry for each message and new session, and remembers whom to answer on commit. */
+function appendRequests(context: StepContext, origin: NodeId, requests: readonly ClientRequest[]): void {
+  const { term, log } = context.state;
   const entries: Entry[] = [];
   const pending: PendingRequest[] = [];
   for (const { requestId, request } of requests) {
@@ -165,16 +182,11 @@ function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly
         break;
     }
   }
+
   if (entries.length > 0) {
     appendAsLeader(context, entries);
-    const { role } = context.state;
-    if (role.name === 'leader') {
-      context.updateLeader({ pending: role.pending.append(pending) });
-    }
+    context.updateLeader({ pending: context.leader.pending.append(pending) });
     context.shouldReplicate = true;
-  }
-  for (const item of requests) {
-    handleAdminRequest(context, origin, item);
   }
 }
 
@@ -246,6 +258,6 @@ export function onTimeoutNow(context: StepContext, term: number): void {
   const { state } = context;
   const canVote = isVoter(latestConfiguration(state), state.config.id);
   if (term === state.term && state.role.name === 'follower' && canVote) {
-    becomeCandidate(context, true);
+    becomeCandidate(context, { transfer: true });
   }
 }

@@ -1,13 +1,15 @@
+// Log compaction (section 7), in which a snapshot replaces a prefix of the log. A node either takes
+// the snapshot itself, or receives it in chunks from a leader. In both cases the log is shortened
+// only once the snapshot is durable.
+//
+// A snapshot has only committed entries, so it stays valid when its sender is deposed. A follower
+// may therefore finish a transfer from a *former leader*. See replication.ts for the sending side.
+
 import { assert, present } from '../../base/assert.ts';
 import { followLeader, rejectStaleTerm } from './follower.ts';
 import { type MessageOf, type NodeId, payloadBytesOf, type SnapshotMeta } from './messages.ts';
 import type { Progress, SnapshotReceiving, State } from './state.ts';
 import { configurationsIn, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
-
-/**
- * Log compaction (section 7), in which a snapshot replaces a prefix of the log. See replication.ts
- * for how snapshots are sent.
- */
 
 /**
  * Returns the metadata for a snapshot of the current application state. Returns null on a joining
@@ -64,6 +66,7 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
     }
     return;
   }
+
   followLeader(context, from);
   if (snapshot.index <= context.state.commitIndex) {
     context.sendWhenDurable(from, { kind: 'append-accepted', term, matchIndex: snapshot.index, round });
@@ -120,10 +123,12 @@ export function continueSnapshotTransfer(context: StepContext, to: NodeId, ack: 
   context.emit({ type: 'send-snapshot', to, term: formerLeaderTerm, snapshot, offset: ack.received, round: 0 });
 }
 
+/** Stores a chunk if it is the next one, and in any case tells the sender where to continue. */
 function receiveChunk(context: StepContext, from: NodeId, install: MessageOf<'install-snapshot'>): void {
   const { role, term } = context.state;
   const { snapshot, offset, data, last, round } = install;
   assert(role.name === 'follower', 'a node that receives a snapshot must be a follower');
+
   const transfer = role.receiving;
   let receiving =
     transfer !== null && isSameTransfer(transfer, from, snapshot)
@@ -134,6 +139,7 @@ function receiveChunk(context: StepContext, from: NodeId, install: MessageOf<'in
     receiving = { ...receiving, received: offset + data.length, complete: last };
   }
   context.updateFollower({ receiving });
+
   const { received, complete } = receiving;
   context.send(from, { kind: 'snapshot-ack', term, index: snapshot.index, received, complete, round });
 }
@@ -170,6 +176,8 @@ export function onLocalSnapshot(context: StepContext, snapshot: SnapshotMeta): v
 function compactionIndex(state: State, index: number): number {
   const { logStart, log, config } = state;
   const minMatch = minMatchIndex(state);
+
+  // Walk back from the snapshot's last entry until enough entries or bytes are retained.
   let last = Math.min(index, log.last);
   let bytes = 0;
   while (last > logStart.index) {
@@ -202,6 +210,7 @@ export function onSnapshotReceived(context: StepContext, snapshot: SnapshotMeta)
   if (isNewer(state, snapshot)) {
     context.update({ snapshot });
   }
+
   // This node may have become a candidate or leader while the snapshot was being stored. If so, it
   // does not install the snapshot, and its log and commit index stay as they are.
   if (state.role.name !== 'follower' && state.role.name !== 'pre-candidate') {
@@ -214,6 +223,7 @@ export function onSnapshotReceived(context: StepContext, snapshot: SnapshotMeta)
   if (snapshot.index > state.commitIndex) {
     install(context, snapshot);
   }
+
   const leader = state.role.name === 'follower' ? state.role.leader : null;
   if (leader === null) {
     return;
@@ -224,6 +234,8 @@ export function onSnapshotReceived(context: StepContext, snapshot: SnapshotMeta)
 function install(context: StepContext, snapshot: SnapshotMeta): void {
   const { index, term, position, sessions, configuration } = snapshot;
   const { state } = context;
+
+  // The entries after the snapshot are kept only if the log agrees with its last entry.
   const isInLog = index <= state.log.last && termAt(state, index) === term;
   if (isInLog) {
     context.update({ log: state.log.dropBefore(index + 1), logStart: { index, term } });
@@ -231,6 +243,7 @@ function install(context: StepContext, snapshot: SnapshotMeta): void {
   } else {
     context.restartLog({ index, term });
   }
+
   const { log } = context.state;
   context.update({ commitIndex: index, applied: { position, sessions } });
   context.setConfigurations([{ index, configuration }, ...configurationsIn(log.first, log.slice(log.first, log.last))]);

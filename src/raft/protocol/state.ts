@@ -1,3 +1,12 @@
+// Everything that one node knows: `State`, near the end of this file, and its parts. All of it is
+// immutable. The log's indexes keep these orders:
+//
+//   logStart.index <= commitIndex <= log.last
+//                    durableIndex <= log.last
+//
+// The commit index may be ahead of the durable index, because a majority need not include this
+// node. Only `DurableState` survives a crash.
+
 import type { Configuration, Entry, NodeId, SessionRecord, SnapshotMeta } from './messages.ts';
 import type { Sequence } from './sequence.ts';
 
@@ -88,6 +97,7 @@ export interface Progress {
    * election timeout. The count stops at 2, at which point the follower is considered unresponsive.
    */
   readonly missedQuorumChecks: number;
+  /** The commit index that the follower was last sent. */
   readonly sentCommitIndex: number;
   /** The latest heartbeat round that this follower has acknowledged. */
   readonly round: number;
@@ -321,6 +331,7 @@ export interface State {
   readonly lastWrite: number;
   /** The sequence number of the last durable write. All earlier writes are durable too. */
   readonly durableWrite: number;
+  /** The sequence number of the write that persists the current term, or 0 if it was recovered. */
   readonly termWrite: number;
   readonly unsynced: readonly UnsyncedWrite[];
   /** The index of the last durable log entry. */
@@ -344,5 +355,8 @@ export interface DurableState {
 
 /** Returns the leader known to this node, which may be the node itself. */
 export function leaderOf({ role, config }: State): NodeId | null {
-  return role.name === 'leader' ? config.id : role.name === 'follower' ? role.leader : null;
+  if (role.name === 'leader') {
+    return config.id;
+  }
+  return role.name === 'follower' ? role.leader : null;
 }

@@ -1,3 +1,7 @@
+// What all of the protocol's handlers share: the `StepContext` that they work on, and helpers for
+// reading the log and responding to clients. A new term, vote or entry goes through a `persist…`
+// method, which changes the state and emits the matching write together.
+
 import { assert, present } from '../../base/assert.ts';
 import { addToList } from '../../base/multimap.ts';
 import { latestConfiguration } from './configuration.ts';
@@ -134,6 +138,7 @@ export class StepContext {
     const first = this.state.log.last + 1;
     this.update({ log: this.state.log.append(entries) });
     this.#persist(null, truncateFrom, entries);
+
     const added = configurationsIn(first, entries);
     if (added.length > 0) {
       this.setConfigurations([...this.state.configurations, ...added]);
@@ -175,12 +180,16 @@ export class StepContext {
       truncateFrom > commitIndex,
       `committed entries must never be truncated: index ${truncateFrom}, commit index ${commitIndex}`,
     );
+
+    // Writes in progress may include the dropped entries. When they complete, the entries that have
+    // replaced those must not count as durable.
     const lastRetained = truncateFrom - 1;
     this.update({
       log: log.truncate(truncateFrom),
       durableIndex: Math.min(durableIndex, lastRetained),
       unsynced: unsynced.map(({ write, lastIndex }) => ({ write, lastIndex: Math.min(lastIndex, lastRetained) })),
     });
+
     const remaining = configurations.filter(({ index }) => index <= lastRetained);
     if (remaining.length < configurations.length) {
       this.setConfigurations(remaining);
@@ -290,7 +299,18 @@ export function takeForwarded(context: StepContext, requestIds: readonly number[
   const { role, draining } = context.state;
   const idSet = new Set(requestIds);
   const removed = new Set<number>();
-  const without = (ids: readonly number[]) => ids.filter((id) => !(idSet.has(id) && removed.add(id)));
+  const without = (ids: readonly number[]): number[] => {
+    const remaining: number[] = [];
+    for (const id of ids) {
+      if (idSet.has(id)) {
+        removed.add(id);
+      } else {
+        remaining.push(id);
+      }
+    }
+    return remaining;
+  };
+
   if (role.name === 'follower') {
     context.updateFollower({ forwarded: without(role.forwarded) });
   }

@@ -1,3 +1,7 @@
+// Reverts a node to follower, and responds to the requests that this interrupts. An error is
+// *definite* only if the request can never take effect. Requests that were forwarded to the former
+// leader are *draining*: they wait a little longer for its response.
+
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from './messages.ts';
 import type { PendingRead, PendingRequest } from './state.ts';
@@ -9,11 +13,6 @@ import {
   type StepContext,
   sendReadIndex,
 } from './step-context.ts';
-
-/**
- * Functions that revert a node to follower and respond to any requests interrupted by the
- * transition.
- */
 
 /** Becomes a follower after seeing a higher term in a message sent by `from` (section 5.1). */
 export function adoptTerm(context: StepContext, term: number, from: NodeId): void {
@@ -47,6 +46,7 @@ export function becomeFollower(context: StepContext, leader: NodeId | null): voi
       context.emit({ type: 'set-timer', timer: 'election' });
       break;
   }
+
   // Keep a partially received snapshot, because its remaining chunks may still arrive.
   const receiving = role.name === 'follower' || role.name === 'pre-candidate' ? role.receiving : null;
   context.update({ role: { name: 'follower', leader, forwarded: [], receiving } });
@@ -129,11 +129,9 @@ export function abandonTransfer(context: StepContext, deposedBy: NodeId | null):
   if (deposedBy === transfer.to) {
     reply(context, transfer, { ok: true, index: commitIndex, position: applied.position });
   } else {
-    reply(
-      context,
-      transfer,
-      transfer.timeoutNowSent ? indefiniteFailure('transfer-failed') : definiteFailure('transfer-failed'),
-    );
+    // Once the target has been told to start an election, it may still win.
+    const toFailure = transfer.timeoutNowSent ? indefiniteFailure : definiteFailure;
+    reply(context, transfer, toFailure('transfer-failed'));
   }
 }
 

@@ -1,3 +1,26 @@
+// The Raft protocol as a pure function: `step(state, event)` returns the next state and the effects
+// to perform. It has no clock, disk, network or randomness, so the same code runs in production, in
+// simulations and in the model checker. This file dispatches each event to its handler:
+//
+//   election.ts         prevotes, votes, and becoming leader
+//   replication.ts      the leader sends entries, heartbeats and snapshots
+//   follower.ts         a follower stores entries
+//   acknowledgement.ts  the leader handles the responses
+//   commitment.ts       entries are committed, and then applied (applied.ts)
+//   requests.ts         client requests, forwarding and leadership transfers
+//   reads.ts            linearizable reads
+//   membership.ts       joint consensus
+//   snapshots.ts        log compaction, and installing a leader's snapshot
+//   step-down.ts        becoming a follower
+//
+// The state in memory runs ahead of the disk. Writes are numbered, and a message that promises
+// something, such as a vote, names the write that must be durable before it is sent.
+// `assertInvariants` lists what every step preserves.
+//
+// Section and figure numbers in this folder refer to Ongaro and Ousterhout, "In Search of an
+// Understandable Consensus Algorithm (Extended Version)", 2014. "Dissertation" is Ongaro,
+// "Consensus: Bridging Theory and Practice", 2014.
+
 import { assert, unreachable } from '../../base/assert.ts';
 import { onFollowerResponse, onLeaderTimeout } from './acknowledgement.ts';
 import { advanceCommitIndex } from './commitment.ts';
@@ -112,6 +135,7 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
   const log = Sequence.of(logStart.index + 1, entries);
   const first = { index: logStart.index, configuration: snapshot?.configuration ?? config.initial };
   const configurations = [first, ...configurationsIn(log.first, entries)];
+
   const state: State = {
     config,
     term,
@@ -135,6 +159,7 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
     waitingReads: [],
     draining: null,
   };
+
   const effects: Effect[] = [{ type: 'configure', ...(configurations.at(-1) ?? first) }];
   if (snapshot !== null) {
     effects.push({ type: 'restore', snapshot });
@@ -153,14 +178,20 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
 function onMessage(context: StepContext, from: NodeId, message: Message): void {
   if (message.kind === 'request-prevote') {
     onRequestPreVote(context, from, message);
-  } else if (message.kind === 'prevote') {
-    onPreVote(context, from, message);
-  } else if (message.kind !== 'request-vote' || message.transfer || !hasActiveLeader(context)) {
-    if (message.term > context.state.term) {
-      adoptTerm(context, message.term, from);
-    }
-    dispatchMessage(context, from, message);
+    return;
   }
+  if (message.kind === 'prevote') {
+    onPreVote(context, from, message);
+    return;
+  }
+  if (message.kind === 'request-vote' && !message.transfer && hasActiveLeader(context)) {
+    return;
+  }
+
+  if (message.term > context.state.term) {
+    adoptTerm(context, message.term, from);
+  }
+  dispatchMessage(context, from, message);
 }
 
 /** Handles a message from this node's current term or an earlier one. */
@@ -216,12 +247,15 @@ function onPersisted(context: StepContext, write: number): void {
     write > durableWrite && write <= lastWrite,
     `write ${write} must be in the pending range ${durableWrite}..${lastWrite}`,
   );
+
   const synced = unsynced.findLast((unsyncedWrite) => unsyncedWrite.write <= write);
   context.update({
     durableWrite: write,
     unsynced: unsynced.filter((unsyncedWrite) => unsyncedWrite.write > write),
     durableIndex: Math.max(synced?.lastIndex ?? 0, context.state.durableIndex),
   });
+
+  // A node counts its own vote and its own entries only once they are durable.
   countSelfVoteIfDurable(context);
   advanceCommitIndex(context);
 }
@@ -238,10 +272,12 @@ function assertInvariants(before: State, after: State): void {
   );
   assert(after.commitIndex >= before.commitIndex, 'the commit index must never decrease');
   assert(after.applied.position >= before.applied.position, 'the applied position must never decrease');
+
   assert(after.commitIndex <= after.log.last, 'the commit index must be within the log');
   assert(after.durableIndex <= after.log.last, 'the durable index must be within the log');
   assert(after.log.first === after.logStart.index + 1, 'the first log entry must follow the compacted prefix');
   assert(after.logStart.index <= after.commitIndex, 'only committed entries may be compacted');
+
   const stayedLeader = before.role.name === 'leader' && after.role.name === 'leader';
   assert(!stayedLeader || after.log.last >= before.log.last, 'a leader must only append to its log');
   assert(

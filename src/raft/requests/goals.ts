@@ -31,6 +31,7 @@ export interface ClusterCondition {
   readonly timeoutMessage: string;
 }
 
+/** Returns the completion condition for a leadership transfer: this node sees `node` lead. */
 export function leaderCondition(node: NodeId): ClusterCondition {
   return {
     isReached: (state) => leaderOf(state) === node,

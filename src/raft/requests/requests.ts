@@ -99,6 +99,7 @@ export class RequestRunner {
       response = outcome;
       this.#waiters.check();
     };
+
     let wasReached = this.#isReached(condition);
     const poll = (): true | null => {
       if (this.#endError !== null) {
@@ -110,11 +111,13 @@ export class RequestRunner {
       const isReached = this.#isReached(condition);
       const isNew = isReached && !wasReached;
       wasReached = isReached;
-      return isNew || (response === 'done' && (isReached || condition.isConfirmedByReply)) || null;
+      const isConfirmed = response === 'done' && (isReached || condition.isConfirmedByReply);
+      return isNew || isConfirmed ? true : null;
     };
     const onTimeout = () => {
       throw new RaftError('timeout', `${condition.timeoutMessage} within ${timeoutMs} ms`, false);
     };
+
     const reached = this.#waiters.until(poll, { timeoutMs, onTimeout });
     submit().then(
       () => onResponse('done'),
@@ -140,9 +143,16 @@ export class RequestRunner {
       if (!(error instanceof RaftError) || error.definite) {
         throw error;
       }
+
       for (;;) {
         const remainingMs = deadlineMs - nowMs(clock);
-        const isCurrent = remainingMs > 0 && (await this.read(remainingMs).then(always, never));
+        if (remainingMs <= 0) {
+          throw error;
+        }
+        const isCurrent = await this.read(remainingMs).then(
+          () => true,
+          () => false,
+        );
         const state = isCurrent ? this.#ports.state() : null;
         if (state !== null && condition.isReached(state)) {
           return;
@@ -225,6 +235,7 @@ export class RequestRunner {
     if (!isUnavailable || problems.length === 0) {
       throw error;
     }
+
     const { code, message, definite } = error;
     const remedies = new Set(problems.map(({ remedy }) => remedy ?? 'See the `onNotice` output of this node.'));
     const details = problems.map((problem) => problem.message).join(', and ');
@@ -243,6 +254,3 @@ export class RequestRunner {
     }
   }
 }
-
-const always = () => true;
-const never = () => false;

@@ -61,8 +61,11 @@ export async function withRetries<T>(
 ): Promise<T> {
   const deadlineMs = nowMs(clock) + timeoutMs;
   let attemptTimeoutMs = isIdempotent ? firstAttemptMs + Math.floor(payloadBytes / slowLinkBytesPerMs) : timeoutMs;
+
+  // Whether any attempt so far may have taken effect.
   let isIndefinite = false;
   let hasWaited = false;
+
   for (;;) {
     const generation = gate.generation();
     try {
@@ -79,14 +82,18 @@ export async function withRetries<T>(
       if (timedOut) {
         attemptTimeoutMs *= 2;
       }
+
       // Give up on an error that is not worth retrying. If an earlier attempt may have taken
       // effect, mark the error as indefinite, even if this attempt had no effect.
       if (!timedOut && !transientCodes.includes(error.code)) {
         throw isIndefinite ? error.toIndefinite() : error;
       }
+
+      // Resending a request that may have taken effect could apply it twice.
       if (!error.definite && !isIdempotent) {
         throw error.code === 'timeout' ? timeoutError(timeoutMs, error) : error;
       }
+
       isIndefinite ||= !error.definite;
       hasWaited = true;
       const remainingMs = deadlineMs - nowMs(clock);

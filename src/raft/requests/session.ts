@@ -1,3 +1,8 @@
+// The client's side of a session; protocol/applied.ts has the cluster's. Each message gets a
+// sequence number, by which the cluster recognizes a retry. The cluster remembers only the last
+// `dedupWindowSize` numbers, so a session never runs further than that ahead of its oldest
+// unanswered message.
+
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { checkTimeout } from '../config-validation.ts';
 import { RaftError } from '../errors.ts';
@@ -102,6 +107,7 @@ export class Session<Result = unknown> {
   ): Promise<{ readonly sequence: number; readonly remainingMs: number }> {
     const { clock } = this.#ports;
     const deadlineMs = nowMs(clock) + timeoutMs;
+
     const poll = () => (this.#isFull() ? null : this.#nextSequence());
     const onTimeout = () => {
       throw sessionFullError(timeoutMs);
@@ -177,6 +183,7 @@ export class SessionMessage {
     if (this.#isAbandoned) {
       throw new RaftError('already-acknowledged', 'the message was abandoned, so its outcome is unknown', false);
     }
+
     this.#inFlight ??= this.#send(timeoutMs).finally(() => {
       this.#inFlight = null;
     });
@@ -206,6 +213,7 @@ export class SessionMessage {
         throw new RaftError('already-acknowledged', 'the message was abandoned before it was sent', true);
       }
     }
+
     try {
       this.#position = await this.#session.send(this.#sequence, remainingMs);
     } catch (error) {

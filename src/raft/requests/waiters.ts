@@ -46,9 +46,11 @@ export class Waiters {
         timer?.cancel();
         this.#waiting.delete(attempt);
       };
+
       const attempt = (): void => settleWith(poll);
       this.#waiting.add(attempt);
       attempt();
+
       if (limit === null || !this.#waiting.has(attempt)) {
         return;
       }

@@ -1,6 +1,15 @@
+// The `boot` file says whose directory this is, and counts the node's starts. Its layout is:
+//
+//   preamble | checksum of the rest (u32) | node id | cluster id | count (u53)
+//   | initial members (configuration) | directoryId (u53)
+//   | number of peer directories (u32) | node id and directoryId (u53) of each
+//
+// The IDs of the log and of the node's incarnations (process starts) are in a second file: see
+// identity.ts. `BootInfo` combines the two.
+
 import { ChaosError } from '../../base/errors.ts';
 import type { Random } from '../../base/random.ts';
-import { directoryIds, type KnownCluster } from '../codec/directories.ts';
+import { directoryIds, type KnownCluster, type KnownPeer } from '../codec/directories.ts';
 import { configuration } from '../codec/entries.ts';
 import { record, text, u53 } from '../codec/values.ts';
 import type { Configuration, NodeId } from '../protocol/messages.ts';
@@ -50,10 +59,7 @@ export interface BootRecord extends Pick<BootInfo, 'count' | 'initialMembers' | 
 }
 
 /**
- * Increments the node's boot count in the `boot` file, which has this layout:
- *
- *   preamble | checksum of the rest (u32) | node id | cluster id | count (u53) | initial members (configuration)
- *   | directoryId (u53) | number of peer directories (u32) | node id and directoryId (u53) of each
+ * Increments the node's boot count in the `boot` file.
  *
  * No two starts get the same count, because the caller holds the directory lock and the file is
  * durable before this function resolves. The initial members from the first start are preserved,
@@ -73,6 +79,7 @@ export async function recordBoot(
   if (previous !== null) {
     checkOwner(directory.path, previous.owner, owner);
   }
+
   const names = await directory.names();
   if (previous === null) {
     await createEmptyLog(directory, names);
@@ -83,6 +90,7 @@ export async function recordBoot(
       `has no log, although its node was started ${previous.count} times`,
     );
   }
+
   const boot = {
     count: (previous?.count ?? 0) + 1,
     initialMembers: previous?.initialMembers ?? initialMembers,
@@ -92,12 +100,13 @@ export async function recordBoot(
   await storeBoot(directory, owner, boot);
   const identity = nextIdentity(boot.count, await readIdentity(directory), random);
   await storeIdentity(directory, identity);
+
   const { incarnationIds, logId, peerIncarnations } = identity;
-  const peers = Array.from(
-    boot.peerDirectoryIds,
-    ([id, peerDirectoryId]) => [id, { directoryId: peerDirectoryId, start: peerIncarnations.get(id) ?? null }] as const,
-  );
-  return { ...boot, incarnationIds, cluster: { logId, peers: new Map(peers) } };
+  const peers = new Map<NodeId, KnownPeer>();
+  for (const [id, directoryId] of boot.peerDirectoryIds) {
+    peers.set(id, { directoryId, start: peerIncarnations.get(id) ?? null });
+  }
+  return { ...boot, incarnationIds, cluster: { logId, peers } };
 }
 
 /**
@@ -121,6 +130,7 @@ export async function storeCluster(
     logId: cluster.logId,
     peerIncarnations: new Map(peerIncarnations),
   });
+
   const old = directoryIdsOf(previous.cluster);
   const peerDirectoryIds = directoryIdsOf(cluster);
   const isSame =

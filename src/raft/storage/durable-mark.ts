@@ -27,7 +27,8 @@ export type DurableMark = Awaited<ReturnType<typeof openMark>>;
  * Opens the `durable` file, a lower bound of the synced log. Without it, a truncated log would look
  * like a torn write.
  *
- *   preamble | checksum of the rest (u32) | segment number (u53) | offset of the end of a synced group (u53)
+ *   preamble | checksum of the rest (u32) | segment number (u53)
+ *   | offset of the end of a synced group (u53)
  *
  * The mark is written after the log's sync, so it is never ahead of the log. It is not synced, and
  * nothing waits for it. Its write errors are ignored: an old, torn or missing mark only detects
@@ -39,19 +40,23 @@ export async function openMark(clock: Clock, directory: Directory) {
   let pending: SegmentOffset | null = null;
   let writing: Promise<void> | null = null;
   let nextWriteMs = Number.NEGATIVE_INFINITY;
+
   const writePending = async (): Promise<void> => {
     while (pending !== null) {
+      // A token bucket: each write costs `intervalMs`, and idle time saves up for one burst.
       const timeMs = nowMs(clock);
       nextWriteMs = Math.max(nextWriteMs, timeMs - maxBurstWrites * intervalMs) + intervalMs;
       if (nextWriteMs > timeMs) {
         await pause.sleep(nextWriteMs - timeMs);
       }
+
       const bytes = encodeFile(markFile, markCodec, pending);
       pending = null;
       await file.write(0, bytes).catch(() => undefined);
     }
     writing = null;
   };
+
   return {
     /** Records that the log is synced up to `end`. */
     advance: (end: SegmentOffset): void => {

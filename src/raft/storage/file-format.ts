@@ -10,6 +10,8 @@ import type { Codec } from '../codec/values.ts';
  *   magic (8 bytes) | format version (u32) | checksum of these twelve bytes (u32)
  */
 export const preambleBytes = 16;
+const versionOffset = 8;
+const preambleChecksumOffset = 12;
 
 export interface FileKind {
   readonly magic: string;
@@ -90,11 +92,13 @@ export function checkPreamble({ magic, version, corruptionError }: FileKind, pat
   if (file.length < preambleBytes) {
     throw corruptionError(path, 0, 'has a truncated header');
   }
-  const fileVersion = readU32(file, 8);
+
+  const fileVersion = readU32(file, versionOffset);
   const hasMagic = [...magic].every((letter, index) => file[index] === letter.charCodeAt(0));
-  if (!hasMagic || readU32(file, 12) !== preambleChecksum(magic, fileVersion)) {
+  if (!hasMagic || readU32(file, preambleChecksumOffset) !== preambleChecksum(magic, fileVersion)) {
     throw corruptionError(path, 0, 'has a corrupt header');
   }
+
   if (fileVersion !== version) {
     throw new ChaosError(
       'wrong-version',
@@ -107,8 +111,8 @@ export function checkPreamble({ magic, version, corruptionError }: FileKind, pat
 }
 
 function preambleChecksum(magic: string, version: number): number {
-  const bytes = new Uint8Array(12);
+  const bytes = new Uint8Array(preambleChecksumOffset);
   bytes.set(new TextEncoder().encode(magic));
-  writeU32(bytes, 8, version);
+  writeU32(bytes, versionOffset, version);
   return checksum(bytes);
 }

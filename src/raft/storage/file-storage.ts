@@ -1,3 +1,13 @@
+// A node's data directory, and its recovery after a crash. It holds these files:
+//
+//   boot, identity     the owner, the boot count and random IDs (boot-record.ts, identity.ts)
+//   log-N.wal          the log's segments: term, vote and entries (segmented-log.ts)
+//   durable            how far the log is known to be synced (durable-mark.ts)
+//   snapshot-N.snap    the two newest snapshots (snapshot-files.ts)
+//
+// A segment is deleted only after a snapshot that covers it is durable. Log writes start at once;
+// all other operations run one at a time, in a `JobQueue`.
+
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, ChaosError, failure, success } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports/clock.ts';
@@ -7,7 +17,7 @@ import type { KnownCluster } from '../codec/directories.ts';
 import type { Write } from '../protocol/events.ts';
 import type { Configuration, Entry, SnapshotMeta } from '../protocol/messages.ts';
 import { assertNotBackup, type BootInfo, type DirectoryOwner, recordBoot, storeCluster } from './boot-record.ts';
-import { createDirectoryHandle, type Directory } from './directory.ts';
+import { Directory } from './directory.ts';
 import { checkMark, type DurableMark, openMark, readMark } from './durable-mark.ts';
 import { logFile } from './file-format.ts';
 import { JobQueue } from './job-queue.ts';
@@ -54,7 +64,7 @@ export class FileStorage implements Storage {
   constructor(clock: Clock, disk: Disk, directory: string, options: FileStorageOptions = {}) {
     const { segmentBytes, snapshotChunkBytes } = { ...defaultSizes, ...options };
     this.#clock = clock;
-    this.#directory = createDirectoryHandle(clock, disk, directory);
+    this.#directory = new Directory(clock, disk, directory);
     this.#segmentBytes = segmentBytes;
     if (options.isLocked) {
       this.#unlock = async () => {};
@@ -172,14 +182,19 @@ export class FileStorage implements Storage {
     // `readStored` modifies no files, so if it throws on corruption, the directory is left
     // untouched.
     const { names, snapshot, replay, entries } = await readStored(directory, this.#snapshots);
+
+    // The previous process may have renamed files without syncing. Make what was just read durable
+    // before anything is deleted.
     await directory.sync();
     for (const name of leftoverFiles(names)) {
       await directory.remove(name);
     }
+
     this.#mark = await openMark(this.#clock, directory);
     const resumed = await resumeLog(directory, replay);
     await this.#startLog(events, { replay, resumed, mark: this.#mark }, entries === 'stale' ? snapshot : null);
     await this.#deleteObsoleteFiles();
+
     const { term, votedFor } = replay.image;
     const tornBytes = replay.segments.reduce((sum, segment) => sum + segment.tornBytes, 0);
     return { durable: { term, votedFor, snapshot, entries: entries === 'stale' ? [] : entries }, tornBytes };
@@ -199,6 +214,8 @@ export class FileStorage implements Storage {
     if (restart === null) {
       return;
     }
+
+    // The protocol has not asked for this write, so it must not hear of its completion.
     const { term, votedFor } = opened.replay.image;
     const { index } = restart;
     const restartAfter = { index, term: restart.term };

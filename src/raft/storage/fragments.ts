@@ -22,6 +22,14 @@ import { checksum } from '../checksum.ts';
 export const sectorBytes = 512;
 const fragmentHeaderBytes = 16;
 
+// The offsets of the header's fields, after its own checksum.
+const dataChecksumOffset = 4;
+const recordNumberOffset = 8;
+const dataLengthOffset = 12;
+const flagsOffset = 14;
+/** This byte is always 1, so that a header of zeros is never valid. */
+const markerOffset = 15;
+
 const firstFragmentFlag = 1;
 const lastFragmentFlag = 2;
 
@@ -40,20 +48,27 @@ export function encodeFragments(record: Uint8Array, { segment, offset }: Segment
   for (let consumed = 0; consumed < record.length; ) {
     const dataLength = Math.min(record.length - consumed, bytesLeftInSector(offset + position) - fragmentHeaderBytes);
     bytes.set(record.subarray(consumed, consumed + dataLength), position + fragmentHeaderBytes);
-    writeU32(bytes, position + 4, checksum(record, consumed, consumed + dataLength));
-    writeU32(bytes, position + 8, number);
-    bytes[position + 12] = dataLength;
-    bytes[position + 13] = dataLength >>> 8;
-    bytes[position + 14] =
-      (consumed === 0 ? firstFragmentFlag : 0) | (consumed + dataLength === record.length ? lastFragmentFlag : 0);
-    bytes[position + 15] = 1;
+
+    writeU32(bytes, position + dataChecksumOffset, checksum(record, consumed, consumed + dataLength));
+    writeU32(bytes, position + recordNumberOffset, number);
+    bytes[position + dataLengthOffset] = dataLength;
+    bytes[position + dataLengthOffset + 1] = dataLength >>> 8;
+    const isFirst = consumed === 0;
+    const isLast = consumed + dataLength === record.length;
+    bytes[position + flagsOffset] = (isFirst ? firstFragmentFlag : 0) | (isLast ? lastFragmentFlag : 0);
+    bytes[position + markerOffset] = 1;
     writeU32(bytes, position, headerChecksum(bytes, position, segment, offset + position));
+
     consumed += dataLength;
     position += fragmentHeaderBytes + dataLength;
   }
   return bytes;
 }
 
+/**
+ * Returns the size of a record with its fragment headers and padding. For example, 600 bytes at
+ * offset 400 become fragments with 96, 496 and 8 bytes of data, which take 648 bytes in all.
+ */
 function fragmentedLength(recordLength: number, offset: number): number {
   const freeBytes = bytesLeftInSector(offset);
   const first = Math.min(recordLength, Math.max(0, freeBytes - fragmentHeaderBytes));
@@ -72,7 +87,7 @@ function headerChecksum(bytes: Uint8Array, position: number, segment: number, of
   // check. No two offsets in a segment produce the same value, because multiplication by an odd
   // number is invertible modulo 2^32.
   const locationHash = Math.imul(segment, 0x9e3779b1) ^ Math.imul(offset, 0x85ebca6b);
-  return (checksum(bytes, position + 4, position + fragmentHeaderBytes) ^ locationHash) >>> 0;
+  return (checksum(bytes, position + dataChecksumOffset, position + fragmentHeaderBytes) ^ locationHash) >>> 0;
 }
 
 /**
@@ -108,6 +123,8 @@ export class FragmentReader {
   next(): 'fragment' | 'torn' | 'cut' | 'end' | 'damaged' {
     const { file } = this;
     this.start = this.position;
+
+    // Skip the padding at the end of a sector.
     if (bytesLeftInSector(this.start) <= fragmentHeaderBytes) {
       const end = Math.min(file.length, this.start + bytesLeftInSector(this.start));
       if (!isZeros(file, this.start, end)) {
@@ -115,6 +132,7 @@ export class FragmentReader {
       }
       this.start = end;
     }
+
     const position = this.start;
     if (position === file.length) {
       return 'end';
@@ -124,28 +142,34 @@ export class FragmentReader {
     if (end - position < fragmentHeaderBytes) {
       return 'torn';
     }
-    if (
-      readU32(file, position) !== headerChecksum(file, position, this.#segment, position) ||
-      file[position + 15] !== 1
-    ) {
+    const hasValidChecksum = readU32(file, position) === headerChecksum(file, position, this.#segment, position);
+    if (!hasValidChecksum || file[position + markerOffset] !== 1) {
       return isZeros(file, position, end) ? 'torn' : 'damaged';
     }
-    this.dataStart = position + fragmentHeaderBytes;
-    this.dataEnd = this.dataStart + file[position + 12]! + 256 * file[position + 13]!;
-    this.number = readU32(file, position + 8);
-    this.isFirst = (file[position + 14]! & firstFragmentFlag) !== 0;
-    this.isLast = (file[position + 14]! & lastFragmentFlag) !== 0;
+
+    this.#readHeader();
     if (this.dataEnd > sectorEnd) {
       return 'damaged';
     }
     if (this.dataEnd > file.length) {
       return 'cut';
     }
-    if (readU32(file, position + 4) !== checksum(file, this.dataStart, this.dataEnd)) {
+    if (readU32(file, position + dataChecksumOffset) !== checksum(file, this.dataStart, this.dataEnd)) {
       return 'damaged';
     }
     this.position = this.dataEnd;
     return 'fragment';
+  }
+
+  #readHeader(): void {
+    const { file, start } = this;
+    const dataLength = file[start + dataLengthOffset]! + 256 * file[start + dataLengthOffset + 1]!;
+    const flags = file[start + flagsOffset]!;
+    this.dataStart = start + fragmentHeaderBytes;
+    this.dataEnd = this.dataStart + dataLength;
+    this.number = readU32(file, start + recordNumberOffset);
+    this.isFirst = (flags & firstFragmentFlag) !== 0;
+    this.isLast = (flags & lastFragmentFlag) !== 0;
   }
 
   /** Skips to the next sector. */

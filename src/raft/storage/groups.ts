@@ -85,6 +85,7 @@ export function encodeGroup(
   return { bytes: writer.finish(), count };
 }
 
+/** Marks an encoded group as the last of its segment. */
 export function sealGroup(group: Uint8Array): void {
   group[0] = group[0]! | sealsFlag;
 }

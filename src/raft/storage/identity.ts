@@ -45,14 +45,10 @@ export function newId(random: Random): number {
  * recorded an ID for those starts.
  */
 export function nextIdentity(count: number, previous: StoredIdentity | null, random: Random): StoredIdentity {
-  const { incarnationIds, ...known } = previous ?? {
-    count: 0,
-    incarnationIds: [],
-    logId: null,
-    peerIncarnations: new Map(),
-  };
-  const added = Array.from({ length: Math.min(maxIncarnationIds, count - known.count) }, () => newId(random));
-  return { ...known, count, incarnationIds: [...incarnationIds, ...added].slice(-maxIncarnationIds) };
+  const known = previous ?? { count: 0, incarnationIds: [], logId: null, peerIncarnations: new Map() };
+  const newStarts = Math.min(maxIncarnationIds, count - known.count);
+  const added = Array.from({ length: newStarts }, () => newId(random));
+  return { ...known, count, incarnationIds: [...known.incarnationIds, ...added].slice(-maxIncarnationIds) };
 }
 
 export async function readIdentity(directory: Directory): Promise<StoredIdentity | null> {

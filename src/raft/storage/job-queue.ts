@@ -7,6 +7,7 @@ import { asChaosError, type Callback, failure, success } from '../../base/errors
  * them before closing.
  */
 export class JobQueue {
+  /** The functions that start the jobs. The first job is running. */
   readonly #jobs: (() => void)[] = [];
   #inFlight = 0;
   #onIdle: (() => void) | null = null;
@@ -34,6 +35,7 @@ export class JobQueue {
       this.#jobs[0]?.();
       finish();
     };
+
     this.#jobs.push(() => {
       job().then(
         (value) => settle(success(value)),

@@ -1,3 +1,13 @@
+// Reads the log at startup, and reopens it for writing. The log has these levels:
+//
+//   segment    one file (segments.ts); its last group *seals* it
+//   group      the writes that were synced together, as one numbered record (groups.ts)
+//   fragment   the part of a record that lies in one sector (fragments.ts)
+//
+// Replaying all writes in order gives a `LogImage`: the term, the vote and the entries. A *torn*
+// last group was never acknowledged, and is dropped. Any other damage may have lost acknowledged
+// data, and is an error.
+
 import { ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Entry, NodeId, SnapshotMeta } from '../protocol/messages.ts';
@@ -50,26 +60,29 @@ export class LogReplay {
    */
   lastGroup: number | null = 0;
 
+  /** Replays the next segment. */
   add(number: number, path: string, file: Uint8Array): void {
     checkSegmentHeader(path, number, file);
     if (this.segments.length === 0 && number > 1) {
       this.lastGroup = null;
     }
+
     const reader = new FragmentReader(file, { segment: number, offset: segmentHeaderBytes });
     let start = 0;
     let end = segmentHeaderBytes;
     let sealed = false;
-    for (
-      let bytes = this.#nextGroup(reader, path);
-      bytes !== null;
-      bytes = sealed ? null : this.#nextGroup(reader, path)
-    ) {
+    while (!sealed) {
+      const bytes = this.#nextGroup(reader, path);
+      if (bytes === null) {
+        break;
+      }
       const group = decodeGroupOrThrow(bytes, path, end);
       this.#apply(group, { number, path, end });
       sealed = group.sealsSegment;
       start = end;
       end = reader.position;
     }
+
     const last = start === 0 ? null : { start, bytes: file.slice(start, end) };
     this.#appendSegment({ number, path, end, tornBytes: file.length - end, last, sealed });
   }
@@ -103,7 +116,10 @@ export class LogReplay {
           return null;
         case 'fragment':
       }
-      if (reader.number !== (expected ?? reader.number) || reader.isFirst !== (groupWriter.length === 0)) {
+
+      const hasExpectedNumber = expected === null || reader.number === expected;
+      const mustBeFirst = groupWriter.length === 0;
+      if (!hasExpectedNumber || reader.isFirst !== mustBeFirst) {
         throw logFile.corruptionError(path, reader.start, `has a fragment of record ${reader.number} out of order`);
       }
       groupWriter.raw(reader.file.subarray(reader.dataStart, reader.dataEnd));
@@ -115,13 +131,16 @@ export class LogReplay {
   }
 
   #apply({ checkpoint, writes }: WriteGroup, location: Pick<ReplayedSegment, 'number' | 'path' | 'end'>): void {
-    if ((checkpoint !== null) !== (location.end === segmentHeaderBytes)) {
+    const isFirstInSegment = location.end === segmentHeaderBytes;
+    const hasCheckpoint = checkpoint !== null;
+    if (hasCheckpoint !== isFirstInSegment) {
       throw logFile.corruptionError(
         location.path,
         location.end,
         'must have a checkpoint in its first record and in no other',
       );
     }
+
     if (checkpoint !== null) {
       if (this.segments.length === 0) {
         this.image = LogImage.after(checkpoint);
@@ -130,6 +149,7 @@ export class LogReplay {
       }
       this.coverage.addSegment(location.number, checkpoint);
     }
+
     for (const write of writes) {
       this.image.apply(write);
       this.coverage.recordWrite(write);
@@ -166,7 +186,7 @@ function checkTail(reader: FragmentReader, path: string, group: number | null, f
     }
     if (fragmentStatus === 'torn') {
       reader.skipSector();
-    } else if (reader.number !== (group ?? reader.number)) {
+    } else if (group !== null && reader.number !== group) {
       throw logFile.corruptionError(path, reader.start, 'has a record after a torn write');
     }
     if (fragmentStatus === 'cut') {
@@ -283,7 +303,7 @@ export interface ResumedLog {
  */
 export function liveSegmentNumbers(names: readonly string[]): number[] {
   const numbers = segmentNumbers(names);
-  const first = numbers.findLastIndex((number, index) => number !== (numbers[index - 1] ?? Number.NaN) + 1);
+  const first = numbers.findLastIndex((number, index) => numbers[index - 1] !== number - 1);
   return numbers.slice(Math.max(0, first));
 }
 
@@ -329,6 +349,9 @@ export async function resumeLog(directory: Directory, { segments, lastGroup }: L
       return { number, file, end };
     });
   };
+
+  // If the last segment is empty, the last group is in the one before it. Writing continues there,
+  // unless that segment is sealed.
   const previousSegment = last.last === null ? segments.at(-2) : undefined;
   if (previousSegment === undefined) {
     return { current: await reopen(last), next: null, nextGroup };

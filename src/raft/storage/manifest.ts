@@ -60,6 +60,7 @@ export async function verifyManifest(backup: Directory): Promise<Manifest | null
     return null;
   }
   const decoded = decodeFile(manifestFile, manifest, backup.pathOf(manifestName), stored);
+
   const names = await backup.listDataFiles();
   for (const { name, bytes, sha256 } of decoded.files) {
     const path = backup.pathOf(name);
@@ -74,6 +75,8 @@ export async function verifyManifest(backup: Directory): Promise<Manifest | null
       throw corruptBackupError(path, 'has changed since the backup: its checksum differs');
     }
   }
+
+  // A backup at the root of a file system has a `lost+found` beside it.
   const unlistedFile = names.find(
     (name) => name !== manifestName && name !== 'lost+found' && !decoded.files.some((file) => file.name === name),
   );

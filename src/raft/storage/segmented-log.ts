@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { asChaosError, type ChaosError, type Outcome } from '../../base/errors.ts';
+import { asChaosError, type ChaosError } from '../../base/errors.ts';
 import type { Write } from '../protocol/events.ts';
 import type { SegmentCoverage } from './coverage.ts';
 import type { Directory } from './directory.ts';
@@ -94,10 +94,12 @@ export class SegmentedLog {
     }
   }
 
+  /** Writes and syncs the waiting writes as one group, and then starts on the next group. */
   #commitGroup(): void {
     if (this.#waiting.length === 0 || this.#stopped) {
       return;
     }
+
     const current = this.#current;
     const checkpoint = current.end === segmentHeaderBytes ? this.#checkpoint : null;
     const { bytes: group, count } = encodeGroup(this.#waiting, checkpoint);
@@ -109,23 +111,20 @@ export class SegmentedLog {
     for (const write of writes) {
       this.#checkpoint = advanceCheckpoint(this.#checkpoint, write);
     }
+
     const location = { segment: current.number, offset: current.end };
     const bytes = encodeFragments(group, location, this.#nextGroup);
     this.#busy = true;
     const finish = this.#jobs.begin();
-    const succeeded = (outcome: Outcome<void>): boolean => {
+    current.file.port.writeDurably(current.end, bytes, (outcome) => {
       if (!outcome.ok) {
         this.#fail(outcome.error);
       }
       if (this.#stopped) {
         finish();
-      }
-      return !this.#stopped;
-    };
-    current.file.port.writeDurably(current.end, bytes, (writeResult) => {
-      if (!succeeded(writeResult)) {
         return;
       }
+
       if (checkpoint !== null) {
         this.#coverage.addSegment(current.number, checkpoint);
       }
@@ -135,10 +134,13 @@ export class SegmentedLog {
       current.end += bytes.length;
       this.#mark.advance({ segment: current.number, offset: current.end });
       this.#nextGroup = (this.#nextGroup + 1) >>> 0;
+
       if (seals) {
         this.#switchSegment();
       }
       this.#prepareNextSegment();
+
+      // The listener may append a write, which starts the next group by itself.
       this.#busy = false;
       this.#events.onDurable(writes.at(-1)!.write);
       if (!this.#busy) {
@@ -168,6 +170,7 @@ export class SegmentedLog {
     if (this.#next !== null || this.#isCreatingSegment || end < this.#segmentBytes / 2 || end === segmentHeaderBytes) {
       return;
     }
+
     this.#isCreatingSegment = true;
     const finish = this.#jobs.begin();
     createSegment(this.#directory, this.#current.number + 1).then(

@@ -48,6 +48,7 @@ export class SnapshotFiles {
     });
   }
 
+  /** Stores the next chunk. Offset 0 starts over, and the last chunk completes the snapshot. */
   async store(origin: SnapshotOrigin, { snapshot, offset, data, last }: SnapshotChunkWrite): Promise<void> {
     const name = tempNames[origin];
     if (offset === 0) {
@@ -55,6 +56,7 @@ export class SnapshotFiles {
       this.#writers.delete(origin);
       this.#writers.set(origin, await SnapshotWriter.open(this.#directory, name, snapshot, this.#chunkBytes));
     }
+
     const writer = this.#writers.get(origin);
     assert(writer?.dataBytes === offset, () => `the chunk at offset ${offset} follows the previous chunk`);
     await writer.write(data);

@@ -37,6 +37,8 @@ export function encodeHeader({ snapshot, dataBytes, chunkBytes }: SnapshotHeader
   snapshotMeta.write(writer, snapshot);
   const end = writer.length;
   const bytes = writer.u32(0).finish();
+
+  // Fill in the three fields that were written as zeros: the length and the two checksums.
   writeU32(bytes, preambleBytes, end - headerLengthEnd);
   writeU32(bytes, preambleBytes + 4, checksum(bytes, preambleBytes, preambleBytes + 4));
   writeU32(bytes, end, checksum(bytes, headerLengthEnd, end));
@@ -106,15 +108,16 @@ function decodeChunks(
 ): Uint8Array {
   const start = chunkOffset(header, chunks.first);
   const data = new Uint8Array(chunkOffset(header, chunks.end) - start - checksumBytes * (chunks.end - chunks.first));
+
   let filled = 0;
   for (let chunk = chunks.first; chunk < chunks.end; chunk++) {
     const position = chunkOffset(header, chunk) - start;
     const end = chunkOffset(header, chunk + 1) - start;
     const { bytes, offset } = chunks;
-    if (
-      end > bytes.length ||
-      readU32(bytes, position) !== mixChunkNumber(checksum(bytes, position + checksumBytes, end), chunk)
-    ) {
+    const isIntact =
+      end <= bytes.length &&
+      readU32(bytes, position) === mixChunkNumber(checksum(bytes, position + checksumBytes, end), chunk);
+    if (!isIntact) {
       throw snapshotFile.corruptionError(path, offset + position, 'has a checksum mismatch');
     }
     data.set(bytes.subarray(position + checksumBytes, end), filled);
@@ -123,13 +126,15 @@ function decodeChunks(
   return data;
 }
 
-function mixChunkNumber(expectedChecksum: number, chunk: number): number {
-  return (expectedChecksum ^ Math.imul(chunk, 0x9e3779b1)) >>> 0;
+/** Makes a checksum depend on the chunk's number. The odd factor keeps all numbers distinct. */
+function mixChunkNumber(dataChecksum: number, chunk: number): number {
+  return (dataChecksum ^ Math.imul(chunk, 0x9e3779b1)) >>> 0;
 }
 
 /** The number of bytes that `check` reads at a time. */
 const verifyBatchBytes = 1024 * 1024;
 
+/** Reads a snapshot file, and verifies the checksum of everything that it reads. */
 export class SnapshotReader {
   readonly #file: OpenFile;
   readonly #path: string;
@@ -170,6 +175,7 @@ export class SnapshotReader {
     for (let first = 0; first < count; first += step) {
       await this.#readChunks(first, Math.min(count, first + step));
     }
+
     const end = this.#headerBytes + chunkOffset(this.#header, count);
     const trailing = await this.#file.read(end, 1);
     if (trailing.length > 0) {

@@ -54,11 +54,12 @@ export class SnapshotWriter {
       if (this.#partialBytes < this.#chunkBytes) {
         return;
       }
+
       this.#finishChunk();
       if (this.#chunks.length * this.#chunkBytes < syncBatchBytes) {
         continue;
       }
-      const [position, bytes] = this.#takeChunks();
+      const { position, bytes } = this.#takeChunks();
       await this.#file.writeDurably(position, bytes);
     }
   }
@@ -70,8 +71,10 @@ export class SnapshotWriter {
       this.#finishChunk();
     }
     if (this.#chunks.length > 0) {
-      await this.#file.write(...this.#takeChunks());
+      const { position, bytes } = this.#takeChunks();
+      await this.#file.write(position, bytes);
     }
+
     await this.#file.write(0, header);
     await this.#file.sync();
     await this.close();
@@ -90,10 +93,10 @@ export class SnapshotWriter {
   }
 
   /** Dequeues all full chunks. Returns their file offset and their bytes. */
-  #takeChunks(): [position: number, bytes: Uint8Array] {
+  #takeChunks(): { readonly position: number; readonly bytes: Uint8Array } {
     const position = this.#headerBytes + this.#writtenChunks * (checksumBytes + this.#chunkBytes);
     this.#writtenChunks += this.#chunks.length;
-    return [position, concatBytes(this.#chunks.splice(0))];
+    return { position, bytes: concatBytes(this.#chunks.splice(0)) };
   }
 
   #header(): SnapshotHeader {

@@ -175,6 +175,7 @@ export class FrameReader {
     if (this.#partialBytes > 0) {
       return this.#continuePartialFrame();
     }
+
     const bytes = this.#chunk;
     const start = this.#offset;
     const remaining = bytes.length - start;
@@ -207,11 +208,13 @@ export class FrameReader {
     if (this.#partialBytes < headerBytes) {
       return null;
     }
+
     const length = this.#lengthAt(this.#partial, 0);
     this.#bufferUpTo(length);
     if (this.#partialBytes < length) {
       return null;
     }
+
     const bytes = this.#partial;
     this.#partial = noBytes;
     this.#partialBytes = 0;
@@ -235,6 +238,7 @@ export class FrameReader {
     this.#offset += rest.length;
   }
 
+  /** Returns the length, with the header, of the frame that begins at `start`. */
   #lengthAt(bytes: Uint8Array, start: number): number {
     const length = readU32(bytes, start);
     if (length === 0 || length > this.maxBodyBytes) {
@@ -260,6 +264,8 @@ function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {
     throw new ChaosError('malformed', 'frame checksum mismatch');
   }
   const reader = new ByteReader(bytes, body, end);
+
+  // Check a hello's version first, because its other fields may differ between versions.
   if (bytes[body] === helloKind && reader.remaining > 4) {
     checkVersion(readU32(bytes, body + 1));
   }

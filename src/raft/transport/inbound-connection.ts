@@ -1,3 +1,8 @@
+// The receiving end of a connection between peers; peer-link.ts is the sending end, and frames.ts
+// describes the handshake. It checks the hello, answers pings, and passes messages on. A large
+// message arrives in *fragments*, so that urgent frames can come in between, and is reassembled
+// here.
+
 import { ChaosError } from '../../base/errors.ts';
 import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
 import type { Connection } from '../../base/ports/network.ts';
@@ -103,12 +108,11 @@ export class InboundConnection {
       }
       this.#onFrame(frame);
     }
+
     // Bytes that arrive prove that the connection is alive, even if the next ping is still behind a
     // large frame.
-    if (
-      (this.#fragment.bytes > 0 || this.#reader.hasPartialFrame) &&
-      nowMs(this.#clock) - this.#lastPongMs > 2 * pingIntervalMs
-    ) {
+    const isInsideFrame = this.#fragment.bytes > 0 || this.#reader.hasPartialFrame;
+    if (isInsideFrame && nowMs(this.#clock) - this.#lastPongMs > 2 * pingIntervalMs) {
       this.#schedulePong();
     }
   }
@@ -159,10 +163,13 @@ export class InboundConnection {
     }
     const data = this.#reader.readRaw(bytes);
     this.#fragment = { stream, offset: offset + data.length, bytes: bytes - data.length };
+
+    // The first fragment of a newer frame replaces an unfinished one.
     const reassembly = this.#events.reassembly(this);
     if (offset === 0 && stream > (reassembly.current?.stream ?? 0)) {
       reassembly.current = { stream, offset, reader: new FrameReader(maxFrameBytes) };
     }
+
     const { current } = reassembly;
     if (current?.stream === stream && current.offset === offset) {
       current.offset += data.length;
@@ -187,6 +194,7 @@ export class InboundConnection {
       this.#reject(`${frame.kind} frame before hello`);
       return;
     }
+
     const { kind, version, ...hello } = frame;
     this.#write(versionFrame);
     const rejection = this.#checkCertificate(frame.from) ?? this.#events.onHello(hello, this);
@@ -195,6 +203,7 @@ export class InboundConnection {
       this.sendRejection(rejection);
       return;
     }
+
     this.from = frame.from;
     this.#handshakeTimer.cancel();
     this.#reader.maxBodyBytes = maxFrameBytes;

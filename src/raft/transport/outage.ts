@@ -43,11 +43,15 @@ const reasonsByCode: Readonly<Record<string, FailureReason>> = {
  * Explains why a connection closed. If this node closed it because the peer was silent,
  * `expiredTimeoutMs` is the timeout that expired. Otherwise, `expiredTimeoutMs` is null.
  */
-export function explainClose(
-  isConnected: boolean,
-  expiredTimeoutMs: number | null,
-  error: ChaosError | null,
-): FailureReason {
+export function explainClose({
+  isConnected,
+  expiredTimeoutMs,
+  error,
+}: {
+  readonly isConnected: boolean;
+  readonly expiredTimeoutMs: number | null;
+  readonly error: ChaosError | null;
+}): FailureReason {
   if (expiredTimeoutMs !== null && !isConnected) {
     const remedy = `${networkRemedy} If the nodes are far apart, raise \`params.electionTimeoutMs\`.`;
     return { description: `connection timed out after ${expiredTimeoutMs} ms`, remedy };
@@ -56,6 +60,7 @@ export function explainClose(
     const remedy = 'Check whether that node is hung, or another program is listening on that port.';
     return { description: `connected, but no response for ${expiredTimeoutMs} ms`, remedy };
   }
+
   const known = reasonsByCode[error?.code ?? ''];
   const remedy =
     'Check the `onNotice` output of that node, and whether another program is listening on that port. `tls` must be set on all nodes or none.';
@@ -94,6 +99,7 @@ export class OutageTracker {
     return this.#attempt === null ? [] : [this.#attempt];
   }
 
+  /** Records a connection attempt. The first of an outage starts the timer for its notice. */
   onAttempt(address: string, reason: FailureReason): void {
     this.#attempt = this.#toProblem(address, reason);
     this.#isRejected = false;

@@ -153,6 +153,8 @@ export class PeerIdentities {
     if (this.idOf(id) === directoryId) {
       return false;
     }
+
+    // A map iterates in insertion order, so this claim becomes the last to be evicted.
     this.#claimed.delete(id);
     this.#claimed.set(id, directoryId);
     for (const oldest of this.#claimed.keys()) {
@@ -218,7 +220,7 @@ function rejoinRemedy(id: NodeId): string {
 }
 
 /**
- * Whether a node's directory includes the start that a peer remembers (`start`). If not, the
+ * Whether a node's directory includes the start that a peer remembers. If not, the
  * directory is a copy or an old backup. `boot` is the directory's boot count, and `incarnationIds`
  * holds the ids of its most recent incarnations. A start that is too old to be in `incarnationIds`
  * cannot be checked and is accepted.

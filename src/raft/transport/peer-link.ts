@@ -1,3 +1,12 @@
+// The sending end of a connection between peers; inbound-connection.ts is the receiving end. A link
+// goes through these phases:
+//
+//   connecting --connected, hello sent--> greeting --first pong--> open
+//
+// When the connection closes in any of them, the link is `waiting`, and connects again after a
+// delay. Queued frames survive that; frames that were already written may be lost. Only `stopped`
+// is final.
+
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/ports/clock.ts';
@@ -117,6 +126,7 @@ export class PeerLink {
     if (isSame) {
       return;
     }
+
     this.#outage.clearFailures();
     // Keep a working connection if its address is still in the list.
     this.#addressIndex = Math.max(0, index);
@@ -183,23 +193,14 @@ export class PeerLink {
     this.#queue.reset();
     const reader = new FrameReader(maxReplyBytes);
     const { connectMs } = this.#ports.timeouts;
+
+    // A connection that has been replaced may still report events.
     const isCurrent = (): boolean => connection === this.#connection;
     this.#outage.onAttempt(this.#formatAddress(), pendingReasons.connecting);
     const connection: Connection = this.#ports.network.connect(this.#address(), {
       onLookup: (inProgress) => {
-        if (!isCurrent()) {
-          return;
-        }
-        this.#outage.onAttempt(
-          this.#formatAddress(),
-          inProgress ? pendingReasons.lookingUp : pendingReasons.connecting,
-        );
-        // No timeout applies while the peer's name is being resolved, because the lookup always
-        // finishes on its own.
-        if (inProgress) {
-          this.#idleTimer?.cancel();
-        } else {
-          this.#resetIdleTimer(connectMs);
+        if (isCurrent()) {
+          this.#onLookup(inProgress);
         }
       },
       opened: () => {
@@ -222,6 +223,17 @@ export class PeerLink {
     this.#resetIdleTimer(connectMs);
   }
 
+  /** No timeout applies while the peer's name is resolved: a lookup always finishes on its own. */
+  #onLookup(inProgress: boolean): void {
+    if (inProgress) {
+      this.#outage.onAttempt(this.#formatAddress(), pendingReasons.lookingUp);
+      this.#idleTimer?.cancel();
+    } else {
+      this.#outage.onAttempt(this.#formatAddress(), pendingReasons.connecting);
+      this.#resetIdleTimer(this.#ports.timeouts.connectMs);
+    }
+  }
+
   #onOpened(connection: Connection): void {
     const { peerNames } = connection;
     if (peerNames !== null && !peerNames.includes(this.#to)) {
@@ -232,6 +244,7 @@ export class PeerLink {
       connection.close();
       return;
     }
+
     this.#phase = 'greeting';
     connection.write(encodeFrame({ kind: 'hello', version: protocolVersion, ...this.#ports.createHello() }));
     this.#resetIdleTimer(this.#ports.timeouts.idleMs);
@@ -295,6 +308,7 @@ export class PeerLink {
     this.#resetIdleTimer(this.#ports.timeouts.idleMs);
     this.#outage.end();
     this.#delayMs = reconnectDelayMs;
+
     this.#queue.onPong(pong.sequence);
     if (this.#phase === 'greeting') {
       this.#phase = 'open';
@@ -344,7 +358,7 @@ export class PeerLink {
     if (this.#phase !== 'open' || connection === null) {
       return;
     }
-    for (const frames of this.#queue.take(this.#onDrained !== null)) {
+    for (const frames of this.#queue.take({ isPaced: this.#onDrained === null })) {
       connection.write(...frames);
     }
     // If the link is shutting down (see `drainAndStop`), these were its last frames, so stop it.
@@ -360,8 +374,10 @@ export class PeerLink {
     }
     this.#outage.onFailure(
       this.#formatAddress(),
-      explainClose(this.#phase !== 'connecting', this.#expiredTimeoutMs, error),
+      explainClose({ isConnected: this.#phase !== 'connecting', expiredTimeoutMs: this.#expiredTimeoutMs, error }),
     );
+
+    // After a failed handshake, try the next address and back off.
     const handshakeFailed = this.#phase !== 'open' || this.#wasRejected;
     if (handshakeFailed) {
       this.#addressIndex = (this.#addressIndex + 1) % this.#addresses.length;
@@ -369,6 +385,7 @@ export class PeerLink {
     this.#connection = null;
     this.#phase = 'waiting';
     this.#cancelTimers();
+
     const maxDelayMs = this.#wasRejected ? maxRejectedDelayMs : maxReconnectDelayMs;
     this.#reconnectTimer = this.#ports.clock.setTimer(Math.min(this.#delayMs, maxDelayMs), () => this.#connect());
     if (handshakeFailed) {

@@ -1,3 +1,14 @@
+// The transport between members, put together from these parts:
+//
+//   PeerLink            the outbound connection to a node, which carries this node's messages
+//   InboundConnection   a connection from a node, which carries that node's messages
+//   Roster              which nodes may connect, and at which addresses they are
+//   PeerIdentities      whether a node still has the same data directory and log
+//
+// A node is *admitted* once its hello has passed the checks of the last two (see `#onHello`). The
+// rule behind them: a member that may have lost its votes or entries must never count toward a
+// majority.
+
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, success } from '../../base/errors.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -131,11 +142,15 @@ export class PeerTransport implements Transport {
   }
 
   joinLog(idInLog: number | null, leader: NodeId | null): boolean {
-    const known = this.#identities.logId;
-    const logId = known ?? idInLog ?? (leader === null ? null : this.#senders.get(leader)?.logId) ?? null;
-    if (known !== null || logId === null) {
-      return known !== null;
+    if (this.#identities.logId !== null) {
+      return true;
     }
+    const announcedId = leader === null ? null : this.#senders.get(leader)?.logId;
+    const logId = idInLog ?? announcedId ?? null;
+    if (logId === null) {
+      return false;
+    }
+
     this.#identities.joinLog(logId, this.#saveCallback('the log ID'));
     for (const [from, sender] of this.#senders) {
       this.#disconnect(from, this.#identities.checkLogId({ from, logId: sender.logId }));
@@ -227,22 +242,26 @@ export class PeerTransport implements Transport {
       // The peer keeps one connection from this node, so a link from before its removal would
       // displace the new one.
       this.#leaving.get(id)?.stop();
-      const ports = {
-        clock: this.#clock,
-        network: this.#network,
-        createHello: () => ({
-          ...this.#roster.infoFor(id),
-          ...this.#identities.identityFor(id),
-        }),
-        onPong: (directories: KnownDirectories) => this.#onPong(id, directories),
-        onAddresses: (members: readonly AdvertisedAddress[]) => this.#onAddresses(id, members),
-        notice: (text: string, code: NoticeCode) => this.#notices.report(text, code),
-        noticeUnfiltered: (text: string, code: NoticeCode) => this.#events?.onNotice(text, code, 1),
-        nextStream: () => ++this.#lastStream,
-        timeouts: linkTimeouts(this.#settings.electionTimeoutMs ?? defaultTiming.electionTimeoutMs),
-      };
-      this.#links.set(id, new PeerLink(ports, id, addresses));
+      this.#links.set(id, this.#createLink(id, addresses));
     }
+  }
+
+  #createLink(id: NodeId, addresses: readonly Address[]): PeerLink {
+    const ports = {
+      clock: this.#clock,
+      network: this.#network,
+      createHello: () => ({
+        ...this.#roster.infoFor(id),
+        ...this.#identities.identityFor(id),
+      }),
+      onPong: (directories: KnownDirectories) => this.#onPong(id, directories),
+      onAddresses: (members: readonly AdvertisedAddress[]) => this.#onAddresses(id, members),
+      notice: (text: string, code: NoticeCode) => this.#notices.report(text, code),
+      noticeUnfiltered: (text: string, code: NoticeCode) => this.#events?.onNotice(text, code, 1),
+      nextStream: () => ++this.#lastStream,
+      timeouts: linkTimeouts(this.#settings.electionTimeoutMs ?? defaultTiming.electionTimeoutMs),
+    };
+    return new PeerLink(ports, id, addresses);
   }
 
   /**
@@ -313,11 +332,20 @@ export class PeerTransport implements Transport {
    * `connection.from` is set.
    */
   #nodeIdOf(connection: InboundConnection): NodeId {
-    return connection.from ?? [...this.#admitted].find(([, admitted]) => admitted === connection)?.[0] ?? '';
+    if (connection.from !== null) {
+      return connection.from;
+    }
+    for (const [id, admitted] of this.#admitted) {
+      if (admitted === connection) {
+        return id;
+      }
+    }
+    return '';
   }
 
+  /** Checks a connecting node, and admits it or returns the reason to reject it. */
   #onHello(hello: Hello, connection: InboundConnection): ConnectionRejection | null {
-    const { from, boot, directoryId, logId } = hello;
+    const { from, directoryId } = hello;
     const timeMs = nowMs(this.#clock);
     const mismatch =
       this.#roster.checkRecipient(hello) ??
@@ -327,6 +355,7 @@ export class PeerTransport implements Transport {
     if (mismatch !== null) {
       return mismatch;
     }
+
     const isAuthenticated = this.#identities.isAuthenticated(hello);
     if (!isAuthenticated && this.#roster.isPeer(from)) {
       // The sender uses a member's name, but could be an impostor, because its hello lacks this
@@ -339,15 +368,26 @@ export class PeerTransport implements Transport {
       }
       return null;
     }
+
     const rejection =
       this.#roster.checkNewNode(hello, isAuthenticated, timeMs) ?? this.#identities.checkIncarnations(hello);
     if (rejection !== null) {
       return this.#refineRejection(from, rejection);
     }
+
     this.#roster.admit(hello, isAuthenticated, timeMs);
+    this.#register(hello, connection);
+    this.#persistAndAccept(hello, connection);
+    return null;
+  }
+
+  /** Makes `connection` the current one from an admitted node, and connects back to that node. */
+  #register({ from, boot, directoryId, logId }: Hello, connection: InboundConnection): void {
     if (!this.#identities.isKnown(from)) {
       this.#identities.recordClaim(from, directoryId);
     }
+
+    // Message numbers start over when a node restarts, but not when it reconnects.
     const sender = this.#senders.get(from);
     if (sender?.boot === boot) {
       sender.logId = logId;
@@ -357,6 +397,7 @@ export class PeerTransport implements Transport {
     }
     this.#admitted.get(from)?.close();
     this.#admitted.set(from, connection);
+
     // Only a limited number of non-members is remembered. Admitting this node may have evicted
     // another, which must now be refused.
     this.#rejectUnknownNodes();
@@ -364,8 +405,6 @@ export class PeerTransport implements Transport {
     // A node that has connected to us is probably reachable too, so try connecting to it
     // immediately.
     this.#links.get(from)?.retryNow();
-    this.#persistAndAccept(hello, connection);
-    return null;
   }
 
   /**
@@ -416,9 +455,13 @@ export class PeerTransport implements Transport {
     if (rejection !== null) {
       return rejection;
     }
-    if (this.#identities.logId === null && (this.#senders.get(from)?.logId ?? null) !== null) {
+
+    const peerLogId = this.#senders.get(from)?.logId ?? null;
+    if (this.#identities.logId === null && peerLogId !== null) {
       this.#correctDirectoryIds(peerDirectoryIds);
     }
+
+    // Any new id is worth a new hello. It is stored only if a member reports it of a member.
     const unknown = [...peerDirectoryIds, [from, directoryId] as const].filter(([id]) => !this.#identities.isKnown(id));
     const newClaims = unknown.filter(([id, peerDirectoryId]) => this.#identities.recordClaim(id, peerDirectoryId));
     const members = this.#roster.isPeer(from) ? unknown.filter(([id]) => this.#roster.isPeer(id)) : [];
@@ -519,6 +562,7 @@ export class PeerTransport implements Transport {
     const sender = present(this.#senders.get(from), 'every accepted peer must be registered as a sender');
     const id = messageId(from, sender.boot, number);
     assert(this.#events !== null, 'the transport must be started');
+
     const window = isUrgent(message) ? sender.windows.urgent : sender.windows.ordered;
     if (window.accept(number)) {
       this.#events.onReceived(from, message, id);

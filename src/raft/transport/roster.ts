@@ -189,9 +189,11 @@ export class Roster {
     const admitted = this.#admitted.get(id);
     const advertised = admitted !== undefined && this.#isAllowed(admitted) ? admitted.info.address : undefined;
     const latest = this.#relayed.get(id)?.address ?? advertised;
-    const peer = this.#peers.get(id);
-    const configured = peer === undefined ? undefined : this.#configuredAddresses.get(id);
-    const addresses = [this.#hasMoved && configured !== undefined ? undefined : peer, configured, latest];
+
+    const logged = this.#peers.get(id);
+    const configured = logged === undefined ? undefined : this.#configuredAddresses.get(id);
+    const ignoresLog = this.#hasMoved && configured !== undefined;
+    const addresses = ignoresLog ? [configured, latest] : [logged, configured, latest];
     return [...new Set(addresses.filter((address) => address !== undefined))];
   }
 
@@ -245,11 +247,11 @@ export class Roster {
     if (configurationIndex <= (this.#configurationIndex ?? 0)) {
       return false;
     }
-    return (
-      isAuthenticated ||
-      (this.#configurationIndex === null &&
-        (this.#configuredAddresses.size === 0 || this.#configuredAddresses.has(from)))
-    );
+    if (isAuthenticated) {
+      return true;
+    }
+    const isJoining = this.#configurationIndex === null;
+    return isJoining && (this.#configuredAddresses.size === 0 || this.#configuredAddresses.has(from));
   }
 
   #evictUnknownNodes(): void {

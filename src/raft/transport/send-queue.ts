@@ -42,6 +42,7 @@ export class SendQueue {
    * otherwise, and the period ends at 0.
    */
   #saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
+  /** The bytes that the peer has acknowledged since the last `tick`. */
   #tickBytes = 0;
 
   /**
@@ -98,20 +99,24 @@ export class SendQueue {
   }
 
   /**
-   * Dequeues the data that the send window allows, as arguments for `write` calls. `isLast` ignores
-   * the window, because the link is closing.
+   * Dequeues the data that may be sent now, as arguments for `write` calls. A link that is closing
+   * is not paced: it ignores the send window.
    */
-  take(isLast: boolean): Uint8Array[][] {
+  take({ isPaced }: { readonly isPaced: boolean }): Uint8Array[][] {
     const writes: Uint8Array[][] = [];
     const { frames } = this.#ordered;
-    const isPaced = !isLast;
+
     const isBacklogged = this.isBacklogged;
+
+    // All urgent frames go first.
     const urgent = this.#urgent.frames;
     while (urgent.length > framesPerWrite) {
       writes.push(urgent.splice(0, framesPerWrite));
     }
     let batch = urgent.splice(0);
     this.#urgent.bytes = 0;
+
+    // Ordered frames follow until the window is full, with pings whose pongs will reopen it.
     let sentFrames = 0;
     for (;;) {
       if (isPaced && this.#window.needsPing(isBacklogged)) {
@@ -122,7 +127,9 @@ export class SendQueue {
         break;
       }
       const frame = present(frames[sentFrames], 'the send queue must not be empty');
-      batch.push(...this.#nextPart(frame, isPaced && isBacklogged ? this.#window.fragmentBytes : frame.length));
+      const maxBytes = isPaced && isBacklogged ? this.#window.fragmentBytes : frame.length;
+      batch.push(...this.#nextPart(frame, maxBytes));
+      // The offset wraps to 0 with the last byte of a frame.
       if (this.#offset === 0) {
         sentFrames++;
       }
@@ -130,6 +137,7 @@ export class SendQueue {
         writes.push(batch.splice(0));
       }
     }
+
     frames.splice(0, sentFrames);
     if (batch.length > 0) {
       writes.push(batch);
@@ -144,6 +152,7 @@ export class SendQueue {
     this.#offset = (offset + bytes) % frame.length;
     this.#ordered.bytes -= bytes;
     this.#window.onSent(bytes);
+
     if (bytes === frame.length) {
       return [frame];
     }
@@ -177,14 +186,17 @@ export class SendQueue {
     period.elapsedMs += pingIntervalMs;
     period.acknowledgedBytes += this.#tickBytes;
     this.#tickBytes = 0;
+
     if (period.scoreMs <= 0) {
       this.#saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
     }
     if (period.scoreMs < saturationNoticeMs || period.isReported) {
       return;
     }
+
     period.isReported = true;
-    const rate = `${((8 * period.acknowledgedBytes) / period.elapsedMs / 1000).toFixed(1)} Mbit/s`;
+    const megabitsPerSecond = (8 * period.acknowledgedBytes) / period.elapsedMs / 1000;
+    const rate = `${megabitsPerSecond.toFixed(1)} Mbit/s`;
     this.#onSaturated(
       `the connection has been saturated at ${rate} for ${Math.round(period.elapsedMs / 1000)} s, so that node is lagging. Send less data, or increase the bandwidth.`,
     );

@@ -19,6 +19,12 @@ const wanBytesPerMs = 50_000;
  * comparison.
  */
 const idleRoundTrips = 100;
+/** The most that one pong multiplies the bytes in flight by. */
+const maxGrowthFactor = 2;
+/** The window may always grow to what the recent throughput carries in this time. */
+const sustainedMs = 15;
+/** An underused window shrinks to this multiple of the peak number of bytes in flight. */
+const peakHeadroom = 4;
 
 /** A ping that the peer has not answered yet. */
 interface Ping {
@@ -55,8 +61,8 @@ export class SendWindow {
   #peakBytes = 0;
   #lastDecay = { atMs: 0, position: 0 };
   /**
-   * The bytes sent in 15 ms at the recent throughput. With a smaller send window, sender and
-   * receiver would wait for each other under heavy load.
+   * The bytes sent in `sustainedMs` at the recent throughput. With a smaller send window, sender
+   * and receiver would wait for each other under heavy load.
    */
   #sustainedBytes = 0;
 
@@ -115,20 +121,42 @@ export class SendWindow {
    * acknowledges.
    */
   onPong(sequence: number, nowMs: number, isBacklogged: boolean): number {
-    const ping = this.#pings.splice(0, this.#pings.findIndex((sent) => sent.sequence === sequence) + 1).at(-1);
+    const index = this.#pings.findIndex((sent) => sent.sequence === sequence);
+    const ping = this.#pings.splice(0, index + 1).at(-1);
     if (ping === undefined) {
       return 0;
     }
+
+    this.#adapt(ping, nowMs, isBacklogged);
+    const bytes = ping.position - this.#acknowledged;
+    this.#acknowledgedMs = nowMs;
+    this.#acknowledged = ping.position;
+    return bytes;
+  }
+
+  /**
+   * Scales the window by the ratio of the allowed round-trip time to the measured one. With a base
+   * time of 10 ms and a queue delay of 50 ms, 60 ms are allowed: a pong after 120 ms halves the
+   * bytes in flight, and one after 30 ms doubles them.
+   */
+  #adapt(ping: Ping, nowMs: number, isBacklogged: boolean): void {
     const { position, inFlightBytes, wasBacklogged } = ping;
     const rttMs = nowMs - ping.sentMs;
+
     // Delay at the minimum window size is not caused by this sender, so use it as the base
     // round-trip time. This also adapts to a longer route.
     const isAtMinWindow = inFlightBytes <= minWindowBytes + this.fragmentBytes && this.#limitBytes === minWindowBytes;
     this.#baseRttMs = isAtMinWindow ? rttMs : Math.min(this.#baseRttMs, rttMs);
+
     // If all pings are acknowledged while data is queued, the delay came from a busy event loop and
     // the link is idle, so grow the window.
     const isIdle = isBacklogged && this.#pings.length === 0;
-    const factor = isIdle ? 2 : Math.min(2, (this.#baseRttMs + this.#queueDelayMs) / rttMs);
+    const factor = isIdle ? maxGrowthFactor : Math.min(maxGrowthFactor, (this.#baseRttMs + this.#queueDelayMs) / rttMs);
+    if (factor < 1) {
+      this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
+      return;
+    }
+
     const bytes = position - this.#acknowledged;
     // Without a backlog the send window was not filled, so estimate its size from the measured
     // delivery rate. A larger window needs fewer pings.
@@ -136,15 +164,10 @@ export class SendWindow {
       ? factor * inFlightBytes
       : (bytes * this.#queueDelayMs) / (nowMs - this.#acknowledgedMs + 1);
     const neededBytes = wanBytesPerMs * (isIdle ? rttMs : this.#baseRttMs);
-    const maxBytes = Math.max(3 * this.#queueDelayMs * degradedBytesPerMs, neededBytes, this.#sustainedBytes);
-    if (factor < 1) {
-      this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
-    } else {
-      this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));
-    }
-    this.#acknowledgedMs = nowMs;
-    this.#acknowledged = position;
-    return bytes;
+    // Even a degraded link drains this much in three queue delays, or half an election timeout.
+    const harmlessBytes = 3 * this.#queueDelayMs * degradedBytesPerMs;
+    const maxBytes = Math.max(harmlessBytes, neededBytes, this.#sustainedBytes);
+    this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));
   }
 
   /**
@@ -156,9 +179,10 @@ export class SendWindow {
     if (elapsedMs < idleRoundTrips * this.#baseRttMs) {
       return;
     }
-    this.#sustainedBytes = (15 * (this.#acknowledged - this.#lastDecay.position)) / Math.max(1, elapsedMs);
+
+    this.#sustainedBytes = (sustainedMs * (this.#acknowledged - this.#lastDecay.position)) / Math.max(1, elapsedMs);
     this.#lastDecay = { atMs: nowMs, position: this.#acknowledged };
-    this.#resize(Math.min(this.#limitBytes, 4 * this.#peakBytes));
+    this.#resize(Math.min(this.#limitBytes, peakHeadroom * this.#peakBytes));
     this.#peakBytes = this.#sent - this.#acknowledged;
   }
 
