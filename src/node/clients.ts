@@ -13,18 +13,26 @@ export const raftClients: SystemClients = {
   sessions: (node) => ({
     ...broadcastClient(node),
     openSession: async () => (await post<{ session: number }>(node, '/sessions', {})).session,
-    send: async (message, session, number, acknowledged) =>
-      (await post<BroadcastResponse>(node, '/broadcast', { message, session, number, acknowledged })).position,
+    send: async (message, session, number, acknowledged) => {
+      const response = await post<BroadcastResponse>(node, '/broadcast', { message, session, number, acknowledged });
+      return response.position;
+    },
   }),
+
   register: (node) => ({
-    read: async (key) =>
-      (await unwrapResponse(node.get<{ value: number | null }>(`/read?key=${encodeURIComponent(key)}`))).value,
+    read: async (key) => {
+      const path = `/read?key=${encodeURIComponent(key)}`;
+      const { value } = await unwrapResponse(node.get<{ value: number | null }>(path));
+      return value;
+    },
     write: (key, value) => post(node, '/write', { key, value }),
     cas: async (key, from, to) => {
+      // A mismatch is an error response, so this rejects.
       await post(node, '/cas', { key, from, to });
       return true;
     },
   }),
+
   append: (node) => ({ transact: (operations) => transact(node, operations) }),
   'rw-register': (node) => ({
     transact: async (operations) => (await transact<readonly MicroOperation[]>(node, operations)).map(toRegisterOp),
@@ -32,12 +40,13 @@ export const raftClients: SystemClients = {
   requests: (node) => ({
     request: (key) => transact(node, [['append', 'requests', key]]),
     effects: async () => {
-      const [[, , list]] = await transact<[readonly ['r', string, readonly string[] | null]]>(node, [
-        ['r', 'requests', null],
-      ]);
+      const read: ListRead = ['r', 'requests', null];
+      const [result] = await transact<[ListRead]>(node, [read]);
+      const [, , list] = result;
       return list ?? [];
     },
   }),
+
   set: (node) => ({
     add: (set, element) => call(node, 'set.add', set, element),
     read: (set) => call(node, 'set.read', set),
@@ -60,6 +69,8 @@ export const raftClients: SystemClients = {
     release: (lock, owner) => call(node, 'lock.release', lock, owner),
   }),
 };
+
+type ListRead = readonly ['r', key: string, list: readonly string[] | null];
 
 interface BroadcastResponse {
   readonly position: number;
@@ -85,6 +96,7 @@ function toRegisterOp([f, key, value]: MicroOperation) {
   return [f, key, f === 'r' && Array.isArray(value) ? null : value] as never;
 }
 
+/** Calls one of the node's stored procedures (program/procedures.ts). */
 async function call<Result>(node: TestedNode, procedure: string, key = '', argument: unknown = null): Promise<Result> {
   return (await post<{ value: Result }>(node, '/call', { procedure, key, argument })).value;
 }

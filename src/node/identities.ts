@@ -20,7 +20,9 @@ export function isKnownToPeers(node: string, disks: ReadonlyMap<string, StoredFi
   );
 }
 
+/** Reads the ids on a simulated node's disk. Returns null if it has not stored them yet. */
 function readIdentity(disk: StoredFiles | undefined) {
-  const [boot, identity] = ['boot', 'identity'].map((name) => disk?.content(`${simulatedDirectory}/${name}`) ?? null);
+  const boot = disk?.content(`${simulatedDirectory}/boot`);
+  const identity = disk?.content(`${simulatedDirectory}/identity`);
   return boot && identity ? { ...decodeBoot('boot', boot), ...decodeIdentity('identity', identity) } : null;
 }

@@ -13,30 +13,34 @@ import { raftSettings } from './options.ts';
 import { hasFullSegment, logCorruption, storedLog } from './simulated-log.ts';
 import { withStepListener } from './steps.ts';
 
+/** Creates the monitors of one simulated cluster, and connects each starting node to them. */
+const createMonitor: NonNullable<SystemObserver['createMonitor']> = (onViolation, onStep, cluster) => {
+  const monitor = new ProtocolMonitor(onViolation);
+  const { timing } = raftSettings(cluster.options);
+  const availability = new AvailabilityMonitor(timing, cluster, (violation) => monitor.check(violation));
+
+  return {
+    onNodeStart: (node, clock, disk) => {
+      const protocol = monitor.observer(
+        node,
+        () => nowMs(clock),
+        () => storedLog(disk),
+      );
+      return withStepListener(node, availability.observer(node, protocol), onStep);
+    },
+    onFaultsChanged: (faults) => availability.onFaultsChanged(faults),
+    findLeader: (nodes) => monitor.findLeader(nodes),
+    reachedStates: (disks) => monitor.coverage.states(disks.some(hasFullSegment)),
+  };
+};
+
 /**
  * Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare
  * states and explains traces.
  */
 export function raftObserver(): SystemObserver {
   return {
-    createMonitor: (onViolation, onStep, cluster) => {
-      const monitor = new ProtocolMonitor(onViolation);
-      const { timing } = raftSettings(cluster.options);
-      const availability = new AvailabilityMonitor(timing, cluster, (violation) => monitor.check(violation));
-      return {
-        onNodeStart: (node, clock, disk) => {
-          const protocol = monitor.observer(
-            node,
-            () => nowMs(clock),
-            () => storedLog(disk),
-          );
-          return withStepListener(node, availability.observer(node, protocol), onStep);
-        },
-        onFaultsChanged: (faults) => availability.onFaultsChanged(faults),
-        findLeader: (nodes) => monitor.findLeader(nodes),
-        reachedStates: (disks) => monitor.coverage.states(disks.some(hasFullSegment)),
-      };
-    },
+    createMonitor,
     rareStates: allRareStates,
     corruption: logCorruption,
     isKnownToPeers,
@@ -44,13 +48,10 @@ export function raftObserver(): SystemObserver {
       parse: parseTraceLine,
       check: (onViolation) => new TraceMonitor(onViolation),
       summarize: (node) => new TraceCollector(node),
-      explain: (focus, nodes, isExact, emit, options) =>
-        new RaftExplainer(
-          new ClusterView(nodes, isExact),
-          raftSettings(options).timing.electionTimeoutMs[0],
-          focus,
-          emit,
-        ),
+      explain: (focus, nodes, isExact, emit, options) => {
+        const [minElectionTimeoutMs] = raftSettings(options).timing.electionTimeoutMs;
+        return new RaftExplainer(new ClusterView(nodes, { isExact }), minElectionTimeoutMs, focus, emit);
+      },
     },
   };
 }

@@ -14,7 +14,13 @@ import type { NodeLimits } from '../raft/member.ts';
 import type { SystemOption } from '../system/definition.ts';
 import type { RunConditions, SystemOptions } from '../system/tuning.ts';
 import { plantedBug, plantedBugs } from './program/bugs.ts';
-import { applications, limitsFromText, maxPaddingBytes, type NodeSettings } from './program/settings.ts';
+import {
+  applications,
+  limitsFromText,
+  maxPaddingBytes,
+  type NodeSettings,
+  type NodeTiming,
+} from './program/settings.ts';
 
 /** The built-in node's options, which users set with `--option`. */
 export const raftOptions = {
@@ -55,6 +61,7 @@ export function raftSettings(options: SystemOptions): RaftSettings {
   const rawValue = (name: keyof typeof raftOptions): string => options[name] ?? raftOptions[name].default;
   const parse = <Input, Value>(name: keyof typeof raftOptions, type: OptionType<Input, Value>): Value =>
     parseOption(`--option ${name}`, type, rawValue(name));
+
   const hasLeases = rawValue('lease-clock-drift') !== 'none';
   const snapshotEvery = rawValue('snapshot-every') === 'never' ? null : parse('snapshot-every', integerType(1, 1e9));
   return {
@@ -62,7 +69,7 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     timing: {
       electionTimeoutMs: parse('election-timeout', durationRangeType),
       heartbeatIntervalMs: parse('heartbeat', durationType(1)),
-      ...(hasLeases && { leaseClockDrift: parse('lease-clock-drift', numberType(0, 1)) }),
+      leaseClockDrift: hasLeases ? parse('lease-clock-drift', numberType(0, 1)) : undefined,
     },
     application: parse('application', choiceType(applications)),
     paddingBytes: parse('padding', integerType(0, maxPaddingBytes)),
@@ -95,17 +102,23 @@ const minElectionSpreadMs = 5;
  */
 export function validateRaftOptions(options: SystemOptions, run: RunConditions): void {
   const { timing, application, bug } = raftSettings(options);
-  const { electionTimeoutMs, heartbeatIntervalMs, leaseClockDrift = 0 } = timing;
-  const { opTimeoutMs, recoveryTimeoutMs, maxLatencyUs } = run;
-  const [minMs, maxMs] = electionTimeoutMs;
-  const election = `election-timeout=${electionTimeoutMs.join('ms..')}ms`;
-  const badOption = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
+
   if (application === 'deliveries' && bug !== null && plantedBug(bug).target === 'snapshots') {
     throw badOption(
       `--bug ${bug} requires snapshots, which application=deliveries does not use`,
       'Omit --option application.',
     );
   }
+  validateTiming(timing);
+  validateRunConditions(timing, run);
+}
+
+/** Checks that heartbeats, leases and election timeouts fit each other. */
+function validateTiming(timing: NodeTiming): void {
+  const { heartbeatIntervalMs, leaseClockDrift = 0 } = timing;
+  const [minMs, maxMs] = timing.electionTimeoutMs;
+  const election = formatElectionOption(timing);
+
   if (heartbeatIntervalMs > minMs / 2) {
     throw badOption(
       `heartbeat=${heartbeatIntervalMs}ms with ${election}: followers would time out between heartbeats`,
@@ -124,6 +137,16 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
       'Use a range whose maximum is about twice its minimum: 300ms..600ms.',
     );
   }
+}
+
+/** Checks that the run's timeouts and latencies leave time for an election. */
+function validateRunConditions(
+  timing: NodeTiming,
+  { opTimeoutMs, recoveryTimeoutMs, maxLatencyUs }: RunConditions,
+): void {
+  const [minMs, maxMs] = timing.electionTimeoutMs;
+  const election = formatElectionOption(timing);
+
   if (opTimeoutMs < minMs) {
     throw badOption(
       `--op-timeout ${opTimeoutMs}ms with ${election}: clients would time out before the nodes do`,
@@ -136,6 +159,7 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
       `Allow for several elections, such as --recovery-timeout ${Math.ceil((10 * maxMs) / 1000)}.`,
     );
   }
+
   if (maxLatencyUs === null) {
     return;
   }
@@ -149,4 +173,12 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
       'Use a longer election timeout or a lower latency.',
     );
   }
+}
+
+function formatElectionOption({ electionTimeoutMs: [minMs, maxMs] }: NodeTiming): string {
+  return `election-timeout=${minMs}ms..${maxMs}ms`;
+}
+
+function badOption(message: string, remedy: string): UsageError {
+  return new UsageError('bad-option', message, { remedy });
 }

@@ -25,10 +25,11 @@ const pureRandFolder = dirname(createRequire(import.meta.url).resolve('pure-rand
  * `program`, the directory that holds the compiled package.
  */
 export function raftSystem(program = builtFolder): SystemDefinition {
-  const settingsOf = (node: string, cluster: ClusterInfo, dataDirectory: string): NodeSettings => {
+  const nodeSettings = (node: string, cluster: ClusterInfo, dataDirectory: string): NodeSettings => {
     const { id: clusterId, seed, nodes: members } = cluster;
     return { node, members, clusterId, dataDirectory, seed, ...raftSettings(cluster.options) };
   };
+
   const image: ImageSource = {
     dockerfile: join(packageFolder, 'node-image', 'Dockerfile'),
     context: {
@@ -39,15 +40,16 @@ export function raftSystem(program = builtFolder): SystemDefinition {
       'node_modules/pure-rand': pureRandFolder,
     },
   };
+
   return {
     name: 'raft',
     options: raftOptions,
     image,
-    environment: ({ name }, cluster) => ({ RAFT_CHAOS_SETTINGS: JSON.stringify(settingsOf(name, cluster, '/data')) }),
+    environment: ({ name }, cluster) => ({ RAFT_CHAOS_SETTINGS: JSON.stringify(nodeSettings(name, cluster, '/data')) }),
     simulate: async (machine) => {
-      const watch = machine.nodeObserver as NodeObserver | null;
-      const settings = settingsOf(machine.node, machine.cluster, simulatedDirectory);
-      machine.onTerminate(await startNode(settings, { ...machine, observer: watch }));
+      const observer = machine.nodeObserver as NodeObserver | null;
+      const settings = nodeSettings(machine.node, machine.cluster, simulatedDirectory);
+      machine.onTerminate(await startNode(settings, { ...machine, observer }));
     },
     observer: raftObserver(),
     tuning: raftTuning,

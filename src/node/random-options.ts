@@ -1,3 +1,7 @@
+// Draws the built-in node's options for one run of a swarm. Small limits and frequent snapshots let
+// a short, light run reach the code that otherwise needs a heavy load. Each option draws from its
+// own fork of the generator, so that changing one choice does not shift the others' random numbers.
+
 import type { Random } from '../base/random.ts';
 import type { NodeLimits } from '../raft/member.ts';
 import type { SwarmRunInfo, SystemOptions } from '../system/tuning.ts';
@@ -25,13 +29,22 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
   const paddingBytes = randomPaddingBytes(random.fork('padding'), operations, nemeses);
   const snapshotEvery = randomSnapshotEvery(random.fork('snapshots'), operations, waitsForSnapshots(nemeses));
   const limits = formatLimits(randomLimits(random.fork('limits'), run, application));
-  return {
+
+  // The other options are left out where they have their default values.
+  const options: Record<string, string> = {
     ...randomLeases(random.fork('leases'), nemeses),
     'snapshot-every': String(snapshotEvery ?? 'never'),
-    ...(limits !== '' && { limits }),
-    ...(application !== 'memory' && { application }),
-    ...(paddingBytes > 0 && { padding: String(paddingBytes) }),
   };
+  if (limits !== '') {
+    options['limits'] = limits;
+  }
+  if (application !== 'memory') {
+    options['application'] = application;
+  }
+  if (paddingBytes > 0) {
+    options['padding'] = String(paddingBytes);
+  }
+  return options;
 }
 
 /**
@@ -51,13 +64,20 @@ function waitsForSnapshots(nemeses: Nemeses): boolean {
 
 const weightedApplications: readonly ApplicationKind[] = ['memory', 'memory', 'memory', 'disk', 'deliveries'];
 
+/** The limits for padding, each with the number of messages up to which a run stays fast. */
+const paddingLimits = [
+  { bytes: 3000, maxMessages: Number.POSITIVE_INFINITY },
+  { bytes: 30_000, maxMessages: 1000 },
+  { bytes: 1_000_000, maxMessages: 100 },
+];
+
 /**
  * Chooses a random limit for message padding, in bytes. Two thirds of runs use no padding. The rest
  * use up to 3 KB, or up to 1 MB if there are few enough messages to keep the run fast. Power cuts
  * between disk calls always get padding, because only a write of several sectors can be torn.
  */
 function randomPaddingBytes(random: Random, messages: number, nemeses: Nemeses): number {
-  const maxSizes = [3000, ...(messages <= 1000 ? [30_000] : []), ...(messages <= 100 ? [1_000_000] : [])];
+  const maxSizes = paddingLimits.filter(({ maxMessages }) => messages <= maxMessages).map(({ bytes }) => bytes);
   const causesTornWrites = nemeses.some(({ options }) => 'call' in options);
   return random.integer(1, 3) > 1 && !causesTornWrites ? 0 : random.pick(maxSizes);
 }
@@ -105,6 +125,7 @@ function randomLimits(
   if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && workload !== 'sessions') {
     return {};
   }
+
   const messageLimits = [
     { maxEntriesPerMessage: 1, maxInflightMessages: 1 },
     { maxEntriesPerMessage: 1, maxInflightMessages: 16 },
@@ -113,14 +134,15 @@ function randomLimits(
     { maxEntriesPerMessage: 40, maxInflightMessages: 1 },
     { maxEntriesPerMessage: 200, maxInflightMessages: 4 },
   ].filter((limits) => limits.maxEntriesPerMessage * limits.maxInflightMessages > 3 * inFlight);
-  return {
+
+  const limits = {
     segmentBytes: random.pick([2000, 10_000, 50_000]),
     chunkBytes: random.pick([500, 5000]),
     maxUncommittedBytes: random.pick([1000, 10_000, 1_000_000]),
     // With the `disk` application, each node opens its own session, so the session limit must be
     // high.
     maxSessions: application === 'disk' ? 1000 : random.fork('sessions').pick([1, 2, 4, 1000]),
-    // If none of the reduced per-message limits can carry this run's load, keep the defaults.
-    ...(messageLimits.length === 0 ? {} : random.pick(messageLimits)),
   };
+  // If none of the reduced per-message limits can carry this run's load, keep the defaults.
+  return messageLimits.length === 0 ? limits : { ...limits, ...random.pick(messageLimits) };
 }

@@ -1,3 +1,6 @@
+// Reads the built-in node's log straight from a simulated disk, without the node. The disk nemesis
+// uses this to choose a bit to flip, and the monitors to compare the disk with the node's memory.
+
 import { ChaosError } from '../base/errors.ts';
 import { sectorBytes } from '../raft/storage/fragments.ts';
 import { LogReplay, liveSegmentNumbers } from '../raft/storage/log-replay.ts';
@@ -13,6 +16,7 @@ export const simulatedDirectory = 'data';
  * `corrupt-log` error.
  */
 export const logCorruption: CorruptionObserver = {
+  /** Returns the byte that lies `fraction` of the way through all segments. */
   chooseByte: (files, fraction) => {
     const segments = readSegments(files);
     const total = segments.reduce((sum, { bytes }) => sum + bytes.length, 0);

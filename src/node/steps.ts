@@ -27,9 +27,11 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
   };
 }
 
+/** Returns the trigger that a change of state amounts to, if any. */
 function stepBetween(before: State, after: State): StepKind | null {
   if (after.snapshot !== before.snapshot) {
-    return after.logStart.index > before.commitIndex ? 'catch-up' : 'snapshot';
+    const isFromLeader = after.logStart.index > before.commitIndex;
+    return isFromLeader ? 'catch-up' : 'snapshot';
   }
   if (isChanging(after) && !isChanging(before)) {
     return 'config-change';

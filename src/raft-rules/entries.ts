@@ -1,3 +1,6 @@
+// Compares log entries by content. The rules do not use the protocol's own comparisons, so that a
+// bug in those cannot hide itself.
+
 import type { Configuration, Entry, SessionStamp } from '../raft/protocol/messages.ts';
 
 /** Whether two log entries have the same term and content. */

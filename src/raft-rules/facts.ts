@@ -86,6 +86,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
+  /** Records a new leader. It must be the term's only one, and have the last committed entry. */
   recordElection(node: string, term: number, log: LogView): void {
     this.check(checkElectionSafety(node, term, this.#leaders.get(term)));
     this.#leaders.set(term, node);
@@ -95,6 +96,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
+  /** Records an entry in a node's log. It must equal any other with the same index and term. */
   recordEntry(node: string, index: number, entry: E, previousTerm: number): void {
     const key = entryKey(index, entry.term);
     const logged = { node, entry, previousTerm };
@@ -106,12 +108,14 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
+  /** Records that a node in `term` has committed an entry. No other may be committed there. */
   recordCommit(node: string, index: number, entry: E, term: number): void {
     const existing = this.#committed.get(index);
     if (existing !== undefined) {
       this.check(checkStateMachineSafety(node, index, entry, existing.entry, existing.node, this.#kind.isSame));
       return;
     }
+
     this.#committed.set(index, { entry, term, node });
     this.lastCommitted = Math.max(this.lastCommitted, index);
     const members = this.#kind.membersOf(entry);
@@ -136,12 +140,14 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
+  /** Compares a node's snapshot with the committed entries that it covers. */
   recordSnapshot(node: string, index: number, term: number, members: readonly TracedMember[]): void {
     const entry = this.#committed.get(index)?.entry;
     if (entry === undefined) {
       return;
     }
     this.check(checkSnapshotTerm(node, index, term, entry.term));
+
     // Check the members only if all committed entries up to the snapshot are known, because an
     // unknown entry could be a configuration.
     if (this.#contiguousIndex < index || members.length === 0) {

@@ -1,13 +1,11 @@
+// The Raft library's guarantees to its callers. As in invariants.ts, each function takes an
+// observation and the relevant history, and returns the violation, or null. Positions number the
+// delivered messages, from 1.
+
 import { formatList } from '../checker/verdict.ts';
 import type { Verdict } from './invariants.ts';
 import { missingMajority } from './invariants.ts';
 import type { TracedMember } from './trace.ts';
-
-/*
- * The Raft library's guarantees to its callers. As in rules.ts, each function takes an observation
- * and the relevant history, and returns the violation, or null. Positions number the delivered
- * messages, from 1.
- */
 
 /**
  * Checks that a read sees every message that had been committed on any node when the read was
@@ -50,8 +48,8 @@ export function checkReadQuorum(
     return null;
   }
   const others = responders.filter((other) => other !== node);
-  const subject =
-    others.length === 0 ? 'no node has' : `only ${formatList(others.sort())} ${others.length > 1 ? 'have' : 'has'}`;
+  const verb = others.length > 1 ? 'have' : 'has';
+  const subject = others.length === 0 ? 'no node has' : `only ${formatList(others.sort())} ${verb}`;
   const sentence = `${node} serves a read in term ${term}, but ${subject} responded since the read began: no majority of ${missing}`;
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }

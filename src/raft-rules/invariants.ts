@@ -1,14 +1,14 @@
+// Raft's invariants. Each function takes an observation and the relevant history, and returns the
+// violation, or null. The model checker, the simulation and trace monitors, and the tests of the
+// protocol all use them. None calls a function of the protocol, so a bug in the protocol cannot
+// mask its own detection.
+//
+// The two that also apply to any system's `status` are in checker/protocol.ts, and the rules about
+// what callers see are in guarantees.ts.
+
 import type { RuleViolation } from '../checker/protocol.ts';
 import { formatList } from '../checker/verdict.ts';
 import { formatTracedMembers, type TracedMember } from './trace.ts';
-
-/*
- * Raft's invariants. Each function takes an observation and the relevant history, and returns the
- * violation, or null. The model checker, the simulation and trace monitors, and the tests of the
- * protocol all use them. None calls a function of the protocol, so a bug in the protocol cannot
- * mask its own detection. The two that also apply to any system's `status` are in
- * checker/protocol.ts.
- */
 
 export type Verdict = RuleViolation | null;
 
@@ -198,6 +198,7 @@ export function checkLeaderAppendOnly(node: string, term: number, before: LogVie
   return { rule: 'leader-append-only', nodes: [node], sentence, entry: last, term };
 }
 
+/** Checks that a step does not drop or replace the last entry that the node had committed. */
 export function checkCommittedRetained(node: string, commitIndex: number, before: LogView, after: LogView): Verdict {
   if (isRetained(commitIndex, before, after)) {
     return null;
@@ -235,8 +236,13 @@ export function checkMatchIndex(
   if (match <= stored && !differs) {
     return null;
   }
-  const problem = differs ? `${follower} has a different entry at that index` : `${follower} has not stored that entry`;
-  const detail = match > followerLog.last ? `the log of ${follower} ends at ${followerLog.last}` : problem;
+
+  let detail = `${follower} has not stored that entry`;
+  if (match > followerLog.last) {
+    detail = `the log of ${follower} ends at ${followerLog.last}`;
+  } else if (differs) {
+    detail = `${follower} has a different entry at that index`;
+  }
   const sentence = `${leader} has matchIndex ${match} for ${follower}, but ${detail}`;
   return { rule: 'follower-progress', nodes: [leader, follower], sentence, entry: match, term };
 }
@@ -474,18 +480,21 @@ export function missingMajority(
   configurations: readonly (readonly TracedMember[])[],
   replicas: readonly string[],
 ): string | null {
-  const missing = configurations.map((configuration) => {
-    const after = configuration.filter(({ role }) => role === 'voter' || role === 'incoming');
-    const before = configuration.filter(({ role }) => role !== 'learner' && role !== 'incoming');
-    const lacksMajority = (group: readonly TracedMember[]): boolean =>
-      2 * group.filter(({ id }) => replicas.includes(id)).length <= group.length;
-    const isJoint = configuration.some(({ role }) => role !== 'voter' && role !== 'learner');
-    if (lacksMajority(after)) {
-      return isJoint ? `the voters after the change (${formatIds(after)})` : formatIds(after);
-    }
-    return lacksMajority(before) ? `the voters before the change (${formatIds(before)})` : null;
-  });
+  const missing = configurations.map((configuration) => votersWithoutMajority(configuration, replicas));
   return missing.includes(null) ? null : (missing[0] ?? null);
+}
+
+function votersWithoutMajority(configuration: readonly TracedMember[], replicas: readonly string[]): string | null {
+  const after = configuration.filter(({ role }) => role === 'voter' || role === 'incoming');
+  const before = configuration.filter(({ role }) => role !== 'learner' && role !== 'incoming');
+  const lacksMajority = (group: readonly TracedMember[]): boolean =>
+    2 * group.filter(({ id }) => replicas.includes(id)).length <= group.length;
+  const isJoint = configuration.some(({ role }) => role !== 'voter' && role !== 'learner');
+
+  if (lacksMajority(after)) {
+    return isJoint ? `the voters after the change (${formatIds(after)})` : formatIds(after);
+  }
+  return lacksMajority(before) ? `the voters before the change (${formatIds(before)})` : null;
 }
 
 function formatIds(members: readonly TracedMember[]): string {

@@ -30,11 +30,17 @@ export function parseForeignLine(line: string, node: string): TraceEvent | Inval
     return null;
   }
   const { from = node, to = node, kind, term, index = null, entries } = fields;
+
+  // A message without an id gets one that its sender and its receiver derive alike.
   const id = `${from} ${to} ${kind} ${term} ${index}`;
   const defaults = { boot: 1, leader: null, position: 0, snapshot: 0, configurations: [], id, from, to, index };
-  const event = { ...defaults, ...(fields['event'] === 'snapshot' && { members: [] }), ...fields, node };
+
+  const event: Record<string, unknown> = { ...defaults, ...fields, node };
+  if (event['event'] === 'snapshot' && !('members' in event)) {
+    event['members'] = [];
+  }
   if (Array.isArray(entries)) {
-    Object.assign(event, { entries: entries.map((entry) => ({ summary: '', ...entry })) });
+    event['entries'] = entries.map((entry) => ({ summary: '', ...entry }));
   }
   return isTraceEvent(event) ? event : { event: 'invalid', time: 0, boot: 1, node, line: line.slice(0, 200) };
 }

@@ -1,3 +1,8 @@
+// Checks and explains the traces of other Raft implementations. Unlike the built-in node, they may
+// trace only some kinds of events, so the absence of an event proves nothing. This file adapts the
+// monitor and the explainer to that: it reports which rules lack the events that they need, and
+// draws no conclusions from what is missing.
+
 import { getOrCreate } from '../base/multimap.ts';
 import { checkElectionSafety, type ProtocolRule, type RuleViolation } from '../checker/protocol.ts';
 import type { TraceChecker, TraceObserver } from '../system/observer.ts';
@@ -24,7 +29,7 @@ const requiredEvents: readonly (readonly [ProtocolRule, readonly string[]])[] = 
 ];
 
 /** The names of nodes in an event that rules depend on. */
-function namesIn(event: TraceEvent | InvalidLine): readonly string[] {
+function namesIn(event: TraceEvent): readonly string[] {
   if (event.event === 'members') {
     return event.members.map(({ id }) => id);
   }
@@ -39,6 +44,7 @@ class PartialTraceMonitor implements TraceChecker {
   readonly #monitor: TraceMonitor;
   readonly #onViolation: (violation: RuleViolation) => void;
   readonly #nodes: readonly string[];
+  /** The kinds of events and messages that any node has traced. */
   readonly #seen = new Set<string>();
   /**
    * The node that led a term, or got another's vote in it. Unlike the rules about logs, these need
@@ -58,27 +64,51 @@ class PartialTraceMonitor implements TraceChecker {
   }
 
   addEvent(event: TraceEvent | InvalidLine): void {
-    const { node } = event;
-    const name = namesIn(event).find((each) => !this.#nodes.includes(each));
-    if (event.event === 'invalid' || name !== undefined) {
-      const misnamed = `calls a node "${name}", but must use the run's names: ${this.#nodes.join(', ')}`;
-      const problem = event.event === 'invalid' ? `has a line with missing or wrong fields: ${event.line}` : misnamed;
-      if (!this.problems.has(node)) {
-        this.problems.set(node, problem);
-      }
-      this.markGap(node, true);
+    if (event.event === 'invalid') {
+      this.#rejectLine(event.node, `has a line with missing or wrong fields: ${event.line}`);
       return;
     }
-    this.#seen.add(event.event);
-    // A vote without `granted`, or an acknowledgment without `index`, can be drawn but decides
-    // nothing.
-    if (event.event === 'send' && (event.kind === 'vote' ? event.granted : event.index) != null) {
-      this.#seen.add(event.kind);
+    const unknownName = namesIn(event).find((name) => !this.#nodes.includes(name));
+    if (unknownName !== undefined) {
+      this.#rejectLine(
+        event.node,
+        `calls a node "${unknownName}", but must use the run's names: ${this.#nodes.join(', ')}`,
+      );
+      return;
     }
+
+    this.#recordKind(event);
     const violation = this.#checkElection(event);
     if (violation !== null) {
       this.#onViolation(violation);
     }
+    this.#checkLog(event);
+  }
+
+  /** Treats an unusable line as a gap, and remembers the first such problem of each node. */
+  #rejectLine(node: string, problem: string): void {
+    if (!this.problems.has(node)) {
+      this.problems.set(node, problem);
+    }
+    this.markGap(node, true);
+  }
+
+  #recordKind(event: TraceEvent): void {
+    this.#seen.add(event.event);
+    if (event.event !== 'send') {
+      return;
+    }
+    // A vote without `granted`, or an acknowledgment without `index`, can be drawn but decides
+    // nothing.
+    const content = event.kind === 'vote' ? event.granted : event.index;
+    if (content !== undefined && content !== null) {
+      this.#seen.add(event.kind);
+    }
+  }
+
+  /** Applies the rules about logs, once the node has traced what it recovered from its disk. */
+  #checkLog(event: TraceEvent): void {
+    const { node } = event;
     if (event.event === 'recovered') {
       this.#logEnds.set(node, { index: 0, term: 0 });
     }
@@ -89,6 +119,7 @@ class PartialTraceMonitor implements TraceChecker {
     if (event.event === 'append') {
       this.#logEnds.set(node, { index: event.index + event.entries.length - 1, term: event.entries.at(-1)?.term ?? 0 });
     }
+
     // A node may learn a commit index before it has replaced its stale entries. It has none left
     // once its log ends in the current term.
     if (event.event === 'commit' && (end.term !== event.term || end.index < event.commitIndex)) {
@@ -127,11 +158,15 @@ class PartialTraceMonitor implements TraceChecker {
 const unprovenClause = / with 1 of \d+ votes|, (although|because|despite) (?!.*(is also leader|already voted)).*/g;
 
 const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
-  let tracesReceipts = false;
-  const explainer = new RaftExplainer(new ClusterView(nodes, false), 0, focus, (step) => {
+  const view = new ClusterView(nodes, { isExact: false });
+  const unknownElectionTimeoutMs = 0;
+  const explainer = new RaftExplainer(view, unknownElectionTimeoutMs, focus, (step) => {
     const text = step.text.replace(unprovenClause, '');
     emit(text === step.text ? step : { ...step, text, isViolation: text.includes(', although') });
   });
+
+  // Without `receive` lines, every message would seem to be lost.
+  let tracesReceipts = false;
   return {
     addEvent: (timeNs, event: TraceEvent | InvalidLine) => {
       tracesReceipts ||= event.event === 'receive';

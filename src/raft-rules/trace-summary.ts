@@ -7,6 +7,7 @@ import { formatTracedMembers, type TraceEvent } from './trace.ts';
  * several heartbeats in this interval.
  */
 const minGapNs = 1e9;
+/** The commit index is sampled at this interval, in nanoseconds. */
 const commitStepNs = 20e6;
 /** The maximum number of role changes kept per node. A chart could not show any more. */
 const maxRoleChanges = 50_000;
@@ -24,6 +25,7 @@ export class TraceCollector {
   readonly #gaps: TraceGap[] = [];
   readonly #milestones: Milestone[] = [];
   readonly #messages = { send: 0, receive: 0, drop: 0 };
+  /** The latest commit, if it came too soon after the last sample to be kept. */
   #skippedCommit: CommitPoint | null = null;
   #lines = 0;
   #malformedLines = 0;
@@ -51,6 +53,7 @@ export class TraceCollector {
     this.#lines++;
     const { time, boot } = event;
     this.#trackActivity(time, boot);
+
     switch (event.event) {
       case 'start':
         // Every Raft node starts as a follower. The trace has no separate line for this initial
@@ -94,32 +97,24 @@ export class TraceCollector {
   }
 
   finish(): NodeTrace {
-    const node = this.#node;
-    const lines = this.#lines;
-    const malformedLines = this.#malformedLines;
-    const truncatedAt = this.#truncatedAt;
-    const boots = this.#boots;
-    const roles = this.#roles;
-    const gaps = this.#gaps;
-    const milestones = this.#milestones;
     const commits = this.#skippedCommit === null ? this.#commits : [...this.#commits, this.#skippedCommit];
-    const { send: sent, receive: received, drop: dropped } = this.#messages;
     return {
-      node,
-      lines,
-      malformedLines,
-      truncatedAt,
-      boots,
-      roles,
+      node: this.#node,
+      lines: this.#lines,
+      malformedLines: this.#malformedLines,
+      truncatedAt: this.#truncatedAt,
+      boots: this.#boots,
+      roles: this.#roles,
       commits,
-      gaps,
-      milestones,
-      sent,
-      received,
-      dropped,
+      gaps: this.#gaps,
+      milestones: this.#milestones,
+      sent: this.#messages.send,
+      received: this.#messages.receive,
+      dropped: this.#messages.drop,
     };
   }
 
+  /** Extends the current boot's time span, and records a restart or a long silence as a gap. */
   #trackActivity(time: number, boot: number): void {
     const current = this.#boots.at(-1);
     const restarted = current !== undefined && current.boot !== boot;

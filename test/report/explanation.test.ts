@@ -24,7 +24,10 @@ const anomaly: Anomaly = { kind: 'lost', sentence: 'A message was lost.', operat
 const emptyFocus: AnomalyFocus = { anomaly, fromNs: 0, untilNs: 0, rule: null, operations: [], cited: new Set() };
 
 function builderFor(focus: AnomalyFocus): ExplanationBuilder {
-  return new ExplanationBuilder(focus, (tell) => new RaftExplainer(new ClusterView(nodes, true), 300, focus, tell));
+  return new ExplanationBuilder(
+    focus,
+    (tell) => new RaftExplainer(new ClusterView(nodes, { isExact: true }), 300, focus, tell),
+  );
 }
 
 /** Client 4 writes through n1 between these times, in milliseconds. */
@@ -436,7 +439,7 @@ describe('an explanation', () => {
 });
 
 it('tracks the highest entry that a follower has acknowledged in a term, although heartbeats follow', () => {
-  const view = new ClusterView(nodes, false);
+  const view = new ClusterView(nodes, { isExact: false });
   const accepted = (term: number, index: number): void => {
     const event = message('receive', 'append-accepted', { from: 'n2', to: 'n1', term, index });
     view.apply({ ...event, time: 0, node: 'n1', boot: 1 } as TraceEvent);

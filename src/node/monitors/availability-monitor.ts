@@ -3,7 +3,7 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import type { RaftError } from '../../raft/errors.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import { type Message, type NodeId, payloadBytesOf } from '../../raft/protocol/messages.ts';
-import type { Leader, State } from '../../raft/protocol/state.ts';
+import type { Leader, Progress, State } from '../../raft/protocol/state.ts';
 import { linkTimeouts, maxReconnectDelayMs, pingIntervalMs } from '../../raft/transport/limits.ts';
 import { isUrgent } from '../../raft/transport/transport.ts';
 import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
@@ -28,7 +28,10 @@ const requestErrorCodes = ['session-expired', 'already-acknowledged', 'not-a-vot
  */
 const startupMs = 1000;
 const checkIntervalMs = 20;
+/** A message above this size may need several round trips, and delay those behind it. */
 const largeMessageBytes = 32 * 1024;
+/** Stands for the leader while there is none. No node has this name. */
+const noLeader: NodeId = '';
 
 /**
  * Checks that every error, election and delay in a simulated cluster is explained by a fault. The
@@ -49,6 +52,7 @@ export class AvailabilityMonitor {
    * fault.
    */
   readonly #healthyFromMs = new Map<string, number>();
+  /** How long after the end of a fault a node or link counts as healthy. */
   readonly #recoveryMs: number;
   readonly #maxElectionTimeoutMs: number;
   /** When each node last set its election timer. */
@@ -66,7 +70,7 @@ export class AvailabilityMonitor {
    * The leader that last transferred leadership, and the time until which members may still wait
    * for its responses.
    */
-  #predecessor = { node: '', untilMs: 0 };
+  #predecessor = { node: noLeader, untilMs: 0 };
   /** For each healthy, caught-up member, the time from which its client requests must succeed. */
   readonly #serving = new Map<NodeId, number>();
   #stableSinceMs = Number.POSITIVE_INFINITY;
@@ -92,6 +96,10 @@ export class AvailabilityMonitor {
    * that one of its calls failed.
    */
   readonly #lastEventMs = new Map<NodeId, { configured: number; installed: number; failed: number }>();
+  /**
+   * The number of transfers and membership changes in progress, and the last time at which several
+   * overlapped. Overlapping ones may fail each other.
+   */
   readonly #admin = { active: 0, overlappedMs: Number.NEGATIVE_INFINITY };
 
   constructor(timing: NodeTiming, { nowMs, maxLatencyMs }: MonitorContext, check: (violation: RuleViolation) => void) {
@@ -102,7 +110,11 @@ export class AvailabilityMonitor {
     this.#check = check;
     this.#maxElectionTimeoutMs = timing.electionTimeoutMs[1];
     this.#nowMs = nowMs;
+
+    // The time to notice a dead connection, wait, and shake hands on a new one.
     this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * (link + disk);
+
+    // A generous bound, because a false alarm is worse than a missed delay.
     this.#maxCallLatencyMs = 200 + 2 * timing.heartbeatIntervalMs + 20 * (link + disk);
     const heartbeats = 2 * link < slackMs && this.#maxCallLatencyMs < adminTimeoutMs;
     this.#areTimeoutsLongEnough = { heartbeats, elections: heartbeats && 4 * (link + disk) < slackMs };
@@ -119,6 +131,8 @@ export class AvailabilityMonitor {
     for (const key of active) {
       this.#healthyFromMs.set(key, Number.POSITIVE_INFINITY);
     }
+
+    // A fault of the previous leader may lose responses that members are still waiting for.
     const { node, untilMs } = this.#predecessor;
     const isPartitioned = (other: NodeId) => active.has(pairOf(node, other));
     if (nowMs < untilMs && (active.has(node) || [...this.#serving.keys()].some(isPartitioned))) {
@@ -153,44 +167,66 @@ export class AvailabilityMonitor {
     if (after.logStart.index > before.commitIndex) {
       this.#lastEventsOf(node).installed = nowMs;
     }
-    const isTimeout = events.some((event) => event.type === 'timeout' && event.timer === 'election');
-    const leader = this.#leader;
-    if (isTimeout && before.role.name !== 'leader' && this.#isServing(node)) {
+
+    if (events.some((event) => event.type === 'timeout' && event.timer === 'election')) {
+      this.#checkElectionTimeout(node, before);
+    }
+    this.#trackEffects(node, effects);
+    this.#checkStepDown(node, before, after);
+    this.#trackLeader(node, before, after);
+
+    if (isConfigured || nowMs - this.#lastCheckMs >= checkIntervalMs) {
+      this.#checkProgress();
+    }
+  }
+
+  #checkElectionTimeout(node: NodeId, before: State): void {
+    if (before.role.name !== 'leader' && this.#isServing(node)) {
       this.#report('spurious-election', node, `${node} has an election timeout in term ${before.term}`);
     }
-    if (isTimeout && before.role.name === 'pre-candidate') {
+    if (before.role.name === 'pre-candidate') {
       this.#checkTimer(node, before);
     }
+  }
+
+  /** Notes when a node sets its election timer, and when the leader hands over to a successor. */
+  #trackEffects(node: NodeId, effects: ObservedStep['effects']): void {
+    const nowMs = this.#nowMs();
+    const isLeader = node === this.#leader?.node;
     for (const effect of effects) {
       if (effect.type === 'set-timer' && effect.timer === 'election') {
         this.#timerStartMs.set(node, nowMs);
       }
-      if (effect.type === 'send' && effect.message.kind === 'timeout-now' && node === leader?.node) {
+      if (isLeader && effect.type === 'send' && effect.message.kind === 'timeout-now') {
         this.#predecessor = { node, untilMs: nowMs + this.#maxElectionTimeoutMs };
-        this.#expectLeader(effect.to, effect.message.term + 1, this.#canTakeOver(effect.to));
+        this.#expectLeader(effect.to, effect.message.term + 1, { isPlanned: this.#canTakeOver(effect.to) });
       }
     }
+  }
+
+  /** Only checks within a term. A new term's cause is checked on the node that started it. */
+  #checkStepDown(node: NodeId, before: State, after: State): void {
     const wasLeader = this.#leader?.node === node && before.role.name === 'leader' && before.term === this.#leader.term;
     if (wasLeader && after.role.name !== 'leader' && after.term === before.term && this.#isServing(node)) {
       this.#report('spurious-election', node, `${node} steps down in term ${after.term} without a successor`);
     }
-    // The cause of a term change is checked on the node that started the new term.
+  }
+
+  /** Notes what excuses delays: a new term or leader, a risky transfer, or an overloaded leader. */
+  #trackLeader(node: NodeId, before: State, after: State): void {
     const { role, term } = after;
     if (role.name === 'leader' && term >= (this.#leader?.term ?? 0)) {
       if (term !== this.#leader?.term || node !== this.#leader.node) {
-        this.#expectLeader(node, term, false);
+        this.#expectLeader(node, term, { isPlanned: false });
       }
       if (role.transfer !== null && !this.#canTakeOver(role.transfer.to)) {
-        this.#expectLeader(node, term, false);
+        this.#expectLeader(node, term, { isPlanned: false });
       }
       if (role.uncommittedBytes > after.config.maxUncommittedBytes || isWindowFull(after, role, this.#serving)) {
-        this.#lastOverloadMs = nowMs;
+        this.#lastOverloadMs = this.#nowMs();
       }
     } else if (term > (this.#leader?.term ?? 0) && term > before.term) {
-      this.#expectLeader('', term, false);
-    }
-    if (isConfigured || nowMs - this.#lastCheckMs >= checkIntervalMs) {
-      this.#checkProgress();
+      this.#expectLeader(noLeader, term, { isPlanned: false });
     }
   }
 
@@ -219,6 +255,7 @@ export class AvailabilityMonitor {
     if (isLarge(message)) {
       this.#lastLargeMessageMs = nowMs;
     }
+
     if (event === 'receive') {
       if (sample?.id === id) {
         this.#inTransit.delete(key);
@@ -232,6 +269,8 @@ export class AvailabilityMonitor {
       const sentence = `a message (${sample.kind}) from ${from} to ${to} has not arrived after ${Math.round(nowMs - sample.sentMs)} ms, although both nodes and their link are healthy`;
       this.#check({ rule: 'stalled', nodes: [from, to], sentence });
     }
+
+    // Only an urgent message can be the next sample, because others may wait for bandwidth.
     if (isUrgent(message)) {
       this.#inTransit.set(key, { id, kind: message.kind, sentMs: nowMs });
     } else {
@@ -246,15 +285,13 @@ export class AvailabilityMonitor {
   #onCall(node: NodeId, route: string): (error: RaftError | null) => void {
     const startMs = this.#nowMs();
     const isAdmin = route === 'POST /members' || route === 'POST /transfer';
-    if (isAdmin && this.#admin.active++ > 0) {
-      this.#admin.overlappedMs = Number.POSITIVE_INFINITY;
+    if (isAdmin) {
+      this.#beginAdminCall();
     }
+
     return (error) => {
-      const nowMs = this.#nowMs();
-      const isOnlyAdminCall = this.#admin.overlappedMs < startMs;
-      if (isAdmin && --this.#admin.active === 0 && !isOnlyAdminCall) {
-        this.#admin.overlappedMs = nowMs;
-      }
+      const isOnlyAdminCall = isAdmin && this.#endAdminCall(startMs);
+
       // `already-acknowledged` is legitimate only for `POST /broadcast`, where the client chooses
       // the sequence numbers and may resend an old one.
       if (error?.code === 'already-acknowledged' && route !== 'POST /broadcast') {
@@ -264,22 +301,39 @@ export class AvailabilityMonitor {
       if (error !== null && requestErrorCodes.includes(error.code)) {
         return;
       }
+
       if (!isAdmin) {
         this.#checkCall(node, route, startMs, error);
-      } else if (
-        error !== null &&
-        isOnlyAdminCall &&
-        this.#isQuiescentSince(startMs) &&
-        this.#checkedFromMs(node) <= startMs
-      ) {
-        this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)}`);
+      } else if (error !== null && isOnlyAdminCall) {
+        const mustSucceed = this.#isQuiescentSince(startMs) && this.#checkedFromMs(node) <= startMs;
+        if (mustSucceed) {
+          this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)}`);
+        }
       }
       if (error !== null) {
-        this.#lastEventsOf(node).failed = nowMs;
+        this.#lastEventsOf(node).failed = this.#nowMs();
       }
     };
   }
 
+  #beginAdminCall(): void {
+    this.#admin.active++;
+    if (this.#admin.active > 1) {
+      this.#admin.overlappedMs = Number.POSITIVE_INFINITY;
+    }
+  }
+
+  /** Returns whether the call was the only transfer or membership change since `startMs`. */
+  #endAdminCall(startMs: number): boolean {
+    const wasAlone = this.#admin.overlappedMs < startMs;
+    this.#admin.active--;
+    if (this.#admin.active === 0 && !wasAlone) {
+      this.#admin.overlappedMs = this.#nowMs();
+    }
+    return wasAlone;
+  }
+
+  /** Checks that a read or write neither failed nor was slow without an excuse. */
   #checkCall(node: NodeId, route: string, startMs: number, error: RaftError | null): void {
     const nowMs = this.#nowMs();
     const { installed, failed } = this.#lastEventsOf(node);
@@ -289,12 +343,14 @@ export class AvailabilityMonitor {
     if (Math.max(failed, installed + this.#recoveryMs) >= startMs) {
       return;
     }
+
     const mustRetry =
       error !== null && retriedCodes.includes(error.code) && (error.definite || route.startsWith('GET'));
     if (mustRetry && elapsedMs < requestTimeoutMs - 1 && this.#isHealthy(node, startMs)) {
       const sentence = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms, although it could be retried for ${requestTimeoutMs} ms`;
       this.#check({ rule: 'spurious-error', nodes: [node], sentence });
     }
+
     const fromMs = this.#checkedFromMs(node);
     const wasLarge = this.#lastLargeMessageMs >= startMs - this.#maxCallLatencyMs;
     const hasQueued = wasLarge || this.#lastOverloadMs >= startMs;
@@ -305,6 +361,7 @@ export class AvailabilityMonitor {
       }
       return;
     }
+
     // A request sent before the cluster was stable may have been lost. But after a definite
     // failure, the library should have retried it.
     const isExpected =
@@ -318,7 +375,7 @@ export class AvailabilityMonitor {
    * Records `node` as the expected leader of `term`. After an unplanned change, the cluster counts
    * as unstable until the members catch up.
    */
-  #expectLeader(node: NodeId, term: number, isPlanned: boolean): void {
+  #expectLeader(node: NodeId, term: number, { isPlanned }: { readonly isPlanned: boolean }): void {
     this.#leader = { node, term };
     this.#lagging.clear();
     if (!isPlanned) {
@@ -327,6 +384,7 @@ export class AvailabilityMonitor {
     this.#checkProgress();
   }
 
+  /** Whether a leadership transfer to this node is bound to succeed. */
   #canTakeOver(node: NodeId): boolean {
     const since = this.#nowMs();
     return (
@@ -343,11 +401,12 @@ export class AvailabilityMonitor {
   #checkProgress(): void {
     const nowMs = this.#nowMs();
     this.#lastCheckMs = nowMs;
-    const { node: leader = '', term = 0 } = this.#leader ?? {};
+    const { node: leader = noLeader, term = 0 } = this.#leader ?? {};
     const state = this.#states.get(leader);
     const members = state === undefined ? [] : latestConfiguration(state).map(({ id }) => id);
     const isReachable = (node: NodeId) =>
       this.#isLinked(leader, node, nowMs) && (node === leader || members.includes(node));
+
     for (const node of this.#serving.keys()) {
       if (!isReachable(node)) {
         this.#serving.delete(node);
@@ -363,6 +422,7 @@ export class AvailabilityMonitor {
         }
       }
     }
+
     const serving = [...this.#serving.keys()];
     const isStable =
       this.#serving.has(leader) &&
@@ -370,9 +430,11 @@ export class AvailabilityMonitor {
     this.#stableSinceMs = isStable ? Math.min(this.#stableSinceMs, nowMs) : Number.POSITIVE_INFINITY;
   }
 
+  /** Marks a reachable member as serving once it has caught up, and reports it if it is stuck. */
   #checkMember(node: NodeId, index: number, state: State, role: Leader): void {
     const nowMs = this.#nowMs();
-    const { match = 0, next, mode } = role.progress[index] ?? {};
+    const follower = role.progress[index];
+    const match = follower?.match ?? 0;
     const isLeader = node === state.config.id;
     const memberState = this.#states.get(node);
     const hasCaughtUp =
@@ -383,11 +445,12 @@ export class AvailabilityMonitor {
     if (mayServe && !this.#serving.has(node)) {
       this.#serving.set(node, nowMs);
     }
+
     if (isLeader || match === state.log.last) {
       this.#lagging.delete(node);
       return;
     }
-    const progress = `${match} ${mode?.name === 'snapshot' ? mode.offset : mode?.name === 'probe' ? next : ''}`;
+    const progress = follower === undefined ? '' : progressKey(follower);
     const lag = this.#lagging.get(node);
     if (lag?.progress !== progress) {
       this.#lagging.set(node, { progress, sinceMs: nowMs });
@@ -461,6 +524,15 @@ export class AvailabilityMonitor {
   }
 }
 
+/** Returns a string that changes whenever a follower gets closer to the leader's log. */
+function progressKey({ match, next, mode }: Progress): string {
+  if (mode.name === 'snapshot') {
+    return `${match} ${mode.offset}`;
+  }
+  return mode.name === 'probe' ? `${match} ${next}` : `${match}`;
+}
+
+/** Returns the key of the link between two nodes, which is the same for both directions. */
 function pairOf(first: NodeId, other: NodeId): string {
   return first < other ? `${first} ${other}` : `${other} ${first}`;
 }

@@ -1,6 +1,17 @@
+// Applies Raft's rules (src/raft-rules) to the built-in nodes of a simulation, where the state of
+// every node is known at every moment. The rules that compare nodes are applied here. Each step
+// also goes to these:
+//
+//   StepMonitor       whether one node handles an event correctly
+//   LivenessMonitor   whether one node makes the progress that it could
+//   CallerMonitor     whether callers are told the truth
+//   StateCoverage     which rare states the run has reached
+//
+// States are immutable, so comparing references shows which parts a step has changed.
+
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
-import type { Effect, Event } from '../../raft/protocol/events.ts';
+import type { Effect } from '../../raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
 import type { Progress, State } from '../../raft/protocol/state.ts';
 import { sameEntry } from '../../raft-rules/entries.ts';
@@ -28,7 +39,7 @@ import {
 } from '../../raft-rules/invariants.ts';
 import { CallerMonitor } from '../../raft-rules/monitors/caller-monitor.ts';
 import { LivenessMonitor } from '../../raft-rules/monitors/liveness-monitor.ts';
-import { StepMonitor } from '../../raft-rules/monitors/step-monitor.ts';
+import { type ObservedStep, StepMonitor } from '../../raft-rules/monitors/step-monitor.ts';
 import { StateLog } from '../../raft-rules/state-log.ts';
 import type { ProtocolObserver } from '../program/node-observer.ts';
 import { StateCoverage } from './rare-states.ts';
@@ -95,6 +106,7 @@ export class ProtocolMonitor {
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
+
     return {
       onStep: (before, after, events, effects) => {
         if (this.#starting.delete(node)) {
@@ -102,15 +114,17 @@ export class ProtocolMonitor {
           // The vote was just read from disk, so it is already durable.
           this.#voteWrites.delete(node);
         }
+
+        const step = { before, after, events, effects };
         this.#checkStep(node, before, after);
         for (const effect of effects) {
           if (effect.type === 'send') {
-            this.#checkRejection(node, before, after, events, effect);
+            this.#checkRejection(node, step, effect);
           }
         }
-        steps.stepped({ before, after, events, effects });
-        this.#callers.stepped(node, before, after, events, effects);
-        liveness.stepped({ before, after, events, effects });
+        steps.stepped(step);
+        this.#callers.stepped(node, step);
+        liveness.stepped(step);
         this.coverage.onReceive(after, events);
       },
       onRequest: (message) => this.#callers.onRequest(node, message),
@@ -120,30 +134,34 @@ export class ProtocolMonitor {
       onPersisted: (position) => this.#callers.persistedPosition(node, position),
       onMessage: (event, from, to, message) => {
         this.#callers.message(event, from, to, message);
-        if (event !== 'send' || message.kind !== 'vote' || !message.granted) {
-          return;
+        if (event === 'send' && message.kind === 'vote' && message.granted) {
+          this.#recordSentVote(from, to, message.term);
         }
-        const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
-        // If the sender already has a vote in this term, record that vote first. It may be a
-        // candidate's vote for itself, which appears in no message. Granting a second vote would
-        // otherwise go unnoticed.
-        if (term === message.term && votedFor !== null) {
-          this.#history.recordVote(from, votedFor, term);
-        }
-        this.#history.recordVote(from, to, message.term);
       },
     };
+  }
+
+  #recordSentVote(from: NodeId, to: NodeId, voteTerm: number): void {
+    const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
+    // If the sender already has a vote in this term, record that vote first. It may be a
+    // candidate's vote for itself, which appears in no message. Granting a second vote would
+    // otherwise go unnoticed.
+    if (term === voteTerm && votedFor !== null) {
+      this.#history.recordVote(from, votedFor, term);
+    }
+    this.#history.recordVote(from, to, voteTerm);
   }
 
   /** Checks a restarted node's state against what it had persisted earlier. */
   #checkRestart(node: NodeId, recovered: State): void {
     const last = this.#states.get(node);
-    this.#callers.started(node, recovered, last === undefined);
+    this.#callers.started(node, recovered);
     this.#history.recordInitialMembers(recovered.config.initial);
     if (last === undefined) {
       this.#checkEntries(node, null, recovered);
       return;
     }
+
     this.coverage.onRestart(node, last, recovered);
     const { term, votedFor, durableWrite, durableIndex } = last;
     if (durableWrite >= last.termWrite) {
@@ -152,6 +170,7 @@ export class ProtocolMonitor {
     if (votedFor !== null && recovered.term === term && this.#hasStoredVote(node, last)) {
       this.#history.check(checkDurableVote(node, last, recovered));
     }
+
     // Compare the old and new logs only if the new one starts at or before the old commit index. A
     // later start means that the node restarted from a leader's snapshot, which it had stored but
     // not yet installed. That snapshot legitimately replaces the log.
@@ -176,12 +195,14 @@ export class ProtocolMonitor {
       }
       this.#checkProgress(node, before, after);
     }
+
     if (after.log !== before.log) {
       this.#checkLog(node, before, after);
     }
     if (after.logStart.index > before.commitIndex) {
       this.#checkSnapshotBoundary(node, after);
     }
+
     if (after.commitIndex !== before.commitIndex) {
       this.#checkCommit(node, before, after);
     }
@@ -199,6 +220,7 @@ export class ProtocolMonitor {
     if (before.term === term) {
       this.#history.check(checkSingleVote(voter, term, votedFor, before.votedFor));
     }
+
     const candidate = votedFor === null ? undefined : this.#states.get(votedFor);
     // Skip the check that the candidate's log is at least as up-to-date if this step also changed
     // the voter's log. It is then unknown which version of that log the vote was based on.
@@ -226,6 +248,8 @@ export class ProtocolMonitor {
     });
     this.#history.check(checkVoteQuorum(node, term, voters, [before, after].map(latestConfiguration)));
     this.#history.recordElection(node, term, new StateLog(after));
+
+    // The lease of every earlier leader must have expired, by that leader's own clock.
     for (const [other, { role, term: earlier, commitIndex }] of this.#states) {
       if (role.name !== 'leader' || earlier >= term || this.#starting.has(other) || commitIndex < role.termStart) {
         continue;
@@ -253,6 +277,7 @@ export class ProtocolMonitor {
     if (previous === current) {
       return;
     }
+
     // Whether the configuration is unchanged. A leader stores follower progress in an array in
     // configuration order, so only then does an array index refer to the same member before and
     // after the step.
@@ -286,9 +311,9 @@ export class ProtocolMonitor {
     if (before.term === term) {
       this.#history.check(checkTruncation(node, term, previous, current));
     }
-    const isLeader = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
+
     this.#history.check(
-      isLeader
+      staysLeader(before, after)
         ? checkLeaderAppendOnly(node, term, previous, current)
         : checkCommittedRetained(node, before.commitIndex, previous, current),
     );
@@ -333,6 +358,7 @@ export class ProtocolMonitor {
     }
   }
 
+  /** Checks that a follower still has the entries that its leader counts on. */
   #checkAcknowledged(node: NodeId, before: State, { term, log }: State): void {
     const leader = this.#history.leaderOf(term);
     const state = leader === undefined ? undefined : this.#states.get(leader);
@@ -359,15 +385,15 @@ export class ProtocolMonitor {
    */
   #checkRejection(
     node: NodeId,
-    before: State,
-    after: State,
-    events: readonly Event[],
+    { before, after, events }: ObservedStep,
     { to, message }: Effect & { type: 'send' },
   ): void {
-    const isVote = message.kind === 'vote' && !message.granted && after.votedFor === null && before.log === after.log;
-    if (!isVote && message.kind !== 'append-rejected') {
+    const isUnexplainedDenial =
+      message.kind === 'vote' && !message.granted && after.votedFor === null && before.log === after.log;
+    if (!isUnexplainedDenial && message.kind !== 'append-rejected') {
       return;
     }
+
     const { term } = message;
     const other = this.#states.get(to);
     // Whether the rejected message may be from an earlier term. Rejecting such a message is always
@@ -376,6 +402,7 @@ export class ProtocolMonitor {
     if (other?.term !== term || after.term !== term || isStale) {
       return;
     }
+
     const log = new StateLog(other);
     if (message.kind === 'append-rejected') {
       if (other.role.name !== 'leader' || before.term !== term) {
@@ -391,12 +418,12 @@ export class ProtocolMonitor {
 
   #checkCommit(node: NodeId, before: State, after: State): void {
     const { log, commitIndex, term } = after;
-    const isCounted = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
+
     // Verify that a majority stores the entry in two cases: this node committed it as leader, or no
     // node has committed it before. Otherwise, the node is a follower that merely learned of an
     // earlier commit.
-    if (isCounted || commitIndex > this.#history.lastCommitted) {
-      this.#checkCommitQuorum(node, before, after, isCounted);
+    if (staysLeader(before, after) || commitIndex > this.#history.lastCommitted) {
+      this.#checkCommitQuorum(node, before, after);
     }
     for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++) {
       this.#history.recordCommit(node, index, log.get(index), term);
@@ -413,6 +440,8 @@ export class ProtocolMonitor {
     if (checkedIndex >= commitIndex || checkedIndex < log.first - 1) {
       return;
     }
+
+    // Replay the new entries. Adding a used session again moves it to the end of the set.
     for (let index = checkedIndex + 1; index <= commitIndex; index++) {
       const entry = log.get(index);
       if (entry.kind === 'session') {
@@ -421,31 +450,30 @@ export class ProtocolMonitor {
       if (entry.kind === 'message' && entry.stamp !== null && open.delete(entry.stamp.session)) {
         open.add(entry.stamp.session);
       }
-      for (const oldest of open.size > config.maxSessions ? open : []) {
-        if (open.delete(oldest)) {
-          break;
-        }
+      if (open.size > config.maxSessions) {
+        const [oldest] = open;
+        open.delete(oldest!);
       }
     }
     this.#sessions.index = commitIndex;
     if (open.size === 0) {
       return;
     }
+
     const openIds = new Set(applied.sessions.map(({ id }) => id));
     const evicted = [...open].find((id) => !openIds.has(id));
     this.#history.check(checkSessionEviction(node, evicted, config.maxSessions));
   }
 
-  /**
-   * Checks that a majority has stored a committed entry. `isCounted` means that the node was leader
-   * of the same term before and after the step, so it committed the entry by counting replicas.
-   */
-  #checkCommitQuorum(node: NodeId, before: State, after: State, isCounted: boolean): void {
+  /** Checks that a majority has stored a committed entry. */
+  #checkCommitQuorum(node: NodeId, before: State, after: State): void {
     const { commitIndex, term } = after;
     const entryTerm = new StateLog(after).termAt(commitIndex);
-    if (isCounted) {
+    // A leader has committed the entry by counting replicas.
+    if (staysLeader(before, after)) {
       this.#history.check(checkCommitTerm(node, term, commitIndex, entryTerm));
     }
+
     const replicas = this.#nodesWhere(
       (state) =>
         commitIndex <= state.logStart.index ||
@@ -468,7 +496,8 @@ export class ProtocolMonitor {
     }
     this.#history.recordSnapshot(node, snapshot.index, snapshot.term, snapshot.configuration);
     this.#history.recordDelivery(node, snapshot.index, snapshot.position);
-    this.#history.compact(Math.min(...[...this.#states.values()].map(({ logStart }) => logStart.index)));
+    const logStarts = Array.from(this.#states.values(), ({ logStart }) => logStart.index);
+    this.#history.compact(Math.min(...logStarts));
   }
 }
 
@@ -476,6 +505,11 @@ const entryKind = {
   isSame: sameEntry,
   membersOf: (entry: Entry) => (entry.kind === 'configuration' ? entry.configuration : null),
 };
+
+/** Whether the node was leader of the same term before and after a step. */
+function staysLeader(before: State, after: State): boolean {
+  return before.role.name === 'leader' && after.role.name === 'leader' && before.term === after.term;
+}
 
 const noProgress: readonly Progress[] = [];
 

@@ -38,6 +38,7 @@ const rareStates = {
     'the leader changes during a snapshot transfer': ({ before, after }) =>
       receivedBytes(before.role) > 0 && receivedBytes(after.role) > 0 && after.term > before.term,
   },
+
   role: {
     'a leader removes itself': ({ node, after }) => after.role.name === 'leader' && !isMember(node, after),
     'a leader transfers leadership': ({ before, after }) =>
@@ -68,6 +69,7 @@ const rareStates = {
       return previous > 0 && current > previous;
     },
   },
+
   log: {
     'uncommitted entries are overwritten': (step) => overwrittenEntries(step).length > 0,
     'an uncommitted configuration is overwritten': (step) =>
@@ -78,9 +80,11 @@ const rareStates = {
     'a follower installs a snapshot during a membership change': (step) =>
       isRestored(step) && [...step.nodes.values()].some((state) => isJoint(latestConfiguration(state))),
   },
+
   waitingReads: {
     'a read waits for its node to reach the read index': ({ after }) => after.waitingReads.length > 0,
   },
+
   applied: {
     'a client session is open': ({ after }) => after.applied.sessions.length > 0,
     'a session is evicted at the session limit': ({ before, after }) => {
@@ -181,6 +185,7 @@ export class StateCoverage {
     }
   }
 
+  /** Detects the rejection of an earlier term's request, which has `prevLogIndex` 0. */
   onReceive({ role, term }: State, events: readonly Event[]): void {
     if (role.name !== 'leader') {
       return;

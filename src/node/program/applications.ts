@@ -1,3 +1,10 @@
+// The three ways in which the built-in node can use the Raft library, so that runs test all of its
+// API. They keep the same `NodeState`, and look the same to clients:
+//
+//   memory       a plain `StateMachine`
+//   disk         a `StreamedStateMachine` with its own file, and messages in a session
+//   deliveries   no state machine: it reads `Raft.deliveries`, and calls `trim`
+
 import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';
 import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
@@ -54,47 +61,55 @@ interface ApplicationContext {
   readonly onFatalError: (error: Error) => void;
 }
 
-export const applicationFactories: Record<ApplicationKind, (context: ApplicationContext) => Promise<NodeApplication>> =
-  {
-    memory: async ({ machine }) => ({ stateMachine: machine, started: (raft) => raft, stopped: async () => {} }),
+type ApplicationFactory = (context: ApplicationContext) => Promise<NodeApplication>;
 
-    disk: async (context) => {
-      const stored = await StoredState.open(storageOptions(context));
-      return {
-        stateMachine: createStreamedMachine(context, stored),
-        started: (raft) => new SessionAccess(raft),
-        stopped: () => stored.close(),
-      };
-    },
+export const applicationFactories: Record<ApplicationKind, ApplicationFactory> = {
+  memory: memoryApplication,
+  disk: diskApplication,
+  deliveries: deliveriesApplication,
+};
 
-    deliveries: async (context) => {
-      let node: Raft<ChangeResult> | null = null;
-      const stored = await StoredState.open({
-        ...storageOptions(context),
-        onDurable: (position) => {
-          context.ports.observer?.onPersisted(position);
-          node?.trim(position);
-        },
-        onError: context.onFatalError,
-      });
-      return {
-        stateMachine: null,
-        started: (raft) => {
-          node = raft;
-          // Report the stored position and trim the log up to it now. The previous process may have
-          // written these messages to its database and exited before it could do either.
-          if (stored.position > 0) {
-            context.ports.observer?.onPersisted(stored.position);
-            raft.trim(stored.position);
-          }
-          const consumer = new DeliveryConsumer(raft, context, stored);
-          consumer.consume().catch(context.onFatalError);
-          return consumer;
-        },
-        stopped: () => stored.close(),
-      };
-    },
+async function memoryApplication({ machine }: ApplicationContext): Promise<NodeApplication> {
+  return { stateMachine: machine, started: (raft) => raft, stopped: async () => {} };
+}
+
+async function diskApplication(context: ApplicationContext): Promise<NodeApplication> {
+  const stored = await StoredState.open(storageOptions(context));
+  return {
+    stateMachine: createStreamedMachine(context, stored),
+    started: (raft) => new SessionAccess(raft),
+    stopped: () => stored.close(),
   };
+}
+
+async function deliveriesApplication(context: ApplicationContext): Promise<NodeApplication> {
+  let node: Raft<ChangeResult> | null = null;
+  const stored = await StoredState.open({
+    ...storageOptions(context),
+    onDurable: (position) => {
+      context.ports.observer?.onPersisted(position);
+      node?.trim(position);
+    },
+    onError: context.onFatalError,
+  });
+
+  return {
+    stateMachine: null,
+    started: (raft) => {
+      node = raft;
+      // Report the stored position and trim the log up to it now. The previous process may have
+      // written these messages to its database and exited before it could do either.
+      if (stored.position > 0) {
+        context.ports.observer?.onPersisted(stored.position);
+        raft.trim(stored.position);
+      }
+      const consumer = new DeliveryConsumer(raft, context, stored);
+      consumer.consume().catch(context.onFatalError);
+      return consumer;
+    },
+    stopped: () => stored.close(),
+  };
+}
 
 function storageOptions({ settings, ports: { clock, disk }, state }: ApplicationContext) {
   return { clock, disk, directory: `${settings.dataDirectory}-state`, state };
@@ -126,13 +141,18 @@ function createStreamedMachine(
       stored.add(message);
       return result;
     },
+
+    // The layout is: key (u8) | filler length (u32) | filler | scrambled state.
     snapshot: () => {
       const key = random.integer(1, 255);
       const maxFiller = Math.min(settings.paddingBytes, maxFillerBytes);
       const filler = new Uint8Array(randomBytesUpTo(maxFiller, random)).fill(key);
       const header = new ByteWriter().u8(key).u32(filler.length).finish();
-      return pagesOf([header, filler, scramble(machine.snapshot(), key)], random.integer(500, 50_000));
+      const parts = [header, filler, scramble(machine.snapshot(), key)];
+      const pageBytes = random.integer(500, 50_000);
+      return pagesOf(parts, pageBytes);
     },
+
     restoreFrom: async (chunks, position) => {
       const received: Uint8Array[] = [];
       for await (const chunk of chunks) {
@@ -140,7 +160,7 @@ function createStreamedMachine(
       }
       const reader = new ByteReader(concatBytes(received));
       const key = reader.u8();
-      reader.bytes();
+      reader.bytes(); // Skips the filler.
       machine.restore(scramble(reader.rest(), key), position);
       await stored.replace();
     },
@@ -174,8 +194,8 @@ function scramble(bytes: Uint8Array, key: number): Uint8Array {
  * tens is about as likely as one in the thousands.
  */
 export function randomBytesUpTo(max: number, random: Random): number {
-  const digits = random.integer(0, 32 - Math.clz32(max));
-  return Math.min(max, random.integer(0, (1 << digits) - 1));
+  const bits = random.integer(0, 32 - Math.clz32(max));
+  return Math.min(max, random.integer(0, (1 << bits) - 1));
 }
 
 /** Sends client messages within a session owned by this node, so that none is delivered twice. */
@@ -206,6 +226,7 @@ class SessionAccess implements StateAccess {
     return this.#withSession((session) => session.apply(payload, timeoutMs));
   }
 
+  /** Calls `send` with this node's session. If that has expired, the next call opens another. */
   async #withSession<Result>(send: (session: Session<ChangeResult>) => Promise<Result>): Promise<Result> {
     this.#session ??= this.#raft.openSession();
     const opening = this.#session;
@@ -214,6 +235,8 @@ class SessionAccess implements StateAccess {
         this.#session = null;
       }
     };
+
+    // Without a session the message is not sent, so the error is definite.
     const session = await opening.catch((error: RaftError) => {
       discardSession();
       throw new RaftError(error.code, error.message, true);

@@ -1,3 +1,7 @@
+// The planted bugs that `--bug` selects. A bug's `target` names the part of the node that it
+// replaces, and node.ts puts it there, so the correct code needs no hooks. Each bug also names the
+// workload and faults that expose it. Bugs in the Raft protocol itself are in protocol-bugs.ts.
+
 import { unknownNameError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
@@ -87,7 +91,7 @@ const snapshotReads: TransactionBug = {
   },
 };
 
-const partialCommitBug: TransactionBug = {
+const halfApplied: TransactionBug = {
   name: 'half-applied',
   summary: 'a transaction is applied in two parts, so others can see a partial result',
   target: 'transactions',
@@ -116,6 +120,7 @@ const earlyWrites: TransactionBug = {
     if (writes.length > 0) {
       localWrites.apply(writes);
     }
+
     const uncommittedValues = new Map(localWrites.entries());
     const results = lists.preview(operations).map((operation): MicroOperation => {
       const [f, key, value] = operation;
@@ -128,7 +133,7 @@ const earlyWrites: TransactionBug = {
 /** The writes made by each node's own clients, keyed by the node's `ListStore`. */
 const uncommittedWrites = new WeakMap<ListStore, ListStore>();
 
-const transactionBugs: readonly TransactionBug[] = [snapshotReads, partialCommitBug, earlyWrites];
+const transactionBugs: readonly TransactionBug[] = [snapshotReads, halfApplied, earlyWrites];
 
 interface AddressBug extends BugDescription {
   readonly target: 'addresses';
@@ -211,6 +216,7 @@ const wallClockLease: ClockBug = {
         const reply = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
         return { state, effects: [{ type: 'reply', requestId: event.requestId, reply, afterWrite: 0 }] };
       }
+
       const next = step(state, event);
       const { role, commitIndex } = next.state;
       if (role.name !== 'leader' || commitIndex < role.termStart) {

@@ -1,3 +1,6 @@
+// The built-in node's HTTP API; `routes`, at the end, lists it. A route validates its request, and
+// then either replicates a command through the log or reads the local state.
+
 import { assert } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import type { ApiHandler, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
@@ -57,6 +60,7 @@ async function handleRequest(
   if (route === undefined) {
     return rejection(404, 'not-found', `unknown route; expected one of ${Object.keys(routes).join(', ')}`);
   }
+
   const onCallEnd = observer?.onCall(name);
   try {
     const response = await route(context, request);
@@ -69,6 +73,10 @@ async function handleRequest(
     onCallEnd?.(error);
     return errorResponse(error);
   }
+}
+
+function badRequest(message: string): ApiResponse {
+  return rejection(400, 'bad-request', message);
 }
 
 export interface StatusResponse
@@ -123,7 +131,7 @@ const changeMembers: Route = async ({ raft }, { body }) => {
 const transfer: Route = async ({ raft }, { body }) => {
   const to = (body as { to?: unknown } | null | undefined)?.to;
   if (typeof to !== 'string') {
-    return rejection(400, 'bad-request', 'expected {"to":"n2"}');
+    return badRequest('expected {"to":"n2"}');
   }
   await raft.transferLeadership(to, adminTimeoutMs);
   return okResponse({ to });
@@ -147,21 +155,18 @@ const openSession: Route = async ({ raft }) => {
 const broadcast: Route = async ({ messages }, { body }) => {
   const { message, session, number, acknowledged } = (body ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof message !== 'string' || !message.isWellFormed()) {
-    return rejection(400, 'bad-request', 'expected {"message":"..."} with a well-formed string');
+    return badRequest('expected {"message":"..."} with a well-formed string');
   }
   const payload = encodeCommand({ kind: 'message', text: message });
   if (session === undefined && number === undefined) {
     return okResponse({ message, position: await messages.broadcast(payload) });
   }
+
   if (typeof session !== 'number' || typeof number !== 'number') {
-    return rejection(400, 'bad-request', 'expected {"message":"...","session":SESSION,"number":1}, then 2 and so on');
+    return badRequest('expected {"message":"...","session":SESSION,"number":1}, then 2 and so on');
   }
   if (acknowledged !== undefined && typeof acknowledged !== 'number') {
-    return rejection(
-      400,
-      'bad-request',
-      '"acknowledged" must be a number: the highest sequence number that will not be resent',
-    );
+    return badRequest('"acknowledged" must be a number: the highest sequence number that will not be resent');
   }
   const stamp = { session, sequence: number, acknowledged: acknowledged ?? number - 1 };
   return okResponse({ message, position: await messages.broadcast(payload, undefined, stamp) });
@@ -174,7 +179,7 @@ const deliveries: Route = async ({ raft, state }, { path }) => {
   const text = queryOf(path).get('from') ?? '1';
   const from = Number(text);
   if (!Number.isSafeInteger(from) || from < 1) {
-    return rejection(400, 'bad-request', `"from" must be a positive integer, got ${text}`);
+    return badRequest(`"from" must be a positive integer, got ${text}`);
   }
   const { self: node, boot } = raft.status();
   return okResponse({ node, boot, from, messages: state.messages(from, maxMessagesPerRead) });
@@ -191,7 +196,7 @@ const getState: Route = async ({ state }) =>
 const read: Route = async (context, { path }) => {
   const key = queryOf(path).get('key');
   if (key === null) {
-    return rejection(400, 'bad-request', 'expected /read?key=KEY');
+    return badRequest('expected /read?key=KEY');
   }
   await readBarrier(context);
   return okResponse({ key, value: context.state.value(key) });
@@ -200,7 +205,7 @@ const read: Route = async (context, { path }) => {
 const write: Route = async (context, { body }) => {
   const { key, value } = (body ?? {}) as { key?: unknown; value?: unknown };
   if (typeof key !== 'string' || !isScalar(value)) {
-    return rejection(400, 'bad-request', 'expected {"key":"...","value":...} with a string, number, boolean or null');
+    return badRequest('expected {"key":"...","value":...} with a string, number, boolean or null');
   }
   return await change(context, { f: 'write', key, value });
 };
@@ -210,11 +215,12 @@ const cas: Route = async (context, { body }) => {
   const { key, from, to } = (body ?? {}) as { key?: unknown; from?: unknown; to?: unknown };
   if (typeof key !== 'string' || !isScalar(from) || !isScalar(to)) {
     const expected = 'expected {"key":"...","from":...,"to":...} with strings, numbers, booleans or null';
-    return rejection(400, 'bad-request', expected);
+    return badRequest(expected);
   }
   return await change(context, { f: 'cas', key, from, to });
 };
 
+/** Replicates a write or a compare-and-set, and responds once this node has applied it. */
 async function change({ messages }: ApiContext, update: Change & { readonly key: string }) {
   const { result } = await messages.apply(encodeCommand({ kind: 'change', change: update }));
   const isExpected = result.kind === 'mismatch' || result.kind === 'done';
@@ -224,21 +230,20 @@ async function change({ messages }: ApiContext, update: Change & { readonly key:
     : okResponse({ key: update.key });
 }
 
+/** `POST /txn` executes a transaction, and returns its operations with the values read. */
 const transact: Route = async (context, { body }) => {
   const operations = (body as { operations?: unknown } | null | undefined)?.operations;
   if (!isTransaction(operations)) {
-    return rejection(
-      400,
-      'bad-request',
-      'expected {"operations":[["append","key",value],["w","key",value],["r","key",null],...]}',
-    );
+    return badRequest('expected {"operations":[["append","key",value],["w","key",value],["r","key",null],...]}');
   }
+
   const { messages, state, planTransaction } = context;
   const plan = planTransaction(operations, state.lists);
   if (plan.kind === 'read') {
     await readBarrier(context);
     return okResponse({ operations: state.lists.preview(operations) });
   }
+
   const results: MicroOperation[] = [];
   for (const part of plan.changes) {
     const change = { f: 'txn', operations: part } as const;
@@ -266,25 +271,26 @@ function isMicroOperation(value: unknown): value is MicroOperation {
     return false;
   }
   const [f, key, argument] = value as readonly unknown[];
-  return (
-    typeof key === 'string' &&
-    (((f === 'append' || f === 'w') && isScalar(argument)) || (f === 'r' && argument === null))
-  );
+  if (typeof key !== 'string') {
+    return false;
+  }
+  if (f === 'r') {
+    return argument === null;
+  }
+  return (f === 'append' || f === 'w') && isScalar(argument);
 }
 
+/** `POST /call` runs a stored procedure. */
 const call: Route = async (context, { body }) => {
   const { procedure: name, key = '', argument = null } = (body ?? {}) as Partial<Record<keyof ProcedureCall, unknown>>;
   const procedure = typeof name === 'string' && Object.hasOwn(procedures, name) ? procedures[name] : undefined;
   if (procedure === undefined) {
-    return rejection(400, 'bad-request', `expected a procedure: ${Object.keys(procedures).join(', ')}`);
+    return badRequest(`expected a procedure: ${Object.keys(procedures).join(', ')}`);
   }
   if (typeof key !== 'string' || !procedure.isValidArgument(argument)) {
-    return rejection(
-      400,
-      'bad-request',
-      `${name} expects a string as "key", and ${procedure.argumentDescription} as "argument"`,
-    );
+    return badRequest(`${name} expects a string as "key", and ${procedure.argumentDescription} as "argument"`);
   }
+
   const result = await context.executeProcedure(context, { procedure: String(name), key, argument });
   return result.kind === 'value' ? okResponse({ value: result.value }) : rejection(409, result.code, result.message);
 };

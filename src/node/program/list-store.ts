@@ -16,7 +16,12 @@ export class ListStore {
       if (f === 'r') {
         return ['r', key, current] as const;
       }
-      this.#entries.set(key, f === 'w' ? value : [...(Array.isArray(current) ? current : [current]), value]);
+      if (f === 'w') {
+        this.#entries.set(key, value);
+      } else {
+        const list = Array.isArray(current) ? current : [current];
+        this.#entries.set(key, [...list, value]);
+      }
       return operation;
     });
   }

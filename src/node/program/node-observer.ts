@@ -36,6 +36,7 @@ export function observeStateMachine<Result>(
   observer: NodeObserver,
 ): AnyStateMachine<Result> {
   let lastPosition = 0;
+
   const apply: AnyStateMachine<Result>['apply'] = (message) => {
     observer.beforeApply();
     try {
@@ -47,6 +48,7 @@ export function observeStateMachine<Result>(
       throw error;
     }
   };
+
   if ('restore' in machine) {
     return {
       apply,
@@ -61,6 +63,8 @@ export function observeStateMachine<Result>(
       },
     };
   }
+
+  // A streamed snapshot is complete only once the library has read all of its chunks.
   const stored = machine.storedPosition?.() ?? 0;
   lastPosition = typeof stored === 'number' ? stored : stored.position;
   return {

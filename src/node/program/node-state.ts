@@ -72,17 +72,17 @@ export class NodeState implements StateMachine<ChangeResult> {
   snapshot(): Uint8Array {
     const { count, bytes } = this.#encoded;
     if (count < this.#messages.length) {
+      // The items of a JSON array, without its brackets.
       const added = JSON.stringify(this.#messages.slice(count)).slice(1, -1);
       this.#encoded = {
         count: this.#messages.length,
         bytes: concatBytes([bytes, utf8(count === 0 ? added : `,${added}`)]),
       };
     }
-    const rest = JSON.stringify({ values: [...this.#values], lists: this.lists.entries() } satisfies Omit<
-      Snapshot,
-      'messages'
-    >);
-    return concatBytes([utf8('{"messages":['), this.#encoded.bytes, utf8(`],${rest.slice(1)}`)]);
+
+    // Splice the cached messages into the JSON of a `Snapshot`, in place of the opening brace.
+    const rest: Omit<Snapshot, 'messages'> = { values: [...this.#values], lists: this.lists.entries() };
+    return concatBytes([utf8('{"messages":['), this.#encoded.bytes, utf8(`],${JSON.stringify(rest).slice(1)}`)]);
   }
 
   restore(data: Uint8Array): void {

@@ -1,3 +1,6 @@
+// Planted bugs in the Raft protocol. Each wraps the correct `step` function, and changes the event
+// that goes in or the state and effects that come out. bugs.ts lists them with the other bugs.
+
 import { finalConfiguration, isJoint, latestConfiguration, votersOf } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event, Step, Transition } from '../../raft/protocol/events.ts';
 import type { ClientRequest, Configuration, Entry } from '../../raft/protocol/messages.ts';
@@ -27,6 +30,7 @@ const lostAck: ProtocolBug = {
     if (role.name !== 'leader' || role.pending.length === 0) {
       return next;
     }
+
     const earlyAcks: Effect[] = [];
     for (const { index, origin, requestId } of role.pending.slice(role.pending.first, role.pending.last)) {
       const reply = { ok: true, index, position: positionOf(next.state, index) } as const;
@@ -42,6 +46,8 @@ const lostAck: ProtocolBug = {
         earlyAcks.push({ type: 'send', to: origin, message, afterWrite });
       }
     }
+
+    // Forget the requests, so that their commit does not answer them again.
     const acknowledged: State = {
       ...next.state,
       role: { ...role, pending: role.pending.dropBefore(role.pending.last + 1) },
@@ -86,10 +92,12 @@ const forgottenVote: ProtocolBug = {
   nemeses: ['kill:target=leader:every=3:for=1'],
   options: { 'election-timeout': '300ms..305ms' },
   plant: (step) => (state, event) => {
+    // The correct protocol would stop the node when it hears from a second leader of its term.
     const append = event.type === 'receive' && event.message.kind === 'append-entries' ? event.message : null;
     if (append !== null && state.role.name === 'leader' && append.term === state.term) {
       return { state, effects: [] };
     }
+
     const next = step(state, event);
     const effects = next.effects.map((effect) =>
       effect.type === 'persist' ? { ...effect, write: { ...effect.write, votedFor: null } } : effect,
@@ -103,7 +111,7 @@ const forgottenVote: ProtocolBug = {
  * and they elect another leader if they form a majority of the old configuration. Joint consensus
  * (section 6 of the Raft paper) prevents this.
  */
-const noJointConsensusBug: ProtocolBug = {
+const hastyMembership: ProtocolBug = {
   target: 'protocol',
   name: 'hasty-membership',
   summary: 'a leader changes the membership in one step, without joint consensus',
@@ -126,11 +134,13 @@ function skipJointConsensus({ state, effects }: Transition, joint: Configuration
     entries.map((entry) =>
       entry.kind === 'configuration' && entry.configuration === joint ? { ...entry, configuration: settled } : entry,
     );
+
   const isMember = (node: string): boolean => settled.some(({ id }) => id === node);
   const role =
     state.role.name === 'leader'
       ? { ...state.role, progress: state.role.progress.filter((_, index) => isMember(joint[index]?.id ?? '')) }
       : state.role;
+
   const { log } = state;
   return {
     state: {
@@ -159,7 +169,7 @@ function skipJointConsensus({ state, effects }: Transition, joint: Configuration
  * Planted bug: a node skips the first log entry after a snapshot, both on restart and when
  * installing a snapshot from the leader.
  */
-const snapshotSessionLossBug: ProtocolBug = {
+const forgetfulSnapshot: ProtocolBug = {
   target: 'protocol',
   name: 'forgetful-snapshot',
   summary: 'a node that restores a snapshot skips the first entry after it',
@@ -172,6 +182,8 @@ const snapshotSessionLossBug: ProtocolBug = {
     if (logStart.index === 0 || commitIndex !== logStart.index) {
       return next;
     }
+
+    // Nothing was committed since the snapshot. Drop the next entry, and renumber the rest.
     let skipped = 0;
     const effects = next.effects.map((effect): Effect => {
       if (effect.type !== 'deliver') {
@@ -205,12 +217,15 @@ const forgottenSessions: ProtocolBug = {
     if (role.name !== 'leader') {
       return step(state, event);
     }
+
     const stripSessions = (requests: readonly ClientRequest[]): readonly ClientRequest[] =>
-      requests.map((pending) =>
-        pending.request.type === 'broadcast' && (pending.request.stamp?.session ?? role.termStart) < role.termStart
-          ? { ...pending, request: { ...pending.request, stamp: null } }
-          : pending,
-      );
+      requests.map(({ requestId, request }) => {
+        // A session's id is the index of the entry that opened it.
+        const isForgotten =
+          request.type === 'broadcast' && request.stamp !== null && request.stamp.session < role.termStart;
+        return { requestId, request: isForgotten ? { ...request, stamp: null } : request };
+      });
+
     if (event.type === 'request') {
       return step(state, { ...event, requests: stripSessions(event.requests) });
     }
@@ -246,8 +261,8 @@ export const protocolBugs: readonly ProtocolBug[] = [
   lostAck,
   staleRead,
   forgottenVote,
-  noJointConsensusBug,
-  snapshotSessionLossBug,
+  hastyMembership,
+  forgetfulSnapshot,
   forgottenSessions,
 ];
 

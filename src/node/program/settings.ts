@@ -47,7 +47,7 @@ export interface NodeTiming extends Timing {
    * The maximum clock drift between nodes, as a fraction. If set, leaders serve reads under leases.
    * Leases are disabled by default.
    */
-  readonly leaseClockDrift?: number;
+  readonly leaseClockDrift?: number | undefined;
 }
 
 /** A node's startup settings. A container receives them as JSON in an environment variable. */
@@ -106,17 +106,16 @@ export function formatLimits(limits: Partial<NodeLimits>): string {
  */
 export function limitsFromText(text: string): Partial<NodeLimits> {
   const pairs = text.split(',').filter((pair) => pair !== '');
-  return Object.fromEntries(
-    pairs.map((pair) => {
-      const [, name = '', value = ''] = /^(\w+)=(\d+)$/.exec(pair) ?? [];
-      const min = Object.hasOwn(minLimits, name) ? minLimits[name as keyof NodeLimits] : Number.NaN;
-      if (Number.isSafeInteger(Number(value)) && Number(value) >= min) {
-        return [name, Number(value)];
-      }
-      const names = Object.entries(minLimits).map(([limitName, minimum]) => `${limitName} (at least ${minimum})`);
-      throw new ChaosError('bad-settings', `invalid node limit: ${pair}`, {
-        remedy: `Valid limits: ${names.join(', ')}.`,
-      });
-    }),
-  );
+  return Object.fromEntries(pairs.map(parseLimit));
+}
+
+function parseLimit(pair: string): [name: string, value: number] {
+  const [, name = '', digits] = /^(\w+)=(\d+)$/.exec(pair) ?? [];
+  const value = Number(digits);
+  if (Object.hasOwn(minLimits, name) && Number.isSafeInteger(value) && value >= minLimits[name as keyof NodeLimits]) {
+    return [name, value];
+  }
+
+  const names = Object.entries(minLimits).map(([limitName, minimum]) => `${limitName} (at least ${minimum})`);
+  throw new ChaosError('bad-settings', `invalid node limit: ${pair}`, { remedy: `Valid limits: ${names.join(', ')}.` });
 }

@@ -58,6 +58,7 @@ export class StoredState {
       await stored.replace();
       return stored;
     }
+
     for (const { position, payload, end } of readRecords(bytes)) {
       if (stored.#endOffset === 0) {
         state.restore(payload);
@@ -68,6 +69,7 @@ export class StoredState {
       stored.#endOffset = end;
     }
     assert(stored.#endOffset > 0, () => `${stored.#path} must start with a full copy of the state`);
+
     const file = await stored.#open();
     // A crash may have left a partial record at the end of the file, so truncate after the last
     // complete one.
@@ -90,6 +92,8 @@ export class StoredState {
     await this.#writing;
     const position = state.position;
     const record = encodeRecord(position, state.snapshot());
+
+    // Write a new file and rename it, so that a crash leaves either the old or the new state.
     const tempPath = `${this.#path}.new`;
     const file = await toPromise<DiskFile>(clock, (done) => disk.open(tempPath, done));
     await toPromise<void>(clock, (done) => file.truncate(0, done));
@@ -97,6 +101,7 @@ export class StoredState {
     await toPromise<void>(clock, (done) => file.close(done));
     await toPromise<void>(clock, (done) => disk.rename(tempPath, this.#path, done));
     await toPromise<void>(clock, (done) => disk.syncDirectory(directory, done));
+
     await this.#open();
     this.#endOffset = record.length;
     this.position = position;
@@ -119,6 +124,7 @@ export class StoredState {
     return file;
   }
 
+  /** Writes batches until no message is pending, or the disk fails. */
   async #write(): Promise<void> {
     const { clock, onDurable, onError } = this.#options;
     try {

@@ -40,11 +40,13 @@ export class Tracer implements DriverTrace {
     this.#write({ event: 'start', members, wallMs });
   }
 
+  /** Writes a line for each part of the state that a step has changed. */
   onStep(before: State, after: State): void {
     if (!this.#hasStepped) {
       this.#traceRecovery(before);
     }
     this.#hasStepped = true;
+
     if (before.role !== after.role || before.term !== after.term) {
       const previous = roleOf(before);
       const current = roleOf(after);
@@ -52,6 +54,7 @@ export class Tracer implements DriverTrace {
         this.#write({ event: 'role', ...current, term: after.term });
       }
     }
+
     // Write the `snapshot` line before any `truncate` or `append` line. Entries appended in the
     // same step may continue from the snapshot's last index, so a reader must see the snapshot
     // first.
@@ -63,6 +66,7 @@ export class Tracer implements DriverTrace {
     if (before.log !== after.log) {
       this.#traceLogChange(before, after);
     }
+
     if (before.durableIndex !== after.durableIndex) {
       this.#write({ event: 'durable', index: after.durableIndex });
     }
@@ -70,6 +74,7 @@ export class Tracer implements DriverTrace {
       const { term, commitIndex, applied } = after;
       this.#write({ event: 'commit', term, commitIndex, position: applied.position });
     }
+
     const members = latestConfiguration(after);
     if (latestConfiguration(before) !== members) {
       this.#write({ event: 'members', members: toTracedMembers(members) });
@@ -111,13 +116,13 @@ export class Tracer implements DriverTrace {
    * object they share, because all earlier entries must be identical too.
    */
   #traceLogChange({ log: previous }: State, { log }: State): void {
+    const isUnchanged = (index: number): boolean =>
+      index >= previous.first && index <= previous.last && previous.get(index) === log.get(index);
     let last = log.last;
-    while (
-      last >= log.first &&
-      !(last >= previous.first && last <= previous.last && previous.get(last) === log.get(last))
-    ) {
+    while (last >= log.first && !isUnchanged(last)) {
       last--;
     }
+
     if (previous.last > last && log.first <= previous.last) {
       this.#write({ event: 'truncate', index: last });
     }

@@ -15,6 +15,7 @@ export interface CitedEntry {
   readonly operation: Pair | null;
 }
 
+/** How to recognize the log entries of one operation or message. */
 interface EntryQuery {
   readonly operation: Pair | null;
   /** The period in which the entry may have been appended. */
@@ -40,6 +41,9 @@ interface EntryQuery {
  */
 const maxEntriesPerOperation = 4;
 
+/** Matches the strings, numbers and booleans in an entry's summary, such as `write "x" 5`. */
+const jsonScalars = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?|true|false/g;
+
 /**
  * Finds the log entries involved in an anomaly. Operations do not record their log indices, so
  * entries are matched by the values they contain. The same command may appear in the log more than
@@ -57,36 +61,20 @@ export class CitedEntries {
    * listed under several operations if they ran concurrently and wrote the same values.
    */
   readonly #exact = new Map<Pair, CitedEntry[]>();
+  /** The history indexes of the operations that the anomaly cites. */
   readonly #cited: ReadonlySet<number>;
   readonly #queries: readonly EntryQuery[];
+  /** The log index that a violated rule names, if any. */
   readonly #index: number | undefined;
 
   constructor({ operations, anomaly, rule, cited }: AnomalyFocus) {
     this.#cited = cited;
     this.#index = rule?.entry;
-    const operationQueries = operations.map((operation) => ({
-      operation,
-      sinceNs: operation.invocation.time ?? 0,
-      untilNs: (operation.completion?.type === 'ok' && operation.completion.time) || Number.POSITIVE_INFINITY,
-      remainingMatches: maxEntriesPerOperation,
-      groups: valuesWritten(operation.invocation),
-      key: keyOf(operation),
-    }));
-    const { message, messages = [] } = anomaly.details ?? {};
-    const namedMessages = [message, ...(Array.isArray(messages) ? messages : [])].filter(
-      (value) => typeof value === 'string',
-    );
-    this.#queries = [
-      ...operationQueries.filter(({ groups }) => groups.length > 0),
-      ...namedMessages.map((value) => ({
-        operation: null,
-        sinceNs: 0,
-        untilNs: Number.POSITIVE_INFINITY,
-        remainingMatches: maxEntriesPerOperation,
-        groups: [[JSON.stringify(value)]],
-        key: null,
-      })),
-    ];
+    const writes = operations.map(operationQuery).filter(({ groups }) => groups.length > 0);
+
+    const { message, messages } = anomaly.details ?? {};
+    const named: unknown[] = Array.isArray(messages) ? [message, ...messages] : [message];
+    this.#queries = [...writes, ...named.filter((value) => typeof value === 'string').map(messageQuery)];
   }
 
   /** Called for each entry that a node appends. */
@@ -101,7 +89,9 @@ export class CitedEntries {
       this.#add({ index, term, operation: null });
       return;
     }
-    const entryValues = new Set(summary.match(/"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?|true|false/g));
+
+    // Match by the written values, or failing that by the key.
+    const entryValues = new Set(summary.match(jsonScalars));
     const inWindow = this.#queries.filter(
       ({ sinceNs, untilNs, remainingMatches }) => remainingMatches > 0 && sinceNs <= timeNs && timeNs <= untilNs,
     );
@@ -113,6 +103,7 @@ export class CitedEntries {
     if (query === undefined) {
       return;
     }
+
     query.remainingMatches--;
     this.#add({ index, term, operation: query.operation });
     for (const { operation } of matching) {
@@ -139,6 +130,31 @@ export class CitedEntries {
   }
 }
 
+function operationQuery(operation: Pair): EntryQuery {
+  const { invocation, completion } = operation;
+  // An operation that was not acknowledged may reach a log at any later time.
+  const acknowledgedNs = completion?.type === 'ok' ? completion.time : undefined;
+  return {
+    operation,
+    sinceNs: invocation.time ?? 0,
+    untilNs: acknowledgedNs || Number.POSITIVE_INFINITY,
+    remainingMatches: maxEntriesPerOperation,
+    groups: valuesWritten(invocation),
+    key: keyOf(operation),
+  };
+}
+
+function messageQuery(message: string): EntryQuery {
+  return {
+    operation: null,
+    sinceNs: 0,
+    untilNs: Number.POSITIVE_INFINITY,
+    remainingMatches: maxEntriesPerOperation,
+    groups: [[JSON.stringify(message)]],
+    key: null,
+  };
+}
+
 /**
  * Returns an operation's JSON-encoded key, for matching log entries by key alone. Returns null
  * unless the operation succeeded. Without a completion time to bound the search, every later entry
@@ -159,6 +175,8 @@ function valuesWritten({ f, key, value }: Operation): string[][] {
   if (isRecord(value) && typeof value['message'] === 'string') {
     return [[JSON.stringify(value['message'])]];
   }
+
+  // A transaction, such as `[['r', 'x', null], ['append', 'y', 5]]`.
   if (Array.isArray(value) && value.every(Array.isArray)) {
     return value.filter(([part]) => part !== 'r').map(([, ...written]) => scalarsIn(written));
   }

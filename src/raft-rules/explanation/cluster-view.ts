@@ -1,4 +1,12 @@
-import type { AppendTrace, MembersTrace, RecoveredTrace, TracedEntry, TraceEvent } from '../trace.ts';
+import type {
+  AppendTrace,
+  MembersTrace,
+  MessageTrace,
+  RecoveredTrace,
+  SnapshotTrace,
+  TracedEntry,
+  TraceEvent,
+} from '../trace.ts';
 
 /** A node's state according to its trace so far. */
 export interface NodeView {
@@ -7,6 +15,7 @@ export interface NodeView {
   term: number;
   /** The latest entries by index. */
   readonly log: Map<number, TracedEntry>;
+  /** The indexes of the last entry, the last durable one and the last committed one. */
   last: number;
   durable: number;
   commit: number;
@@ -53,7 +62,7 @@ export class ClusterView {
   readonly isExact: boolean;
 
   /** `isExact` is true if all timestamps come from a single clock, as in a simulation. */
-  constructor(names: readonly string[], isExact: boolean) {
+  constructor(names: readonly string[], { isExact }: { readonly isExact: boolean }) {
     this.isExact = isExact;
     this.#nodes = new Map(names.map((name) => [name, newView(name)]));
   }
@@ -93,6 +102,7 @@ export class ClusterView {
     return 2 * voters.filter((name) => replicas.includes(name)).length > voters.length;
   }
 
+  /** Updates the state of the node that wrote this trace line. */
   apply(event: TraceEvent): void {
     const node = this.#nodes.get(event.node);
     if (node === undefined) {
@@ -131,52 +141,50 @@ export class ClusterView {
         node.isJoint = event.members.some(({ role }) => role !== 'voter' && role !== 'learner');
         return;
       case 'snapshot':
-        node.last = Math.max(node.last, event.index);
-        if (event.installed) {
-          // A snapshot from the leader replaces the node's own entries, because they may differ
-          // from the leader's.
-          for (const index of node.log.keys()) {
-            if (index <= event.index) {
-              node.log.delete(index);
-            }
-          }
-          node.durable = Math.max(node.durable, event.index);
-        }
-        node.commit = Math.max(node.commit, event.index);
+        applySnapshot(node, event);
         return;
       case 'send':
       case 'drop':
-        if (event.kind === 'vote' && event.granted === true) {
-          node.votes.set(event.term, event.to);
-        }
-        if (event.kind === 'request-vote') {
-          node.votes.set(event.term, node.name);
-        }
-        if (event.kind === 'request-prevote') {
-          node.prevotesFor.clear();
-        }
-        if (event.kind === 'append-accepted' && (event.index ?? 0) > 0) {
-          node.pendingSnapshot = null;
-        }
+        this.#onSend(node, event);
         return;
       case 'receive':
-        if (followerResponseKinds.includes(event.kind) && event.term === node.term) {
-          node.lastResponseNs.set(event.from, event.time);
-        }
-        if (event.kind === 'append-accepted') {
-          this.#accept(event.from, event.term, event.index ?? 0);
-        }
-        if (event.kind === 'vote' && event.granted === true) {
-          node.votesFor.set(event.term, (node.votesFor.get(event.term) ?? new Set()).add(event.from));
-        }
-        // Ignore late responses to earlier prevote requests, as the protocol does.
-        if (event.kind === 'prevote' && event.granted === true && event.term === node.term + 1) {
-          node.prevotesFor.add(event.from);
-        }
-        if (event.kind === 'install-snapshot' && event.term >= node.term) {
-          node.pendingSnapshot = { from: event.from, index: event.index ?? 0 };
-        }
+        this.#onReceive(node, event);
         return;
+    }
+  }
+
+  #onSend(node: NodeView, event: MessageTrace): void {
+    if (event.kind === 'vote' && event.granted === true) {
+      node.votes.set(event.term, event.to);
+    }
+    if (event.kind === 'request-vote') {
+      node.votes.set(event.term, node.name);
+    }
+    if (event.kind === 'request-prevote') {
+      node.prevotesFor.clear();
+    }
+    if (event.kind === 'append-accepted' && (event.index ?? 0) > 0) {
+      node.pendingSnapshot = null;
+    }
+  }
+
+  #onReceive(node: NodeView, event: MessageTrace): void {
+    if (followerResponseKinds.includes(event.kind) && event.term === node.term) {
+      node.lastResponseNs.set(event.from, event.time);
+    }
+    if (event.kind === 'append-accepted') {
+      this.#accept(event.from, event.term, event.index ?? 0);
+    }
+
+    if (event.kind === 'vote' && event.granted === true) {
+      node.votesFor.set(event.term, (node.votesFor.get(event.term) ?? new Set()).add(event.from));
+    }
+    // Ignore late responses to earlier prevote requests, as the protocol does.
+    if (event.kind === 'prevote' && event.granted === true && event.term === node.term + 1) {
+      node.prevotesFor.add(event.from);
+    }
+    if (event.kind === 'install-snapshot' && event.term >= node.term) {
+      node.pendingSnapshot = { from: event.from, index: event.index ?? 0 };
     }
   }
 
@@ -214,6 +222,8 @@ export class ClusterView {
     if (votedFor && !node.votes.has(term)) {
       node.votes.set(term, votedFor);
     }
+
+    // Each item of `terms` begins a run of entries with the same term.
     for (const [offset, [from, entryTerm]] of terms.entries()) {
       const until = terms[offset + 1]?.[0] ?? last + 1;
       for (let index = Math.max(from, 1, last - maxEntries + 1); index < until; index++) {
@@ -235,7 +245,9 @@ export class ClusterView {
 }
 
 function newView(name: string): NodeView {
-  const initial = {
+  return {
+    name,
+    role: 'follower',
     last: 0,
     durable: 0,
     commit: 0,
@@ -244,9 +256,12 @@ function newView(name: string): NodeView {
     term: 0,
     voters: null,
     isJoint: false,
+    votes: new Map(),
+    votesFor: new Map(),
+    prevotesFor: new Set(),
+    log: new Map(),
+    lastResponseNs: new Map(),
   };
-  const votes = { votes: new Map(), votesFor: new Map(), prevotesFor: new Set<string>() };
-  return { name, role: 'follower', ...initial, ...votes, log: new Map(), lastResponseNs: new Map() };
 }
 
 function append(node: NodeView, { index, entries }: AppendTrace): void {
@@ -255,6 +270,22 @@ function append(node: NodeView, { index, entries }: AppendTrace): void {
     node.log.delete(index + offset - maxEntries);
   }
   node.last = index + entries.length - 1;
+}
+
+function applySnapshot(node: NodeView, snapshot: SnapshotTrace): void {
+  node.last = Math.max(node.last, snapshot.index);
+  node.commit = Math.max(node.commit, snapshot.index);
+  if (!snapshot.installed) {
+    return;
+  }
+
+  // A snapshot from the leader replaces the node's own entries, which may differ from the leader's.
+  for (const index of node.log.keys()) {
+    if (index <= snapshot.index) {
+      node.log.delete(index);
+    }
+  }
+  node.durable = Math.max(node.durable, snapshot.index);
 }
 
 function truncate(node: NodeView, after: number): void {

@@ -66,16 +66,20 @@ export class ExplanationContext {
     if ((this.startedNs.get(node.name) ?? 0) > sinceNs) {
       return '';
     }
+
     const missing = this.cited.all.find(
       ({ index }) => index > node.commit && (this.committedNs.get(index) ?? Number.POSITIVE_INFINITY) < sinceNs,
     );
     if (missing === undefined) {
       return '';
     }
-    const newest = this.view.nodes.reduce(
-      (first, candidate) => (candidate.role === 'leader' && candidate.term > first.term ? candidate : first),
-      node,
-    );
+
+    let newest = node;
+    for (const other of this.view.nodes) {
+      if (other.role === 'leader' && other.term > newest.term) {
+        newest = other;
+      }
+    }
     const staleLeaderNote =
       node.role === 'leader'
         ? `; it still acts as leader, although ${newest.name} is leader of term ${newest.term}`

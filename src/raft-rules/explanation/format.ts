@@ -23,6 +23,9 @@ export function describeSplit({ summary }: TracedEntry, operation: Pair | null):
   if (f !== 'txn' || !Array.isArray(value) || !value.every(Array.isArray)) {
     return '';
   }
+
+  // Format the transaction as a trace does, such as `txn append "x" 1, r "y" null`, to compare the
+  // parts.
   const parts = value.map(([name, ...rest]) => [name, ...rest.map((item) => JSON.stringify(item))].join(' '));
   const stored = summary.replace(/^txn /, '').split(', ');
   const isSplit = stored.length < parts.length && stored.every((part) => parts.includes(part));

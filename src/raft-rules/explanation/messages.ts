@@ -1,3 +1,11 @@
+// Turns the messages in the nodes' traces into the steps of an explanation. A message is described
+// when it is sent, from the sender's state at that moment, and becomes a step when it arrives or
+// counts as lost.
+//
+// An explanation has room for few steps. So each has a `priority`, from 1 (essential, such as a
+// second vote in a term) to 6 (routine, such as a heartbeat), and repetitive ones share a
+// `groupKey`.
+
 import { formatDuration } from '../../base/format.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import type { MessageTrace } from '../trace.ts';
@@ -37,6 +45,7 @@ export class MessageTracker {
     this.#context = context;
   }
 
+  /** Handles a trace line about a message. Returns its step if its fate is now known. */
   record(timeNs: number, node: NodeView, message: MessageTrace): ExplanationStep[] {
     const { event, id } = message;
     const sent = this.#inFlight.get(id);
@@ -47,6 +56,7 @@ export class MessageTracker {
       this.#inFlight.delete(id);
       return sent === undefined ? [] : [deliveredStep(timeNs, sent.sentNs, message, sent.description)];
     }
+
     const description = describeMessage(this.#context, node, message);
     if (event === 'drop') {
       return [lostStep(timeNs, message, description)];
@@ -54,6 +64,7 @@ export class MessageTracker {
     if (this.#receivedEarly.delete(id)) {
       return [deliveredStep(timeNs, timeNs, message, description)];
     }
+
     const inFlight = { sentNs: timeNs, message, description };
     this.#inFlight.set(id, inFlight);
     const isAck = message.kind === 'append-accepted' && description.isViolation !== true;
@@ -212,6 +223,7 @@ function describeRejection(
   const prevIndex = index ?? 0;
   const followerTerm = log.get(prevIndex)?.term;
   const leaderTerm = leader?.log.get(prevIndex)?.term;
+
   let reason = `does not have entry ${prevIndex}`;
   if (prevIndex === 0 || (leader !== undefined && (leader.term < term || leader.role !== 'leader'))) {
     reason = `is already in term ${term}`;
@@ -235,6 +247,7 @@ function describeAck(context: ExplanationContext, sender: NodeView, message: Mes
   if (upTo === 0) {
     return { text: `${from} responds to ${to} without acknowledging any entry`, priority: 6 };
   }
+
   const isFirstMention = context.cited.primary.some(
     (entry) =>
       entry.index <= upTo &&
@@ -243,14 +256,15 @@ function describeAck(context: ExplanationContext, sender: NodeView, message: Mes
       context.isFirstMention(`accepted ${from} ${entry.index} ${entry.term} ${term}`),
   );
   const text = `${from} acknowledges entries up to ${upTo} to ${to}`;
-  const description: MessageDescription =
-    pendingSnapshot?.from === to && upTo <= pendingSnapshot.index
-      ? {
-          text: `${text}, in response to the snapshot up to ${pendingSnapshot.index}`,
-          priority: 2,
-          groupKey: `answer ${from} ${to} ${upTo === pendingSnapshot.index}`,
-        }
-      : { text, priority: isFirstMention ? 2 : 6 };
+  let description: MessageDescription = { text, priority: isFirstMention ? 2 : 6 };
+  if (pendingSnapshot?.from === to && upTo <= pendingSnapshot.index) {
+    description = {
+      text: `${text}, in response to the snapshot up to ${pendingSnapshot.index}`,
+      priority: 2,
+      groupKey: `answer ${from} ${to} ${upTo === pendingSnapshot.index}`,
+    };
+  }
+
   const reason = findAckDiscrepancy(context, sender, message);
   return reason === null ? description : describeFalseAck(context, message, description, reason);
 }
@@ -274,6 +288,7 @@ function findAckDiscrepancy(
   if (upTo > sender.last) {
     return `its log ends at ${sender.last}`;
   }
+
   const leader = view.node(to);
   if (leader?.role !== 'leader' || leader.term !== term) {
     return null;
@@ -297,6 +312,8 @@ function describeFalseAck(
   reason: string,
 ): MessageDescription {
   const cited = context.cited.primary.filter((entry) => entry.index <= (index ?? 0));
+
+  // Every key must be marked as mentioned, so this cannot stop at the first new one.
   const isFirstMention = [null, ...cited]
     .map((entry) => context.isFirstMention(`false ${from} ${term} ${entry?.index}`))
     .includes(true);

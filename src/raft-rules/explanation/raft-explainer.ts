@@ -1,3 +1,12 @@
+// Replays the nodes' traces, and emits a sentence for each event that may help to explain an
+// anomaly. Where an event breaks a rule of Raft, its sentence gets a clause that says so:
+//
+//   n2 commits entry 7 of term 3 (write "x" 5), although only n2 has entry 7 on disk
+//
+// A `violation` in this file is such a clause, or the empty string. *Cited* entries are the log
+// entries that the anomaly is about (cited-entries.ts). A step's `priority`, from 1 (essential) to
+// 6 (routine), decides whether the report has room for it.
+
 import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
 import { type AnomalyFocus, type ExplanationStep, isRead } from '../../system/explanation.ts';
@@ -66,6 +75,7 @@ export class RaftExplainer implements TraceExplainer {
     }
     this.#nowNs = timeNs;
     this.#messages.advanceTo(timeNs);
+
     if (event.event === 'start') {
       this.#context.startedNs.set(node.name, timeNs);
       // A node cannot start an election while it is down, so forget when it reached a majority of
@@ -74,6 +84,9 @@ export class RaftExplainer implements TraceExplainer {
     } else {
       this.#checkElectionStarts(node);
     }
+
+    // An event is explained against the state before it. Only an append is explained afterwards,
+    // when its entries are in the view.
     if (event.event === 'append') {
       for (const [offset, entry] of event.entries.entries()) {
         this.#context.cited.onAppend(timeNs, event.index + offset, entry);
@@ -103,6 +116,7 @@ export class RaftExplainer implements TraceExplainer {
     for (const { index, term } of replicated.length > 0 ? replicated : entries) {
       this.#acknowledged.set(`${index} ${term}`, pair);
     }
+
     const node = this.#context.view.node(completion?.node ?? invocation.node ?? '');
     if (node === undefined || invocation.f === 'deliveries') {
       return '';
@@ -173,19 +187,19 @@ export class RaftExplainer implements TraceExplainer {
       const votes = this.#describeVotes(node, term);
       const violation = votes.violation || this.#electionViolation(node, term);
       const text = `${name} becomes the leader of term ${term}${votes.text}${violation}`;
-      this.#emitEvent(name, 1, text, { isViolation: violation !== '', election: 'won' });
+      this.#emitEvent(name, text, { priority: 1, isViolation: violation !== '', election: 'won' });
     } else if (role === 'candidate') {
       const text = `${name} starts an election in term ${term}`;
-      this.#emitEvent(name, 2, text, { groupKey: `election of ${name}`, election: 'started' });
+      this.#emitEvent(name, text, { priority: 2, groupKey: `election of ${name}`, election: 'started' });
     } else if (role === 'pre-candidate') {
       const text = `${name} times out and requests pre-votes`;
-      this.#emitEvent(name, 3, text, { groupKey: `prevotes of ${name}`, election: 'pre-vote' });
+      this.#emitEvent(name, text, { priority: 3, groupKey: `prevotes of ${name}`, election: 'pre-vote' });
     } else if (node.role === 'leader') {
       const reason = term > node.term ? `: it has seen term ${term}` : '';
       const violation = reason === '' ? this.#stepDownViolation(node, time) : '';
-      this.#emitEvent(name, 2, `${name} steps down${reason}${violation}`, { isViolation: violation !== '' });
+      this.#emitEvent(name, `${name} steps down${reason}${violation}`, { priority: 2, isViolation: violation !== '' });
     } else if (leader !== null) {
-      this.#emitEvent(name, 4, `${name} follows ${leader} in term ${term}`);
+      this.#emitEvent(name, `${name} follows ${leader} in term ${term}`, { priority: 4 });
     }
   }
 
@@ -195,7 +209,7 @@ export class RaftExplainer implements TraceExplainer {
    */
   #checkElectionStarts(node: NodeView): void {
     const { name, role, isJoint, prevotesFor, term } = node;
-    const last = this.#electable.get(name);
+
     const isElectable =
       role === 'pre-candidate' &&
       !isJoint &&
@@ -203,14 +217,17 @@ export class RaftExplainer implements TraceExplainer {
       this.#context.view.isMajority([name, ...prevotesFor], node);
     if (!isElectable) {
       this.#electable.delete(name);
-    } else if (last === undefined) {
+      return;
+    }
+
+    const sinceNs = this.#electable.get(name);
+    if (sinceNs === undefined) {
       this.#electable.set(name, this.#nowNs);
-    } else if (
-      this.#nowNs - last > slowAfterNs &&
-      this.#context.isFirstMention(`${name} could lead term ${term + 1}`)
-    ) {
+      return;
+    }
+    if (this.#nowNs - sinceNs > slowAfterNs && this.#context.isFirstMention(`${name} could lead term ${term + 1}`)) {
       const text = `${name} does not start an election in term ${term + 1}, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`;
-      this.#emitEvent(name, 1, text, { isViolation: true });
+      this.#emitEvent(name, text, { priority: 1, isViolation: true });
     }
   }
 
@@ -242,6 +259,7 @@ export class RaftExplainer implements TraceExplainer {
     if (other !== undefined) {
       return `, although ${other.name} is also leader of that term`;
     }
+
     for (const { index, term: entryTerm } of cited.all) {
       const committer = view.nodes.find(({ commit, log }) => commit >= index && log.get(index)?.term === entryTerm);
       const isMissing = node.commit < index && node.log.get(index)?.term !== entryTerm;
@@ -265,9 +283,11 @@ export class RaftExplainer implements TraceExplainer {
     // Do not flag a leader that steps down in a joint configuration. It needs separate majorities
     // of the old and the new voters, so the single majority counted here does not prove that it had
     // a quorum.
-    return hasQuorum && isVoter && !node.isJoint
-      ? `, although ${formatList(responders)} ${responders.length > 1 ? 'have' : 'has'} just responded, which makes a majority`
-      : '';
+    if (!hasQuorum || !isVoter || node.isJoint) {
+      return '';
+    }
+    const verb = responders.length > 1 ? 'have' : 'has';
+    return `, although ${formatList(responders)} ${verb} just responded, which makes a majority`;
   }
 
   #explainAppend(node: NodeView, from: number, to: number): void {
@@ -282,7 +302,7 @@ export class RaftExplainer implements TraceExplainer {
       const violation =
         isLeader && cited.primary.includes(citedEntry) ? describeSplit(entry, citedEntry.operation) : '';
       const text = `${node.name} appends ${formatTracedEntry(index, entry)}${violation}`;
-      this.#emitEvent(node.name, isLeader ? 1 : 4, text, { isCited: true, isViolation: violation !== '' });
+      this.#emitEvent(node.name, text, { priority: isLeader ? 1 : 4, isCited: true, isViolation: violation !== '' });
     }
   }
 
@@ -292,7 +312,7 @@ export class RaftExplainer implements TraceExplainer {
     }
     for (const { index, term } of this.#context.cited.primary) {
       if (index > durable && index <= upTo && log.get(index)?.term === term) {
-        this.#emitEvent(name, 3, `${name} syncs entry ${index} to disk`, { isCited: true });
+        this.#emitEvent(name, `${name} syncs entry ${index} to disk`, { priority: 3, isCited: true });
       }
     }
   }
@@ -309,13 +329,14 @@ export class RaftExplainer implements TraceExplainer {
       if (isFirst) {
         committedNs.set(index, this.#nowNs);
       }
+
       // Flag the commit as a violation if the entry is not durable on a majority. Do so only when
       // all timestamps come from a single clock. With clock skew, a correct commit may appear to
       // happen before the other nodes stored the entry.
       const missingQuorum = isFirst ? this.#context.describeMissingQuorum(index, entry.term) : '';
       const violation = this.#context.view.isExact ? missingQuorum : '';
       const text = `${node.name} commits ${formatTracedEntry(index, entry)}${violation}`;
-      this.#emitEvent(node.name, isFirst ? 1 : 3, text, { isViolation: violation !== '', isCited: true });
+      this.#emitEvent(node.name, text, { priority: isFirst ? 1 : 3, isViolation: violation !== '', isCited: true });
     }
   }
 
@@ -323,28 +344,36 @@ export class RaftExplainer implements TraceExplainer {
     const { name, last, commit, log } = node;
     const cited = this.#context.cited.all.filter(({ index, term }) => index > after && log.get(index)?.term === term);
     const acknowledged = cited.flatMap(({ index, term }) => this.#acknowledged.get(`${index} ${term}`) ?? [])[0];
-    const committed = commit > after ? `, although it had committed them up to ${commit}` : '';
-    const client =
-      acknowledged === undefined ? '' : `, including a write acknowledged to client ${acknowledged.invocation.process}`;
+    let loss = '';
+    if (commit > after) {
+      loss = `, although it had committed them up to ${commit}`;
+    } else if (acknowledged !== undefined) {
+      loss = `, including a write acknowledged to client ${acknowledged.invocation.process}`;
+    }
+
     const leader = this.#context.view.leaderOf(node);
     const dropped = log.get(after + 1);
-    const isSame = dropped !== undefined && leader?.log.get(after + 1)?.term === dropped.term;
-    const reason = isSame ? `despite no conflict with leader ${leader?.name}` : 'due to a conflict with the leader';
-    const text = `${name} truncates ${formatEntryRange(after + 1, last)}, ${reason}${committed || client}`;
-    const isViolation = isSame || (committed || client) !== '';
-    this.#emitEvent(name, cited.length > 0 ? 1 : 3, text, { isViolation, isCited: cited.length > 0 });
+    const matchesLeader = dropped !== undefined && leader?.log.get(after + 1)?.term === dropped.term;
+    const reason = matchesLeader
+      ? `despite no conflict with leader ${leader?.name}`
+      : 'due to a conflict with the leader';
+
+    const text = `${name} truncates ${formatEntryRange(after + 1, last)}, ${reason}${loss}`;
+    const isViolation = matchesLeader || loss !== '';
+    this.#emitEvent(name, text, { priority: cited.length > 0 ? 1 : 3, isViolation, isCited: cited.length > 0 });
   }
 
   #explainSnapshot({ name }: NodeView, { index, installed }: SnapshotTrace): void {
     if (installed) {
       const text = `${name} installs a snapshot from the leader, replacing entries up to ${index}`;
-      this.#emitEvent(name, 2, text, { groupKey: `snapshot of ${name}` });
+      this.#emitEvent(name, text, { priority: 2, groupKey: `snapshot of ${name}` });
       return;
     }
     const covered = this.#context.cited.all.find((entry) => entry.index <= index);
     const isFirstMention =
       covered !== undefined && this.#context.isFirstMention(`snapshot of ${covered.index} by ${name}`);
-    this.#emitEvent(name, isFirstMention ? 2 : 5, `${name} takes a snapshot at entry ${index}`, {
+    this.#emitEvent(name, `${name} takes a snapshot at entry ${index}`, {
+      priority: isFirstMention ? 2 : 5,
       isCited: isFirstMention,
     });
   }
@@ -360,19 +389,15 @@ export class RaftExplainer implements TraceExplainer {
     const isSettled = members.every(({ role }) => role === 'voter' || role === 'learner');
     const skipsJointConsensus = role === 'leader' && isSettled && !isJoint && changed.length > 1;
     const violation = skipsJointConsensus ? `, without joint consensus with ${before.join(', ')}` : '';
+
     // Whether this node is the first to switch to these members. Followers that switch later get a
     // lower priority in the explanation, because they only repeat the same change.
     const isFirst = this.#context.isFirstMention(`members ${JSON.stringify(members)}`);
     const text = `${name} applies a new configuration: ${formatTracedMembers(members)}${violation}`;
-    this.#emitEvent(name, role === 'leader' || isFirst ? 2 : 4, text, { isViolation: skipsJointConsensus });
+    this.#emitEvent(name, text, { priority: role === 'leader' || isFirst ? 2 : 4, isViolation: skipsJointConsensus });
   }
 
-  #emitEvent(
-    node: string,
-    priority: ExplanationStep['priority'],
-    text: string,
-    overrides: Partial<ExplanationStep> = {},
-  ): void {
-    this.#emit({ timeNs: this.#nowNs, kind: 'event', nodes: [node], text, priority, ...overrides });
+  #emitEvent(node: string, text: string, details: Pick<ExplanationStep, 'priority'> & Partial<ExplanationStep>): void {
+    this.#emit({ timeNs: this.#nowNs, kind: 'event', nodes: [node], text, ...details });
   }
 }

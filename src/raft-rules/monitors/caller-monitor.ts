@@ -1,8 +1,16 @@
+// Applies the rules of guarantees.ts to a whole cluster. It sees both sides: what callers ask for
+// and are told (`onRequest`), and what the nodes do (`stepped`, `message`). It checks that:
+//
+// - an acknowledged message is delivered at its position, and a rejected one is not delivered;
+// - a read sees all earlier commits, and comes from a leader that has confirmed its leadership;
+// - no request is forgotten without a response;
+// - a node compacts only what its application has saved, and stops if the application fails.
+
 import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { BroadcastInfo, RequestResult } from '../../raft/member.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
-import type { Delivery, Effect, Event } from '../../raft/protocol/events.ts';
+import type { Delivery } from '../../raft/protocol/events.ts';
 import type { Message, NodeId, SessionStamp } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import {
@@ -17,6 +25,10 @@ import {
   checkStopsAfterFailure,
   stuckRequestViolation,
 } from '../guarantees.ts';
+import type { ObservedStep } from './step-monitor.ts';
+
+/** How often a node's waiting requests are looked up in its state. */
+const stepsPerDropCheck = 16;
 
 /** Checks the Raft library's responses to its callers against what the nodes actually do. */
 export class CallerMonitor {
@@ -62,12 +74,11 @@ export class CallerMonitor {
   }
 
   /**
-   * Records that a node has started. `isNew` means that this monitor has not seen the node before.
-   * Its log may then hold messages whose broadcasts were never observed, so each of them is allowed
-   * one delivery.
+   * Records that a node has started. If this monitor has not seen it before, its log may hold
+   * messages whose broadcasts were never observed, so each of them is allowed one delivery.
    */
-  started(node: NodeId, { log }: State, isNew: boolean): void {
-    if (isNew) {
+  started(node: NodeId, { log }: State): void {
+    if (!this.#incarnations.has(node)) {
       for (const entry of log.slice(log.first, log.last)) {
         if (entry.kind === 'message') {
           this.#adjustAllowedDeliveries(fingerprintOf(entry.payload), 1);
@@ -84,13 +95,28 @@ export class CallerMonitor {
     });
   }
 
-  stepped(node: NodeId, before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void {
+  stepped(node: NodeId, step: ObservedStep): void {
+    const { before, after } = step;
     const incarnation = this.#incarnations.get(node);
     if (incarnation === undefined) {
       return;
     }
+
     this.#committedPosition = Math.max(this.#committedPosition, after.applied.position);
     this.#check(checkStopsAfterFailure(node, this.#applicationOf(node).hasFailed));
+    this.#trackEvents(node, incarnation, step);
+    this.#checkEffects(node, incarnation, step);
+
+    const reason = stuckReason(after);
+    if (reason !== null) {
+      this.#check(stuckRequestViolation(node, reason));
+    } else if (this.#hasDroppedRequest(incarnation, before, after)) {
+      this.#check(stuckRequestViolation(node, 'the node dropped it'));
+    }
+  }
+
+  /** Records the requests and reads that reach the node, and checks its new snapshots. */
+  #trackEvents(node: NodeId, incarnation: Incarnation, { before, events }: ObservedStep): void {
     const logicalTime = ++this.#logicalTime;
     for (const event of events) {
       if (event.type === 'request') {
@@ -112,6 +138,11 @@ export class CallerMonitor {
         incarnation.reads.set(`${event.from} ${event.message.requestId}`, { logicalTime, nowMs: event.nowMs });
       }
     }
+  }
+
+  /** Checks the deliveries and responses of a step. */
+  #checkEffects(node: NodeId, incarnation: Incarnation, step: ObservedStep): void {
+    const { after, effects } = step;
     for (const effect of effects) {
       if (effect.type === 'deliver') {
         for (const delivery of effect.deliveries) {
@@ -119,21 +150,11 @@ export class CallerMonitor {
         }
       } else if (effect.type === 'reply') {
         incarnation.waiting.delete(effect.requestId);
-        this.#checkReadCompletion(incarnation, `${node} ${effect.requestId}`, effect.reply.ok, before, after);
+        this.#checkReadCompletion(incarnation, { key: `${node} ${effect.requestId}`, isServed: effect.reply.ok }, step);
       } else if (effect.type === 'send' && effect.message.kind === 'read-index') {
-        this.#checkReadCompletion(
-          incarnation,
-          `${effect.to} ${effect.message.requestId}`,
-          effect.message.index !== null,
-          before,
-          after,
-        );
+        const { requestId, index } = effect.message;
+        this.#checkReadCompletion(incarnation, { key: `${effect.to} ${requestId}`, isServed: index !== null }, step);
       }
-    }
-    const reason =
-      stuckReason(after) ?? (this.#hasDroppedRequest(incarnation, before, after) ? 'the node dropped it' : null);
-    if (reason !== null) {
-      this.#check(stuckRequestViolation(node, reason));
     }
   }
 
@@ -143,6 +164,7 @@ export class CallerMonitor {
     incarnation.waiting.add(requestId);
   }
 
+  /** Records when a follower responds to a leader, which may confirm that leader's reads. */
   message(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, { kind, term }: Message): void {
     if (event !== 'send' || !(kind === 'append-accepted' || kind === 'append-rejected' || kind === 'snapshot-ack')) {
       return;
@@ -166,6 +188,7 @@ export class CallerMonitor {
         this.#check(checkReadApplied(node, result.position, applied));
       };
     }
+
     const message = fingerprintOf(request.payload);
     this.#adjustAllowedDeliveries(message, 1);
     return (result) => {
@@ -224,6 +247,7 @@ export class CallerMonitor {
     return allowed;
   }
 
+  /** Checks the first delivery of a position on any node. */
   #checkDelivery(node: NodeId, { position, index, payload }: Delivery, { log }: State): void {
     if (this.#delivered[position - 1] !== undefined) {
       return;
@@ -231,6 +255,7 @@ export class CallerMonitor {
     const message = fingerprintOf(payload);
     this.#delivered[position - 1] = message;
     this.#check(checkRejectedNotDelivered(node, this.#adjustAllowedDeliveries(message, -1) < 0));
+
     const entry = index >= log.first && index <= log.last ? log.get(index) : null;
     if (entry?.kind !== 'message' || entry.stamp === null) {
       return;
@@ -244,13 +269,18 @@ export class CallerMonitor {
    * Checks a read that a leader has finished handling. If the read was served, a majority or a
    * lease must have confirmed that the node was still the leader.
    */
-  #checkReadCompletion(incarnation: Incarnation, read: string, isServed: boolean, before: State, after: State): void {
-    const arrival = incarnation.reads.get(read);
-    incarnation.reads.delete(read);
+  #checkReadCompletion(
+    incarnation: Incarnation,
+    { key, isServed }: { readonly key: string; readonly isServed: boolean },
+    { before, after }: ObservedStep,
+  ): void {
+    const arrival = incarnation.reads.get(key);
+    incarnation.reads.delete(key);
     const { role, term, config } = before;
     if (arrival === undefined || !isServed || role.name !== 'leader') {
       return;
     }
+
     const leases = [before, after].map((state) => (state.role.name === 'leader' ? (state.role.leaseUntilMs ?? 0) : 0));
     // A read that arrived during the leader's lease needs no confirmation, because no other node
     // can have been leader at that time. This holds even if the read was served after the lease
@@ -262,6 +292,7 @@ export class CallerMonitor {
     if (this.#latestTerm <= term) {
       return;
     }
+
     const responses = [...(this.#responseTimes.get(`${config.id} ${term}`) ?? [])];
     const responders = responses.filter(([, last]) => last > arrival.logicalTime).map(([other]) => other);
     this.#check(checkReadQuorum(config.id, term, [config.id, ...responders], [before, after].map(latestConfiguration)));
@@ -274,9 +305,16 @@ export class CallerMonitor {
    */
   #hasDroppedRequest(incarnation: Incarnation, before: State, after: State): boolean {
     const hasNewTermOrRole = before.term !== after.term || before.role.name !== after.role.name;
-    if (incarnation.waiting.size === 0 || !(hasNewTermOrRole || ++incarnation.steps % 16 === 0)) {
+    if (incarnation.waiting.size === 0) {
       return false;
     }
+    if (!hasNewTermOrRole) {
+      incarnation.steps++;
+      if (incarnation.steps % stepsPerDropCheck !== 0) {
+        return false;
+      }
+    }
+
     const tracked = trackedRequests(after);
     return [...incarnation.waiting].some((requestId) => !tracked.has(requestId));
   }
@@ -330,6 +368,7 @@ function trackedRequests({ role, waitingReads, draining, config }: State): Reado
   if (role.name !== 'leader') {
     return tracked;
   }
+
   const { pending, reads, transfer, change } = role;
   const requesters = [...pending.slice(pending.first, pending.last), ...reads, ...(change?.requesters ?? [])];
   if (transfer !== null) {
@@ -352,8 +391,8 @@ function sessionKey({ session, sequence }: SessionStamp): number {
 }
 
 /**
- * Hashes a message's length and up to 64 of its bytes. A collision can hide a bug but cannot cause
- * a false positive.
+ * Hashes a message's length and its first 48 and last 16 bytes, with FNV-1a. A collision can hide a
+ * bug but cannot cause a false positive.
  */
 function fingerprintOf(payload: Uint8Array): number {
   let hash = 0x811c9dc5 ^ payload.length;

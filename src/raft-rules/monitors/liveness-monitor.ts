@@ -47,36 +47,22 @@ export class LivenessMonitor {
     if (this.#lastLeaderContactMs === undefined) {
       this.#lastLeaderContactMs = before.lastContactMs;
     }
-    const [firstEvent] = events;
+
     // With several events in one step, effects cannot be attributed to a single event.
-    if (firstEvent?.type === 'receive' && events.length === 1) {
-      this.#checkResponse(firstEvent, step);
+    if (events.length === 1) {
+      this.#checkReaction(events[0]!, step);
     }
-    if (firstEvent?.type === 'timeout' && firstEvent.timer === 'election' && events.length === 1) {
-      this.#checkQuorumCheck(step);
-    }
-    if (after.term !== before.term) {
-      this.#votes.clear();
-    }
-    if (after.term !== before.term || after.configurations !== before.configurations) {
-      this.#failedQuorumChecks = 0;
-    }
-    for (const event of events) {
-      this.#record(event, step);
-    }
-    // If a step handled several events and changed the term, only the node knows when it last heard
-    // from a leader, so use its own value.
-    if (events.length > 1 && after.term !== before.term) {
-      this.#lastLeaderContactMs = after.lastContactMs;
-    }
-    if (after.role.name === 'leader' && after.configurations !== before.configurations) {
-      this.#checkPromotion(step, after.role);
-    }
+    this.#recordStep(step);
+
     if (after.role.name === 'leader') {
+      if (after.configurations !== before.configurations) {
+        this.#checkPromotion(step, after.role);
+      }
       this.#checkLeader(after, after.role);
     } else if (after.role.name !== 'follower') {
       this.#checkCandidate(step);
     }
+
     for (const effect of effects) {
       for (const reply of responsesIn(effect)) {
         this.#checkOutcome(reply, step);
@@ -84,7 +70,26 @@ export class LivenessMonitor {
     }
   }
 
-  #record(event: Event, { before, after }: ObservedStep): void {
+  /** Keeps the monitor's own count of votes and responses, so that it need not trust the node's. */
+  #recordStep(step: ObservedStep): void {
+    const { before, after, events } = step;
+    if (after.term !== before.term) {
+      this.#votes.clear();
+    }
+    if (after.term !== before.term || after.configurations !== before.configurations) {
+      this.#failedQuorumChecks = 0;
+    }
+    for (const event of events) {
+      this.#recordEvent(event, step);
+    }
+    // If a step handled several events and changed the term, only the node knows when it last heard
+    // from a leader, so use its own value.
+    if (events.length > 1 && after.term !== before.term) {
+      this.#lastLeaderContactMs = after.lastContactMs;
+    }
+  }
+
+  #recordEvent(event: Event, { before, after }: ObservedStep): void {
     if (event.type === 'timeout' && event.timer === 'election') {
       if (before.role.name !== 'leader') {
         this.#lastLeaderContactMs = null;
@@ -95,6 +100,7 @@ export class LivenessMonitor {
     if (event.type !== 'receive') {
       return;
     }
+
     const { from, message } = event;
     if (message.kind === 'prevote' && message.granted && message.term === before.term + 1) {
       this.#prevotes.add(from);
@@ -110,24 +116,40 @@ export class LivenessMonitor {
     }
   }
 
-  /** Checks the reaction to a request for a vote or prevote, and to TimeoutNow. */
-  #checkResponse(
-    { from, message, nowMs }: Event & { type: 'receive' },
-    { before, after, effects }: ObservedStep,
-  ): void {
-    const { config, term, role, votedFor } = before;
-    if (message.kind === 'timeout-now' && message.term === term && role.name === 'follower') {
-      if (isVoter(before) && after.term === term) {
-        this.#report('stalled', after, `receives TimeoutNow from ${from}, but does not start an election`);
-      }
+  #checkReaction(event: Event, step: ObservedStep): void {
+    if (event.type === 'timeout' && event.timer === 'election') {
+      this.#checkQuorumCheck(step);
     }
-    if (message.kind !== 'request-prevote' && message.kind !== 'request-vote') {
+    if (event.type !== 'receive') {
       return;
     }
+
+    const { message } = event;
+    if (message.kind === 'timeout-now' && message.term === step.before.term) {
+      this.#checkTimeoutNow(event.from, step);
+    } else if (message.kind === 'request-prevote' || message.kind === 'request-vote') {
+      this.#checkVoteResponse(event, message, step);
+    }
+  }
+
+  #checkTimeoutNow(from: NodeId, { before, after }: ObservedStep): void {
+    if (before.role.name === 'follower' && isVoter(before) && after.term === before.term) {
+      this.#report('stalled', after, `receives TimeoutNow from ${from}, but does not start an election`);
+    }
+  }
+
+  /** Checks that a node denies a vote or prevote if it has a leader, and never without a reason. */
+  #checkVoteResponse(
+    { from, nowMs }: Event & { type: 'receive' },
+    message: VoteRequest,
+    { before, after, effects }: ObservedStep,
+  ): void {
+    const { config, role } = before;
     const lastContactMs = this.#lastLeaderContactMs ?? Number.NEGATIVE_INFINITY;
     const hasLeader =
       config.checkQuorum && (role.name === 'leader' || nowMs - lastContactMs < config.minElectionTimeoutMs);
     const isDisruptive = hasLeader && !(message.kind === 'request-vote' && message.transfer);
+
     const isGranted = effects.some(
       (effect) => effect.type === 'send' && 'granted' in effect.message && effect.message.granted,
     );
@@ -135,12 +157,7 @@ export class LivenessMonitor {
     if (isGranted && isDisruptive) {
       this.#report('spurious-election', after, `grants ${from} a ${voteKind}, although it has a leader`);
     }
-    const lastTerm = new StateLog(before).termAt(before.log.last) ?? 0;
-    const isUpToDate =
-      message.lastLogTerm > lastTerm || (message.lastLogTerm === lastTerm && message.lastLogIndex >= before.log.last);
-    const isVoteAvailable =
-      message.term > term || (voteKind === 'vote' && message.term === term && (votedFor ?? from) === from);
-    if (!isGranted && !isDisruptive && isUpToDate && isVoteAvailable) {
+    if (!isGranted && !isDisruptive && deservesVote(before, from, message)) {
       this.#report(
         'spurious-rejection',
         after,
@@ -149,12 +166,14 @@ export class LivenessMonitor {
     }
   }
 
+  /** Checks that a leader steps down at its timeout if, and only if, it has lost its majority. */
   #checkQuorumCheck({ before, after }: ObservedStep): void {
     if (before.role.name !== 'leader') {
       return;
     }
     const hasQuorum = hasMajority(latestConfiguration(before), [this.#node, ...this.#responders]);
     this.#failedQuorumChecks = hasQuorum ? 0 : this.#failedQuorumChecks + 1;
+
     if (after.role.name !== 'leader') {
       if (hasQuorum) {
         this.#report(
@@ -174,6 +193,7 @@ export class LivenessMonitor {
     }
   }
 
+  /** Checks that an election moves on as soon as it has a majority, and not before. */
   #checkCandidate({ before, after, events }: ObservedStep): void {
     const { role, durableWrite, config } = after;
     const members = latestConfiguration(after);
@@ -184,9 +204,15 @@ export class LivenessMonitor {
     if (role.name !== 'candidate') {
       return;
     }
-    if (hasMajority(members, [...(durableWrite >= role.selfVoteWrite ? [this.#node] : []), ...this.#votes])) {
+
+    const votes = [...this.#votes];
+    if (durableWrite >= role.selfVoteWrite) {
+      votes.push(this.#node);
+    }
+    if (hasMajority(members, votes)) {
       this.#report('stalled', after, 'has a majority of votes, but does not become leader');
     }
+
     const isTransfer = events.some((event) => event.type === 'receive' && event.message.kind === 'timeout-now');
     if (after.term > before.term && config.preVote && !hasPrevotes && !isTransfer && events.length === 1) {
       this.#report('spurious-election', after, 'starts an election without a majority of pre-votes');
@@ -208,7 +234,7 @@ export class LivenessMonitor {
   }
 
   #checkLeader(state: State, role: Leader): void {
-    const { commitIndex, log, configurations, durableIndex } = state;
+    const { commitIndex, log, configurations } = state;
     const members = latestConfiguration(state);
     const ahead = role.progress.findIndex(({ round }) => round > role.round);
     if (ahead >= 0) {
@@ -218,17 +244,19 @@ export class LivenessMonitor {
         `counts a response from ${members[ahead]?.id} for a heartbeat round that has not begun`,
       );
     }
-    const replicasAt = (index: number) =>
-      members.flatMap(({ id }, i) =>
-        (id === this.#node ? durableIndex : (role.progress[i]?.match ?? 0)) >= index ? [id] : [],
-      );
+
+    // This is the first entry that the leader could commit by counting the current members.
     const next = Math.max(commitIndex + 1, role.termStart, configurations.at(-1)?.index ?? 0);
-    if (next <= log.last && hasMajority(members, replicasAt(next))) {
+    if (next <= log.last && hasMajority(members, replicasAt(state, role, next))) {
       this.#report('stalled', state, `does not commit entry ${next}, although it knows that a majority has stored it`);
     }
-    if (commitIndex < log.last) {
-      return;
+    if (commitIndex >= log.last) {
+      this.#checkIdleLeader(state, role);
     }
+  }
+
+  /** Checks that a leader whose whole log is committed has done all that was waiting for that. */
+  #checkIdleLeader(state: State, role: Leader): void {
     if (role.uncommittedBytes !== 0) {
       this.#report(
         'stalled',
@@ -236,13 +264,13 @@ export class LivenessMonitor {
         `counts ${role.uncommittedBytes} uncommitted bytes, although its whole log is committed`,
       );
     }
-    if (members.some(({ role }) => role !== 'voter' && role !== 'learner')) {
+    if (latestConfiguration(state).some(({ role }) => role !== 'voter' && role !== 'learner')) {
       this.#report('stalled', state, 'has committed a joint configuration, but does not leave it');
     }
     if (!isVoter(state)) {
       this.#report('stalled', state, 'stays leader, although it has committed its own removal from the voters');
     }
-    if (role.transfer?.timeoutNowSent === false && replicasAt(log.last).includes(role.transfer.to)) {
+    if (role.transfer?.timeoutNowSent === false && replicasAt(state, role, state.log.last).includes(role.transfer.to)) {
       this.#report(
         'stalled',
         state,
@@ -255,19 +283,21 @@ export class LivenessMonitor {
    * Checks that a request fails with an indefinite error only if it may really have taken effect.
    */
   #checkOutcome(reply: RequestReply, { before, after, events }: ObservedStep): void {
-    if (
-      reply.ok ||
-      reply.definite ||
-      events.some((event) => event.type === 'receive' && event.message.kind === 'forward-responses')
-    ) {
+    if (reply.ok || reply.definite) {
       return;
     }
+    // A response that is only relayed has been checked on the leader.
+    if (events.some((event) => event.type === 'receive' && event.message.kind === 'forward-responses')) {
+      return;
+    }
+
     const hasSameLeader =
       before.term === after.term &&
       before.role.name === 'leader' &&
       after.role.name === 'leader' &&
       before.draining === null;
-    if (reply.code === 'leadership-lost' ? hasSameLeader : !indefiniteCodes.includes(reply.code)) {
+    const isOutcomeKnown = reply.code === 'leadership-lost' ? hasSameLeader : !indefiniteCodes.includes(reply.code);
+    if (isOutcomeKnown) {
       this.#report(
         'spurious-error',
         after,
@@ -284,6 +314,29 @@ export class LivenessMonitor {
 const leaderMessageKinds: ReadonlySet<Message['kind']> = new Set(['append-entries', 'commit', 'install-snapshot']);
 const indefiniteCodes = ['transfer-failed', 'session-expired', 'already-acknowledged'];
 
+type VoteRequest = Extract<Message, { kind: 'request-prevote' | 'request-vote' }>;
+
+/** Whether the candidate's log is up-to-date, and the voter can still vote for it in that term. */
+function deservesVote(voter: State, candidate: NodeId, request: VoteRequest): boolean {
+  const { term, votedFor, log } = voter;
+  const lastTerm = new StateLog(voter).termAt(log.last) ?? 0;
+  const isUpToDate =
+    request.lastLogTerm > lastTerm || (request.lastLogTerm === lastTerm && request.lastLogIndex >= log.last);
+  if (request.kind === 'request-vote' && request.term === term) {
+    return isUpToDate && (votedFor === null || votedFor === candidate);
+  }
+  return isUpToDate && request.term > term;
+}
+
+/** Returns the members that a leader knows to have stored its log up to `index`. */
+function replicasAt(leader: State, { progress }: Leader, index: number): NodeId[] {
+  return latestConfiguration(leader).flatMap(({ id }, memberIndex) => {
+    const storedIndex = id === leader.config.id ? leader.durableIndex : progress[memberIndex]?.match;
+    return (storedIndex ?? 0) >= index ? [id] : [];
+  });
+}
+
+/** Whether a message is a follower's response that counts in its leader's quorum check. */
 function isResponse(message: Message): boolean {
   if (message.kind === 'append-rejected') {
     return message.prevLogIndex > 0;

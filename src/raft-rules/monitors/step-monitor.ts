@@ -15,6 +15,7 @@ import {
 } from '../invariants.ts';
 import { StateLog } from '../state-log.ts';
 
+/** One step of a node's protocol: its state before and after, its input and its output. */
 export interface ObservedStep {
   readonly before: State;
   readonly after: State;
@@ -74,6 +75,7 @@ export class StepMonitor {
     this.#trackEffects(step);
     this.#checkDurableIndex(step);
     this.#checkDisk(step);
+
     for (const event of events) {
       if (event.type === 'receive' && event.message.term > after.term && mustAdoptTerm(event.message)) {
         this.#check(staleTermViolation(this.#node, after.term, event.from, event.message));
@@ -84,6 +86,7 @@ export class StepMonitor {
     if (firstEvent !== undefined && events.length === 1) {
       this.#checkEventHandling(firstEvent, step);
     }
+
     if (after.role.name !== 'leader') {
       return;
     }
@@ -106,14 +109,18 @@ export class StepMonitor {
         this.#transferTerm = effect.message.term;
       }
     }
+
+    // The log starts beyond the old commit index if a leader's snapshot was installed.
     if (after.logStart.index > before.commitIndex) {
       this.#isDiskCheckDue = true;
     }
-    if (after.snapshot !== before.snapshot && this.#snapshotsToCheck-- > 0) {
+    if (after.snapshot !== before.snapshot && this.#snapshotsToCheck > 0) {
+      this.#snapshotsToCheck--;
       this.#isDiskCheckDue = true;
     }
   }
 
+  /** Works out where the log ends after a write. Truncated entries no longer count as durable. */
   #trackWrite({ write, restartAfter, truncateFrom, entries }: (Effect & { type: 'persist' })['write']): void {
     const last = this.#unsynced.at(-1)?.lastIndex ?? this.#durableIndex ?? 0;
     const retainedIndex = truncateFrom === null ? (restartAfter?.index ?? last) : truncateFrom - 1;
@@ -131,8 +138,8 @@ export class StepMonitor {
   }
 
   #checkDurableIndex({ before, after }: ObservedStep): void {
-    for (let [next] = this.#unsynced; next !== undefined && next.write <= after.durableWrite; [next] = this.#unsynced) {
-      this.#durableIndex = next.lastIndex;
+    while (this.#unsynced[0] !== undefined && this.#unsynced[0].write <= after.durableWrite) {
+      this.#durableIndex = this.#unsynced[0].lastIndex;
       this.#unsynced.shift();
     }
     if (after.durableIndex <= before.durableIndex) {
@@ -157,6 +164,7 @@ export class StepMonitor {
     }
   }
 
+  /** Finds the message that brought a stored chunk, and checks who sent it. */
   #checkChunk({ snapshot, offset, data }: Effect & { type: 'store-snapshot' }, events: readonly Event[]): void {
     for (const event of events) {
       if (event.type !== 'receive' || event.message.kind !== 'install-snapshot' || event.message.data !== data) {
@@ -172,43 +180,61 @@ export class StepMonitor {
     }
   }
 
-  #checkEventHandling(event: Event, { before, after, effects }: ObservedStep): void {
-    const restartsTimer = () => effects.some((effect) => effect.type === 'set-timer' && effect.timer === 'election');
-    const reportTimer = (problem: string) => this.#check(electionTimerViolation(this.#node, after.term, problem));
-    if (event.type === 'timeout' && event.timer === 'election' && before.role.name !== 'leader') {
-      if (!restartsTimer()) {
-        reportTimer('has no election timer after its timeout');
-      }
-      if (after.role.name === 'follower' && isVoter(before)) {
-        reportTimer('is a voter, but does not start an election after its timeout');
-      }
+  #checkEventHandling(event: Event, step: ObservedStep): void {
+    if (event.type === 'receive') {
+      this.#checkMessage(event, step);
+    } else if (event.type === 'timeout' && event.timer === 'election' && step.before.role.name !== 'leader') {
+      this.#checkElectionTimeout(step);
     }
-    if (event.type !== 'receive') {
+  }
+
+  #checkElectionTimeout({ before, after, effects }: ObservedStep): void {
+    if (!restartsElectionTimer(effects)) {
+      this.#reportTimer(after, 'has no election timer after its timeout');
+    }
+    if (after.role.name === 'follower' && isVoter(before)) {
+      this.#reportTimer(after, 'is a voter, but does not start an election after its timeout');
+    }
+  }
+
+  #checkMessage({ from, message, nowMs }: Event & { type: 'receive' }, { before, after, effects }: ObservedStep): void {
+    const isStale = message.term < before.term && termBoundKinds.has(message.kind);
+    if (isStale || message.kind === 'request-prevote') {
+      const hasEffect =
+        significantFields.some((field) => before[field] !== after[field]) || restartsElectionTimer(effects);
+      this.#check(checkMessageIgnored(this.#node, before.term, from, message, hasEffect));
       return;
     }
-    const { from, message } = event;
-    if (message.kind === 'request-prevote' || (message.term < before.term && termBoundKinds.has(message.kind))) {
-      const hasEffect = significantFields.some((part) => before[part] !== after[part]) || restartsTimer();
-      this.#check(checkMessageIgnored(this.#node, before.term, from, message, hasEffect));
-    } else if (message.kind === 'append-entries') {
-      this.#leaseGrantedMs = event.nowMs;
-      if (!restartsTimer()) {
-        reportTimer(`receives AppendEntries from leader ${from}, but does not reset its election timer`);
+
+    if (message.kind === 'append-entries') {
+      this.#leaseGrantedMs = nowMs;
+      if (!restartsElectionTimer(effects)) {
+        this.#reportTimer(after, `receives AppendEntries from leader ${from}, but does not reset its election timer`);
       }
-    } else if (message.kind === 'request-vote' && before.role.name !== 'leader') {
-      const rejectsVote = effects.some(
-        (effect) => effect.type === 'send' && effect.message.kind === 'vote' && !effect.message.granted,
-      );
-      if (after.votedFor === from && (before.votedFor !== from || after.term > before.term) && !message.transfer) {
-        this.#check(
-          checkLeaseExpired(this.#node, after.term, event.nowMs - this.#leaseGrantedMs, after.config.leaseMs),
-        );
+    }
+
+    if (message.kind === 'request-vote' && before.role.name !== 'leader') {
+      const isNewVote = after.votedFor === from && (before.votedFor !== from || after.term > before.term);
+      if (isNewVote && !message.transfer) {
+        this.#check(checkLeaseExpired(this.#node, after.term, nowMs - this.#leaseGrantedMs, after.config.leaseMs));
       }
-      if (rejectsVote && restartsTimer()) {
-        reportTimer(`denies ${from} its vote, but resets its election timer`);
+      if (deniesVote(effects) && restartsElectionTimer(effects)) {
+        this.#reportTimer(after, `denies ${from} its vote, but resets its election timer`);
       }
     }
   }
+
+  #reportTimer({ term }: State, problem: string): void {
+    this.#check(electionTimerViolation(this.#node, term, problem));
+  }
+}
+
+function restartsElectionTimer(effects: readonly Effect[]): boolean {
+  return effects.some((effect) => effect.type === 'set-timer' && effect.timer === 'election');
+}
+
+function deniesVote(effects: readonly Effect[]): boolean {
+  return effects.some((effect) => effect.type === 'send' && effect.message.kind === 'vote' && !effect.message.granted);
 }
 
 /** The fields of a node's state that an ignored message must not change. */

@@ -37,10 +37,8 @@ export class TraceMonitor {
     const node = this.#nodes.get(event.node);
     if (event.event === 'recovered') {
       this.#onRecovered(event, node);
-    }
-    // Checking starts only after the `recovered` line, which describes what was on the node's disk
-    // at startup.
-    else if (node?.boot === event.boot) {
+    } else if (node?.boot === event.boot) {
+      // Checking starts only after the `recovered` line, which describes the disk at startup.
       this.#checkEvent(node, event);
     } else if (event.event !== 'start') {
       this.incompleteNodes.add(event.node);
@@ -109,7 +107,7 @@ export class TraceMonitor {
     const { node: name, boot, term, votedFor, index, terms, configurations } = event;
     const log = TracedLog.recovered(terms, index, before?.log ?? null);
     const members = configurations.at(-1)?.members ?? [];
-    const fresh = {
+    const node: TracedNode = {
       name,
       boot,
       term,
@@ -119,10 +117,14 @@ export class TraceMonitor {
       isLeader: false,
       isElected: false,
       durable: index,
+      commit: log.start,
+      accepted: new Map(),
+      // What the node has promised to others still holds after a restart.
+      vote: before?.vote ?? null,
+      acknowledged: before?.acknowledged ?? null,
     };
-    const { vote = null, acknowledged = null } = before ?? {};
-    const node: TracedNode = { ...fresh, commit: log.start, accepted: new Map(), vote, acknowledged };
     this.#nodes.set(name, node);
+
     for (const { index: entryIndex, members: configured } of configurations) {
       if (entryIndex === 0) {
         this.#history.recordInitialMembers(configured);
@@ -133,6 +135,7 @@ export class TraceMonitor {
     for (let entryIndex = log.start + 1; entryIndex <= log.last; entryIndex++) {
       this.#recordEntry(node, entryIndex);
     }
+
     if (before !== undefined) {
       this.#checkRestart(before, node, votedFor);
     }
@@ -144,12 +147,14 @@ export class TraceMonitor {
     if (vote !== null) {
       this.#history.check(checkDurableVote(name, vote, { term, votedFor }));
     }
+
     // Skip the log comparison if the recovered log starts after the old commit index. The node then
     // restarted from a leader's snapshot, which it had stored but not yet installed. That snapshot
     // legitimately replaces the log.
     if (log.start > before.commit) {
       return;
     }
+
     // Find the last entry that must have survived the restart. Entries that were durable and
     // committed always must. Uncommitted entries count only if the node acknowledged them, or
     // stored them as leader, in the term in which it restarts. After a term change, a new leader
@@ -162,11 +167,13 @@ export class TraceMonitor {
 
   #onRoleChange(node: TracedNode, { role, term }: RoleTrace): void {
     const isLeader = role === 'leader';
-    node.isElected = isLeader && (node.isElected || !node.isLeader || node.term !== term);
+    const wasLeaderOfTerm = node.isLeader && node.term === term;
+    node.isElected = isLeader && (node.isElected || !wasLeaderOfTerm);
     if (term !== node.term) {
       node.accepted.clear();
     }
-    Object.assign(node, { isLeader, term });
+    node.isLeader = isLeader;
+    node.term = term;
   }
 
   #onAppend(node: TracedNode, { index, entries }: AppendTrace): void {
@@ -180,6 +187,7 @@ export class TraceMonitor {
       node.newMembers = entry.members ?? node.newMembers;
       this.#recordEntry(node, index + offset);
     }
+
     // Check an election here, at the new leader's first append, rather than at its `role` line.
     // Both lines come from the same step, but only now does the trace show the leader's complete
     // log.
@@ -217,6 +225,7 @@ export class TraceMonitor {
       }
       this.#history.check(checkCommitQuorum(name, commitIndex, term, replicas, [members, newMembers]));
     }
+
     for (let index = Math.max(node.commit, log.start) + 1; index <= commitIndex; index++) {
       const entry = log.get(index);
       if (entry !== undefined) {
@@ -235,10 +244,12 @@ export class TraceMonitor {
     }
     this.#history.recordSnapshot(name, index, term, members);
     this.#history.recordDelivery(name, index, position);
+
     if (index <= node.commit) {
       log.compact(index);
     }
-    this.#history.compact(Math.min(...[...this.#nodes.values()].map(({ log: { start } }) => start)));
+    const logStarts = Array.from(this.#nodes.values(), (other) => other.log.start);
+    this.#history.compact(Math.min(...logStarts));
   }
 
   #onSend(node: TracedNode, { kind, term, to, index, granted }: MessageTrace): void {
@@ -247,6 +258,7 @@ export class TraceMonitor {
       this.#history.recordVote(name, to, term);
       node.vote = { votedFor: to, term };
     }
+
     if (kind !== 'append-accepted' || term !== node.term) {
       return;
     }

@@ -22,12 +22,17 @@ export class TracedLog implements LogView {
    * entries' terms, so their content is taken from `before`, the node's log before the restart.
    */
   static recovered(terms: RecoveredTrace['terms'], last: number, before: TracedLog | null): TracedLog {
-    const [[start, startTerm] = [0, 0], ...changes] = terms;
+    // For example, [[4, 1], [7, 2]] starts after entry 4, and has term 1 up to 6 and term 2 from 7.
+    const [start, startTerm] = terms[0] ?? [0, 0];
+    const changes = terms.slice(1);
     const log = new TracedLog(start, startTerm);
+
     let term = startTerm;
     for (let index = start + 1; index <= last; index++) {
-      if (changes[0]?.[0] === index) {
-        term = changes.shift()?.[1] ?? term;
+      const [changeIndex, nextTerm = term] = changes[0] ?? [];
+      if (changeIndex === index) {
+        term = nextTerm;
+        changes.shift();
       }
       const previous = before?.get(index);
       log.append(previous?.term === term ? previous : { term, summary: '' });
@@ -70,7 +75,8 @@ export class TracedLog implements LogView {
       return;
     }
     this.#entries.clear();
-    Object.assign(this, { start: index, last: index });
+    this.start = index;
+    this.last = index;
     this.#startTerm = term;
   }
 
