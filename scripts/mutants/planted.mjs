@@ -1,5 +1,5 @@
 // Realistic mistakes in the Raft library, and copies of the compiled program that have them.
-import { execFileSync } from 'node:child_process';
+
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -19,13 +19,7 @@ export function plant({ name, also, ...change }, folder) {
   for (const { file, ...texts } of also === undefined ? [change] : [change, also]) {
     edit(join(dist, 'raft', `${file}.js`), texts);
   }
-  rebundle(dist);
   return dist;
-}
-
-/** Makes edits of `dist` take effect in a swarm's workers, which load a bundle. */
-function rebundle(dist) {
-  execFileSync(process.execPath, [join(root, 'packages/bundle-worker.mjs'), dist]);
 }
 
 /** Replaces a string in a file. It must occur once, or `occurrences` times. */
@@ -47,8 +41,8 @@ export const mistakes = [
     what: 'a follower truncates its log after the entries of a message, although nothing conflicts',
     like: 'ktoso/akka-raft#66',
     file: 'protocol/follower',
-    from: 'if (matched === entries.length)\n        return;',
-    to: 'if (matched === entries.length) {\n        const end = prevLogIndex + matched;\n        if (matched > 0 && end < log.last && end >= context.state.commitIndex) context.persistLog(end + 1, []);\n        return;\n    }',
+    from: 'if (matched === entries.length) {',
+    to: 'if (matched === entries.length) {\n        const end = prevLogIndex + matched;\n        if (matched > 0 && end < log.last && end >= context.state.commitIndex) context.persistLog(end + 1, []);',
   },
   {
     name: 'half-is-a-quorum',
@@ -115,8 +109,8 @@ export const mistakes = [
     what: 'an append from before the snapshot is rejected instead of acknowledged',
     like: 'scylladb/scylladb#9552',
     file: 'protocol/follower',
-    from: 'if (prevLogIndex < state.logStart.index)\n        return true;',
-    to: 'if (prevLogIndex < state.logStart.index)\n        return false;',
+    from: 'if (prevLogIndex < state.logStart.index) {\n        return true;',
+    to: 'if (prevLogIndex < state.logStart.index) {\n        return false;',
   },
   {
     name: 'new-leader-stays-joint',
@@ -210,8 +204,8 @@ export const mistakes = [
     what: 'during joint consensus, only the new voters count',
     like: 'async-raft/async-raft#62',
     file: 'protocol/configuration',
-    from: 'if (!isJoint(configuration))\n        return byNewVoters;',
-    to: 'return byNewVoters;',
+    from: 'if (!isJoint(configuration))',
+    to: 'if (true)',
   },
   {
     name: 'counts-stale-responses',
@@ -225,8 +219,8 @@ export const mistakes = [
     what: 'a follower keeps its own entries if they conflict, and appends only beyond them',
     like: 'jasonrogena/lightraft#11',
     file: 'protocol/follower',
-    from: 'if (log.get(prevLogIndex + matched + 1).term !== entries[matched]?.term)\n            break;',
-    to: '',
+    from: 'if (log.get(prevLogIndex + matched + 1).term !== entries[matched]?.term)',
+    to: 'if (false)',
   },
   {
     name: 'previous-entry-unchecked',
@@ -340,8 +334,8 @@ export const mistakes = [
     what: 'a pre-candidate does not adopt the higher term of a node that rejects its pre-vote',
     like: 'databendlabs/openraft#1796',
     file: 'protocol/election',
-    from: 'if (!vote.granted && vote.term > context.state.term)\n        adoptTerm(context, vote.term, from);\n    else if (vote.granted && vote.term === context.state.term + 1)',
-    to: 'if (vote.granted && vote.term === context.state.term + 1)',
+    from: 'if (!vote.granted && vote.term > context.state.term)',
+    to: 'if (false)',
   },
   {
     name: 'restarted-node-votes-within-lease',
@@ -448,8 +442,8 @@ export const mistakes = [
     what: 'a node that missed a membership change rejects the added members, even if one of them is the leader or needs its vote',
     like: 'baidu/braft#209',
     file: 'transport/roster',
-    from: 'return (isAuthenticated ||',
-    to: 'return ((isAuthenticated && this.#configurationIndex === null) ||',
+    from: 'if (isAuthenticated) {',
+    to: 'if (isAuthenticated && this.#configurationIndex === null) {',
   },
   {
     name: 'session-acknowledges-open-messages',
