@@ -33,9 +33,7 @@ describe('one log', () => {
     // These two are a majority, and neither has the last messages.
     const [, n3] = [await nodes.start('n2', peers), await nodes.start('n3', peers)];
     await expect(n3.broadcast(bytes('in their place'), 3000)).rejects.toMatchObject(noLeader);
-    expect(nodes.notices.join('\n')).toMatch(
-      /n3 rejected connection: the data directory of n2 is a copy or an old backup.*new name/,
-    );
+    expect(nodes.notices.join('\n')).toMatch(/n3 rejected connection: .*of n2 .*old backup.*new name/);
     const n1 = await nodes.start('n1', peers);
     expect(await n1.read()).toBe(4);
     expect(await received(n3, 4)).toHaveLength(4);
@@ -52,9 +50,7 @@ describe('one log', () => {
 
     const back = await nodes.start('n1', peers);
     await expect(back.read(3000)).rejects.toMatchObject(noLeader);
-    expect(nodes.notices.join('\n')).toMatch(
-      /n1 rejected connection: n3 belongs to another cluster with the same names/,
-    );
+    expect(nodes.notices.join('\n')).toMatch(/n1 rejected connection: n3 .*log ID mismatch/);
     await broadcast(second[1], 1, 'newer');
     expect(back.status()).toMatchObject({ lastIndex: 4, position: 0 });
   });

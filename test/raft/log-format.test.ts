@@ -93,7 +93,7 @@ describe('a log', () => {
       if (number === 4) {
         expect((await incarnationOn(disk).open()).durable.entries).toHaveLength(4);
       } else {
-        expect((await rejection(disk)).message).toContain(`a fragment of record ${number} out of order`);
+        expect((await rejection(disk)).message).toContain(`record ${number} out of order`);
       }
     }
   });
@@ -105,7 +105,7 @@ describe('a log', () => {
     writeU32(content, 12, checksum(content, 0, 12));
     const error = await rejection(diskWith(files, 'log-00000001.wal', content));
     expect(error.code).toBe('wrong-version');
-    expect(error.message).toBe('data/log-00000001.wal has unsupported format version 3, expected 1');
+    expect(error.message).toMatchSnapshot();
     expect(error.remedy).toContain('version of the program');
   });
 

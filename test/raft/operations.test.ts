@@ -75,7 +75,7 @@ describe('a user callback that throws', () => {
       // An unknown node is rejected, which is a notice.
       await started(all.slice(1));
       await eventually(() => warnings.length > 0);
-      expect(warnings[0]).toBe('RaftWarning: Raft onNotice callback threw: the notice board is full');
+      expect(warnings[0]).toMatch(/^RaftWarning: .*onNotice.*board is full$/);
       expect(await first.broadcast(bytes('m'))).toBe(1);
       await expect(first.broadcast(bytes('poison'))).rejects.toMatchObject({ code: 'stopped' });
       await eventually(() => warnings.some((warning) => warning.includes('onFailure')));
@@ -124,9 +124,7 @@ describe('a user callback that throws', () => {
     const onFailure = (error: Error) => void failures.push(error);
     await started([{ ...(config as RaftConfig), stateMachine: { ...recorder().machine, restore }, onFailure }]);
     await eventually(() => failures.length > 0);
-    expect(failures[0]?.message).toMatch(
-      /restore the snapshot that was taken after the message at position \d: no more/,
-    );
+    expect(failures[0]?.message).toMatch(/restore .* position \d: no more/);
   });
 });
 

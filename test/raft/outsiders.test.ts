@@ -83,7 +83,7 @@ describe('a member', () => {
     await nodes.start('n2', peers, {}, implausible);
     await sleep(nodes.clock, 5000);
     await worksOn(nodes, rafts, 0);
-    expect(nodes.notices).toContain('n1 ignored request-vote message from n2 with an implausible term or index');
+    expect(nodes.notices).toContainEqual(expect.stringMatching(/^n1 .*request-vote.* n2 .*implausible/));
   });
 
   scenario('that was down accepts the new members, even if all that it knew are gone', async (nodes) => {

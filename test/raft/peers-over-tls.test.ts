@@ -60,7 +60,8 @@ describe.skipIf(!openssl)('peers over TLS', () => {
     while (!reports(x, /^was rejected by b /)) {
       await sleep(clock, 10);
     }
-    expect([b.received, b.noticed]).toEqual([[], ['rejected connection: x is not a cluster member']]);
+    expect(b.received).toEqual([]);
+    expect(b.noticed).toMatchSnapshot();
   });
 
   it('do not communicate with a node without TLS', async () => {

@@ -59,7 +59,7 @@ describe('a state machine whose snapshots come in chunks', () => {
     await eventually(() => failures.length > 0);
     expect(failures[0]).toMatchObject({
       code: 'state-machine-failed',
-      message: expect.stringMatching(`take a snapshot after the message at position .*${message}`),
+      message: expect.stringMatching(`take a snapshot .* position .*${message}`),
     });
   });
 });

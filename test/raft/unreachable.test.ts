@@ -54,7 +54,7 @@ describe('a member that cannot be reached', () => {
           notices.length = 0;
           world.host('n2').powerLoss();
           await expect(n1.read(20_000)).rejects.toMatchObject({
-            message: expect.stringMatching(/cannot reach n2 at n2:7000: connection timed out after 600 ms$/),
+            message: expect.stringMatching(/n2:7000: .*timed out.* 600 ms$/),
             remedy: expect.stringContaining('firewall'),
           });
           await startNode('n2');
