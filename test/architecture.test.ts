@@ -32,7 +32,7 @@ const layers = [
 ];
 
 /** Folders with pure code: no I/O, clocks or randomness. */
-const pure = ['raft/protocol', 'checker', 'node/rules', 'model', 'base/*', 'base/ports', 'history'];
+const pure = ['raft/protocol', 'checker', 'raft-rules', 'node/monitors', 'model', 'base/*', 'base/ports', 'history'];
 /** Threads and HTTP servers count as side effects. */
 const impure = ['history/source.ts', 'history/file-sink.ts', 'model/parallel/', 'model/explorer/'];
 
