@@ -13,7 +13,7 @@ it.each([
   "do $$ begin execute ('copy t to ''x'''); end $$",
   "create function f() returns void as -- export\n $$ copy t to 'x' $$ language sql",
 ])('refuses %s', (sql) => {
-  expect(() => rejectServerSideCopy(sql)).toThrow('COPY with a file or program');
+  expect(() => rejectServerSideCopy(sql)).toThrow(expect.objectContaining({ code: 'not-simulated' }));
 });
 
 it.each([

@@ -111,6 +111,6 @@ it('shows both copies of the module the same variables, and stores them for repl
       API_TOKEN: 'hunter2',
     });
     expect(replayed.stdout).toContain('1 of 1 had the same history');
-    expect(replayed.stderr).toContain('the run read the variable DATABASE, which may be a secret');
+    expect(replayed.stderr).toMatch(/variable DATABASE\b.*secret/);
   });
 });

@@ -26,12 +26,7 @@ it('reports a rename without fsync, and what is read after the restart', async (
     fs.readFileSync('package.json');
     if (fs.existsSync('/data/db')) fs.readFileSync('/data/db');
     else fs.promises.writeFile('/data/new', '["k7"]').then(() => fs.promises.rename('/data/new', '/data/db'));`;
-  expect(await explainFileCalls(code, { endsMs: { n1: [100, 'crash'] } })).toEqual([
-    '5 n1 opens /data/new as an empty file',
-    '2 n1 writes 6 bytes to /data/new: ["k7"]',
-    '2 n1 renames /data/new to /data/db without having synced its contents',
-    '2 n1 reads 6 bytes from /data/db, whose last changes were never synced: ["k7"]',
-  ]);
+  expect(await explainFileCalls(code, { endsMs: { n1: [100, 'crash'] } })).toMatchSnapshot();
 });
 
 it('reports syncs and errors, and omits binary data', async () => {
@@ -39,19 +34,13 @@ it('reports syncs and errors, and omits binary data', async () => {
     fs.writeFileSync('/data/new', Buffer.alloc(3), { flush: true });
     fs.renameSync('/data/new', '/data/db');
     fs.readFile('/data/new', () => {});`;
-  expect(await explainFileCalls(code)).toEqual([
-    '5 n1 opens /data/new as an empty file',
-    '5 n1 writes 3 bytes to /data/new',
-    '5 n1 syncs /data/new',
-    '5 n1 renames /data/new to /data/db',
-    '5 n1 opens /data/new, which fails: ENOENT',
-  ]);
+  expect(await explainFileCalls(code)).toMatchSnapshot();
 });
 
 it('reports a call that a power loss interrupted', async () => {
   const code = "fs.fsync(fs.openSync('/data/db', 'w'), () => {});";
   const steps = await explainFileCalls(code, { endsMs: { n1: [0.15, 'powerLoss'] } });
-  expect(steps[1]).toBe('2 n1 syncs /data/db (interrupted by process exit)');
+  expect(steps[1]).toMatchSnapshot();
 });
 
 it.each([

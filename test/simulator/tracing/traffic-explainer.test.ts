@@ -36,9 +36,8 @@ it.each([
     [7, arrivedNs, 'db:5', 'n1:3', 'OK INSERT 0 1'],
     [20, 21, 'n1:4', 'db:5', 'INSERT 17'],
   ]);
-  expect(causes).toEqual([
-    `n1 sends db INSERT 17 a second time: db answers the first attempt with OK INSERT 0 1, but that response ${fate} n1`,
-  ]);
+  expect(causes).toEqual([expect.stringContaining(fate)]);
+  expect(causes).toMatchSnapshot();
 });
 
 it('does not blame a retry of a request that was lost or rejected', () => {
@@ -52,9 +51,7 @@ it('does not blame a retry of a request that was lost or rejected', () => {
 });
 
 it('blames a loss on the write that failed, and on none that succeeded', () => {
-  expect(explain('lost', [[1, null, 'n1:1', 'db:5', 'rpush all 17']]).causes).toEqual([
-    'n1 sends db rpush all 17 (not delivered), and does not send it again',
-  ]);
+  expect(explain('lost', [[1, null, 'n1:1', 'db:5', 'rpush all 17']]).causes).toMatchSnapshot();
   expect(explain('lost', [[1, 2, 'n1:1', 'db:5', 'rpush all 17']]).causes).toEqual([]);
 });
 
