@@ -39,10 +39,8 @@ const distinctNames = v.pipe(
 export const expectedImage =
   "the name of an image, or { packages }, { conda }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services }, { kubernetes, pods } or { container }";
 
-const imageSetup = {
-  files: v.optional(dictionary(nonEmptyString, 'an object', stringMatching(/^\//, 'an absolute path in the image'))),
-  run: v.optional(stringArray),
-};
+const imageFiles = dictionary(nonEmptyString, 'an object', stringMatching(/^\//, 'an absolute path in the image'));
+const imageSetup = { files: v.optional(imageFiles), run: v.optional(stringArray) };
 
 /** The fields of each kind of image. The first of these keys that an image has decides its kind. */
 const imageKinds = {
@@ -56,12 +54,12 @@ const imageKinds = {
   },
   conda: { conda: stringArray, ...imageSetup },
   packages: { packages: stringArray, ...imageSetup },
-  files: imageSetup,
+  files: { ...imageSetup, files: imageFiles },
 };
 
 export const imageSchema = v.lazy((image) => {
   for (const [kind, fields] of Object.entries(imageKinds)) {
-    if (recordOf(image)[kind] !== undefined) {
+    if (kind in recordOf(image)) {
       return objectOf(fields, { owner: `an image with ${kind}` });
     }
   }
