@@ -109,8 +109,8 @@ function numbered(count, noun) {
 
 function rowOf({ name, what, like, found, completed, isHard, smallest }) {
   const report = like === undefined ? '' : ` ([report](https://github.com/${like.replace('#', '/issues/')}))`;
-  const runs =
-    found === null ? 'not found' : isHard ? `more than ${values.runs}; ${completed} with harsher faults` : completed;
+  const runsNeeded = isHard ? `more than ${values.runs}; ${completed} with harsher faults` : completed;
+  const runs = found === null ? 'not found' : runsNeeded;
   const verdict = found === null ? '' : (found.anomalies[0]?.sentence ?? found.summary);
   const [sentence] = verdict
     .replaceAll('|', '\\|')
