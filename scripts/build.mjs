@@ -55,7 +55,7 @@ async function build() {
   compile('tsconfig.build.json');
   writeEntryPoints();
   await bundlePages();
-  compile('examples/tsconfig.json');
+  compile('examples/tsconfig.build.json');
   removeStaleOutput('dist');
 
   // For `npx raft-chaos` in a clone. Windows ignores the execute bits.
