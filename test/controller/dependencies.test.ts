@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { ChaosError } from '../../src/base/errors.ts';
 import { targetNodes } from '../../src/cluster/cluster.ts';
 import { createCluster } from '../../src/controller/backend.ts';
-import { requireInjectable } from '../../src/controller/nemeses.ts';
+import { requireInjectable } from '../../src/controller/phases/start.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { LoadedSystem } from '../../src/controller/spec/user-module.ts';
 import { loadSystem, prepareSystem } from '../../src/controller/spec/user-module.ts';
