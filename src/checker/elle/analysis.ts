@@ -1,3 +1,7 @@
+// What the checker needs to know about a history, whether its keys hold lists or registers
+// (`Analysis`), and the helpers with which both kinds name transactions in reports.
+// `transactions.ts` explains the data layout and its terms.
+
 import type { Anomaly } from '../verdict.ts';
 import type { EdgeKindName, GraphBuilder, Subgraph } from './cycles/graph.ts';
 import type { UnreadOrder, UnreadWriters } from './cycles/unread-order.ts';
@@ -29,6 +33,9 @@ export type OrderVerdict =
   | { readonly kind: 'violated'; readonly anomaly: Anomaly | null }
   | { readonly kind: 'undecided'; readonly reason: string };
 
+/** A `quick` search takes time linear in the history. A `full` one may use the whole budget. */
+export type SearchEffort = 'quick' | 'full';
+
 /**
  * The facts about transaction order that can be inferred from a history's reads and writes. There
  * is one implementation for lists and one for registers.
@@ -53,11 +60,10 @@ export interface Analysis {
   /** Adds the ww, wr and rw dependencies between transactions to the graph. */
   addDependencies(graph: GraphBuilder): void;
   /**
-   * Searches for a transaction order that satisfies the requested models. If `isQuickSearch` is
-   * true, the search is kept short; otherwise it may use the whole budget. Null for lists, because
+   * Searches for a transaction order that satisfies the requested models. Null for lists, because
    * list reads already reveal the write order.
    */
-  readonly searchOrder: ((request: ResolvedOptions, isQuickSearch: boolean) => OrderVerdict) | null;
+  readonly searchOrder: ((request: ResolvedOptions, effort: SearchEffort) => OrderVerdict) | null;
   /**
    * Expands a strongly connected component of the dependency graph so that each read and append is
    * a node of its own. Weak isolation levels need this, because they depend on which operation saw
@@ -89,7 +95,8 @@ export interface Analysis {
 export function transactionId(transactions: Transactions, transaction: number): number {
   const { completions, invocations, indices } = transactions;
   const completed = completions[transaction]!;
-  return indices[completed === none ? invocations[transaction]! : completed]!;
+  const position = completed === none ? invocations[transaction]! : completed;
+  return indices[position]!;
 }
 
 /** The name of a transaction in reports, such as `T12`. */
@@ -142,11 +149,27 @@ export function describeSession(
   const { owners, keys, versions, processes, processNames } = transactions;
   const members = mops.map((mop) => owners[mop]!);
   const steps = mops.map((mop, i) => `${describeOp(mop)} in ${txnName(transactions, members[i]!)}`);
+  const process = processes[members[0]!]!;
+  const key = keys[mops[0]!]!;
   return {
-    sentence: `Process ${processNames[processes[members[0]!]!]} ${steps.join(', then ')}${suffix}.`,
+    sentence: `Process ${processNames[process]} ${steps.join(', then ')}${suffix}.`,
     operations: operationIndices(transactions, members),
-    details: { key: versions.formatKey(keys[mops[0]!]!) },
+    details: { key: versions.formatKey(key) },
   };
+}
+
+/**
+ * Explains why some keys could not be checked: several transactions wrote the same element to them.
+ */
+export function describeAmbiguities(transactions: Transactions, verb: 'appended' | 'written'): string[] {
+  const { versions, owners } = transactions;
+  return [...versions.ambiguous].map(([key, version]) => {
+    const writers = [versions.writers.at(version), versions.duplicateWrites.get(version)!];
+    const names = writers.map((mop) => txnName(transactions, owners[mop]!)).join(' and ');
+    const value = versions.format(version);
+    const name = versions.formatKey(key);
+    return `${value} was ${verb} to ${name} more than once (${names}), so reads of it are ambiguous`;
+  });
 }
 
 /**
@@ -162,6 +185,7 @@ export function explainTimeEdge(transactions: Transactions, from: number, to: nu
   if (kind === 'process') {
     return `process ${process} had completed ${first} before it began ${second}`;
   }
+
   const completed = indices[completions[from]!];
   const invoked = indices[invocations[to]!];
   const suffix = processes[from] === processes[to] ? `, both by process ${process}` : '';

@@ -1,3 +1,6 @@
+// The names of the transactional anomalies, and which of them imply which. The README has a table
+// of what each name means; `models.ts` says which consistency models forbid them.
+
 import { unknownNameError } from '../../base/errors.ts';
 import { type Scope, scopes, withScope } from './cycles/cycle-classes.ts';
 
@@ -93,7 +96,8 @@ const aliases: Readonly<Record<string, string>> = {
   MRWD: 'missing-read-write-dependency',
 };
 
-const graph: ReadonlyMap<string, readonly string[]> = new Map([
+/** `implications`, extended by the `-process` and `-realtime` variants. */
+const directImplications: ReadonlyMap<string, readonly string[]> = new Map([
   ...Object.entries(implications),
   ...scopedAnomalies.flatMap((name) =>
     scopes.map((scope) => [withScope(name, scope), scopedImplications(name, scope)] as const),
@@ -105,13 +109,15 @@ const graph: ReadonlyMap<string, readonly string[]> = new Map([
  * next (`G0` implies `G0-process`), because allowing more kinds of edges keeps all existing cycles.
  */
 function scopedImplications(name: string, scope: Scope): string[] {
-  const wider = scopes[scopes.indexOf(scope) + 1];
-  const others = (implications[name] ?? []).filter((other) => scope === 'data' || scopedAnomalies.includes(other));
-  return [...others.map((other) => withScope(other, scope)), ...(wider === undefined ? [] : [withScope(name, wider)])];
+  const implied = (implications[name] ?? [])
+    .filter((other) => scope === 'data' || scopedAnomalies.includes(other))
+    .map((other) => withScope(other, scope));
+  const widerScope = scopes[scopes.indexOf(scope) + 1];
+  return widerScope === undefined ? implied : [...implied, withScope(name, widerScope)];
 }
 
 /** The names that `--anomalies` accepts. */
-export const anomalyNames: readonly string[] = [...graph.keys()];
+export const anomalyNames: readonly string[] = [...directImplications.keys()];
 
 /**
  * Resolves an alias or a Clojure keyword (`:G0`) to the anomaly's name. Throws a UsageError for
@@ -120,7 +126,7 @@ export const anomalyNames: readonly string[] = [...graph.keys()];
 export function resolveAnomaly(name: string): string {
   const [, base = name, scope = ''] = /^:?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
   const canonical = `${aliases[base] ?? base}${scope}`;
-  if (graph.has(canonical)) {
+  if (directImplications.has(canonical)) {
     return canonical;
   }
   throw unknownNameError('bad-option', 'anomaly', name, anomalyNames);
@@ -147,9 +153,9 @@ export function transitiveClosure(
   );
 }
 
-const impliedBy = transitiveClosure(anomalyNames, (name) => graph.get(name) ?? []);
+const impliedBy = transitiveClosure(anomalyNames, (name) => directImplications.get(name) ?? []);
 const implying = transitiveClosure(anomalyNames, (name) =>
-  anomalyNames.filter((other) => graph.get(other)?.includes(name)),
+  anomalyNames.filter((other) => directImplications.get(other)?.includes(name)),
 );
 
 /** Returns the given anomalies plus every anomaly they imply. */

@@ -1,10 +1,26 @@
+// The entry points of the transaction checker. A check has four steps:
+//
+// 1. Scan for anomalies that single reads, transactions or sessions show.
+// 2. Search the dependency graph for cycles. For registers, whose reads do not reveal the order of
+//    writes, also search for an order of the transactions that explains all reads.
+// 3. Check that no acknowledged write is lost.
+// 4. Give the verdict: false if an anomaly is forbidden, unknown if anything was left unchecked,
+//    and true otherwise.
+
 import { plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { describeLimit } from '../budget.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
-import { type Analysis, completionIndex, type OrderVerdict, operationIndices, type ReportAnomaly } from './analysis.ts';
+import {
+  type Analysis,
+  completionIndex,
+  type OrderVerdict,
+  operationIndices,
+  type ReportAnomaly,
+  type SearchEffort,
+} from './analysis.ts';
 import { type Cycle, type Cycles, describeCycle, findCycles, isRedundant, noCycles } from './cycles/cycles.ts';
-import { checkDurability } from './durability.ts';
+import { checkDurability, type Durability } from './durability.ts';
 import { analyzeLists } from './lists/list-append.ts';
 import { boundaryOf, modelsRuledOutBy } from './models.ts';
 import { analyzeRegisters } from './registers/rw-register.ts';
@@ -40,48 +56,130 @@ export function checkRwRegister(history: Iterable<Operation>, options: RegisterO
   return checkAnalysis(analyzeRegisters(history, options.initial), request);
 }
 
+/** The anomalies found so far, divided by whether the request forbids them. */
+class FoundAnomalies {
+  readonly violations = new AnomalyCollector();
+  readonly unrequested = new AnomalyCollector();
+  readonly #forbidden: ReadonlySet<string>;
+
+  constructor(forbidden: ReadonlySet<string>) {
+    this.#forbidden = forbidden;
+  }
+
+  collectorFor(kind: string): AnomalyCollector {
+    return this.#forbidden.has(kind) ? this.violations : this.unrequested;
+  }
+
+  get kinds(): string[] {
+    return [...this.violations.kinds, ...this.unrequested.kinds];
+  }
+}
+
+interface SearchResults {
+  readonly cycles: Cycles;
+  /** The models that the scans and the cycles rule out. */
+  readonly ruledOutModels: ReadonlySet<string>;
+  /** Null if there was no search for an order: for lists, or if a scan had found a violation. */
+  readonly orderVerdict: OrderVerdict | null;
+}
+
 function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerResult {
-  const violations = new AnomalyCollector();
-  const unrequested = new AnomalyCollector();
-  const findingsOf = (kind: string): AnomalyCollector => (request.forbidden.has(kind) ? violations : unrequested);
+  const found = scanForAnomalies(analysis, request);
+  const searches = runSearches(analysis, request, found);
+  const durability = request.hasModel ? checkDurability(analysis) : null;
+
+  const stats = collectStats({ analysis, request, found, cycles: searches.cycles, durability });
+  const others =
+    found.unrequested.total === 0 ? '' : `; other anomalies (not requested): ${found.unrequested.formatCounts()}`;
+  const ruledOut = stats.not.length === 0 ? '' : `; so it is not ${stats.not.join(', not ')}`;
+  const suffix = `${others}${ruledOut}`;
+
+  const lost = durability?.findings.total ?? 0;
+  if (found.violations.total + lost > 0) {
+    // List lost writes first: they are the most severe anomalies and often cause others.
+    const all = new AnomalyCollector();
+    if (durability !== null) {
+      all.addAll(durability.findings.result());
+    }
+    all.addAll(found.violations.result());
+    return { valid: false, reason: `anomalies: ${all.formatCounts()}${suffix}`, ...all.result(), stats };
+  }
+
+  const unknownText = unknownReason(analysis, request, searches);
+  if (unknownText !== null) {
+    return { valid: 'unknown', reason: `${unknownText}${suffix}`, anomalies: [], stats };
+  }
+
+  const committed = plural(stats.ok, 'committed transaction');
+  return {
+    valid: true,
+    reason: `no violation of ${request.description} found in ${committed}${durability?.summary ?? ''}${suffix}`,
+    anomalies: [],
+    stats,
+  };
+}
+
+function scanForAnomalies(analysis: Analysis, request: ResolvedOptions): FoundAnomalies {
+  const found = new FoundAnomalies(request.forbidden);
   const report: ReportAnomaly = (kind, transaction, describe) => {
     // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same
     // problem.
     if (kind !== 'G-cursor' || !request.targets.has('G-single')) {
-      findingsOf(kind).add(kind, completionIndex(analysis.transactions, transaction), describe);
+      found.collectorFor(kind).add(kind, completionIndex(analysis.transactions, transaction), describe);
     }
   };
+
   analysis.report(report);
   if (request.checksSessions) {
     analysis.reportSessions(report);
   }
-  const quickVerdict = violations.total === 0 ? (analysis.searchOrder?.(request, true) ?? null) : null;
+  return found;
+}
+
+/** Runs the searches, cheapest first, and adds their anomalies to `found`. */
+function runSearches(analysis: Analysis, request: ResolvedOptions, found: FoundAnomalies): SearchResults {
+  const { violations, unrequested } = found;
+  const searchOrder = (effort: SearchEffort): OrderVerdict | null => analysis.searchOrder?.(request, effort) ?? null;
+
+  // A serial order proves that there is no cycle, which saves building the dependency graph.
+  const quickVerdict = violations.total === 0 ? searchOrder('quick') : null;
+  const isSerial = quickVerdict?.kind === 'holds' && quickVerdict.isSerial;
   const cycles =
-    quickVerdict?.kind === 'holds' && quickVerdict.isSerial && unrequested.total === 0
-      ? noCycles(quickVerdict.dependencies)
-      : findCycles(analysis, request);
-  const ruledOutModels = new Set(
-    modelsRuledOutBy([...violations.kinds, ...unrequested.kinds, ...cycles.found.map(({ kind }) => kind)]),
-  );
-  for (const cycle of dropRedundant(analysis, request, cycles.found, [...violations.kinds, ...unrequested.kinds])) {
+    isSerial && unrequested.total === 0 ? noCycles(quickVerdict.dependencies) : findCycles(analysis, request);
+
+  const ruledOutModels = new Set(modelsRuledOutBy([...found.kinds, ...cycles.found.map(({ kind }) => kind)]));
+  for (const cycle of dropRedundant(analysis, request, cycles.found, found.kinds)) {
     const members = cycle.steps.map(({ from }) => from);
-    findingsOf(cycle.kind).add(cycle.kind, operationIndices(analysis.transactions, members).at(-1), () =>
-      describeCycle(analysis, cycle),
-    );
+    const lastIndex = operationIndices(analysis.transactions, members).at(-1);
+    found.collectorFor(cycle.kind).add(cycle.kind, lastIndex, () => describeCycle(analysis, cycle));
   }
+
+  // The full search is expensive, so it runs only if the verdict still depends on it.
   const needsFullSearch = violations.total === 0 && quickVerdict?.kind === 'undecided';
-  const orderVerdict = needsFullSearch ? (analysis.searchOrder?.(request, false) ?? null) : quickVerdict;
+  const orderVerdict = needsFullSearch ? searchOrder('full') : quickVerdict;
   if (violations.total === 0 && orderVerdict?.kind === 'violated' && orderVerdict.anomaly !== null) {
     const { kind, ...described } = orderVerdict.anomaly;
     violations.add(kind, described.operations.at(-1), () => described);
   }
-  const boundary = boundaryOf([...violations.kinds, ...unrequested.kinds]);
-  const ruledOut = boundary.not.length === 0 ? '' : `; so it is not ${boundary.not.join(', not ')}`;
-  const durability = request.hasModel ? checkDurability(analysis) : null;
-  const lost = durability?.findings.total ?? 0;
-  const suffix = `${unrequested.total === 0 ? '' : `; other anomalies (not requested): ${unrequested.formatCounts()}`}${ruledOut}`;
-  const { marks: _, ...unrequestedAnomalies } = unrequested.result();
-  const stats = {
+  return { cycles, ruledOutModels, orderVerdict };
+}
+
+interface FinishedCheck {
+  readonly analysis: Analysis;
+  readonly request: ResolvedOptions;
+  readonly found: FoundAnomalies;
+  readonly cycles: Cycles;
+  readonly durability: Durability | null;
+}
+
+/**
+ * Returns the figures of a result. Those that do not apply are absent, not undefined, because
+ * reports list all keys.
+ */
+function collectStats({ analysis, request, found, cycles, durability }: FinishedCheck) {
+  const boundary = boundaryOf(found.kinds);
+  const { marks: _, ...unrequested } = found.unrequested.result();
+  return {
     requested: request.description,
     not: boundary.not,
     'also-not': boundary.alsoNot,
@@ -91,27 +189,7 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
     components: cycles.components,
     largestComponent: cycles.largest,
     ...(durability === null ? {} : { acknowledgedWrites: durability.acknowledged }),
-    ...(unrequested.total === 0 ? {} : { unrequested: unrequestedAnomalies }),
-  };
-  if (violations.total + lost > 0) {
-    // List lost writes first: they are the most severe anomalies and often cause others.
-    const all = new AnomalyCollector();
-    if (durability !== null) {
-      all.addAll(durability.findings.result());
-    }
-    all.addAll(violations.result());
-    return { valid: false, reason: `anomalies: ${all.formatCounts()}${suffix}`, ...all.result(), stats };
-  }
-  const unknownText = unknownReason(analysis, request, cycles, ruledOutModels, orderVerdict);
-  if (unknownText !== null) {
-    return { valid: 'unknown', reason: `${unknownText}${suffix}`, anomalies: [], stats };
-  }
-  const committed = plural(stats.ok, 'committed transaction');
-  return {
-    valid: true,
-    reason: `no violation of ${request.description} found in ${committed}${durability?.summary ?? ''}${suffix}`,
-    anomalies: [],
-    stats,
+    ...(found.unrequested.total === 0 ? {} : { unrequested }),
   };
 }
 
@@ -131,6 +209,7 @@ function dropRedundant(
   if (redundant.size === 0) {
     return cycles;
   }
+
   const reportedKinds = [...otherKinds, ...cycles.filter((cycle) => !redundant.has(cycle)).map(({ kind }) => kind)];
   const ruledOutModels = new Set(modelsRuledOutBy(reportedKinds));
   const hasViolation = reportedKinds.some((kind) => forbidden.has(kind));
@@ -139,17 +218,9 @@ function dropRedundant(
   return cycles.filter((cycle) => !redundant.has(cycle) || addsInformation(cycle.kind));
 }
 
-/**
- * Returns the reason the verdict is unknown, or null if it is known. `ruledOutModels` holds the
- * models ruled out by anomalies.
- */
-function unknownReason(
-  analysis: Analysis,
-  request: ResolvedOptions,
-  cycles: Cycles,
-  ruledOutModels: ReadonlySet<string>,
-  orderVerdict: OrderVerdict | null,
-): string | null {
+/** Returns why a history without violations cannot be called valid, or null if it can. */
+function unknownReason(analysis: Analysis, request: ResolvedOptions, searches: SearchResults): string | null {
+  const { cycles, ruledOutModels, orderVerdict } = searches;
   const { transactions } = analysis;
   if (orderVerdict?.kind === 'undecided') {
     return orderVerdict.reason;
@@ -157,6 +228,7 @@ function unknownReason(
   if (orderVerdict?.kind === 'violated') {
     return `${request.description} cannot be checked, because the history has more severe anomalies`;
   }
+
   const unconfirmed = request.indirectChecks.find(({ impliedBy }) => ruledOutModels.has(impliedBy));
   if (orderVerdict === null && unconfirmed !== undefined) {
     return `no violation of ${unconfirmed.name} found, but it can only be confirmed through ${unconfirmed.impliedBy}, which is violated`;
@@ -164,10 +236,12 @@ function unknownReason(
   if (request.scopes.includes('realtime') && transactions.invocations.includes(none)) {
     return `no anomaly found, but ${request.description} depends on real-time order, and some transactions have no invocation`;
   }
+
   const [first, ...more] = analysis.uncheckedReasons();
   if (first !== undefined) {
     return more.length === 0 ? first : `${first}; likewise for ${plural(more.length, 'more key')}`;
   }
+
   const undecided = [...cycles.undecided].filter((kind) => request.targets.has(kind));
   if (orderVerdict === null && undecided.length > 0) {
     const cause = request.budget.deadlineReached()
@@ -175,7 +249,9 @@ function unknownReason(
       : 'the search reached its step limit';
     return `could not rule out ${undecided.join(', ')} in a strongly connected component of ${cycles.largest} transactions: ${cause}`;
   }
-  if (!transactions.writes.includes(0)) {
+
+  const hasReads = transactions.writes.includes(0);
+  if (!hasReads) {
     return 'no committed transaction read anything, so there is nothing to check';
   }
   if (cycles.dependencies === 0) {

@@ -2,8 +2,7 @@ import { plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { AnomalyCollector } from '../verdict.ts';
 import { type Analysis, completionIndex, isCommitted, operationIndices, txnName } from './analysis.ts';
-import { markWriters } from './cycles/cycles.ts';
-import type { Transactions } from './transactions.ts';
+import { markWriters, type Transactions } from './transactions.ts';
 import { none } from './versions.ts';
 
 export interface Durability {
@@ -25,22 +24,19 @@ export interface Durability {
  */
 export function checkDurability(analysis: Analysis): Durability {
   const { transactions } = analysis;
-  const { writes, operands, keys, owners, versions, starts } = transactions;
+  const { writes, operands, keys, owners } = transactions;
+  const finalReads = finalReadsByKey(transactions);
+  const survivesByKey = new Map([...finalReads].map(([key, reads]) => [key, analysis.survivalPredicate(key, reads)]));
+
   const findings = new AnomalyCollector();
-  const readsOf = new Map<number, number[]>();
-  for (const reader of findFinalReads(transactions)) {
-    for (let mop = starts[reader]!; mop < starts[reader + 1]!; mop++) {
-      addToList(readsOf, keys[mop]!, mop);
-    }
-  }
   let checked = 0;
   let unchecked = 0;
-  const survivesByKey = new Map([...readsOf].map(([key, reads]) => [key, analysis.survivalPredicate(key, reads)]));
   for (let mop = 0; mop < owners.length; mop++) {
     const writer = owners[mop]!;
     if (writes[mop] === 0 || !isCommitted(transactions, writer)) {
       continue;
     }
+
     const key = keys[mop]!;
     const version = operands[mop]!;
     const survives = survivesByKey.get(key);
@@ -49,24 +45,40 @@ export function checkDurability(analysis: Analysis): Durability {
       continue;
     }
     checked++;
-    if (survives(version)) {
-      continue;
+    if (!survives(version)) {
+      const lastRead = finalReads.get(key)!.at(-1)!;
+      findings.add('lost', completionIndex(transactions, writer), () => describeLostWrite(analysis, mop, lastRead));
     }
-    findings.add('lost', completionIndex(transactions, writer), () => {
-      const read = readsOf.get(key)?.at(-1) as number;
-      const reader = owners[read]!;
-      const labels = versions.labels(version);
-      const [name, last] = [writer, reader].map((txn) => txnName(transactions, txn));
-      return {
-        sentence: `${name} was acknowledged, but its write of ${labels.value} to ${labels.key} is lost: ${last}, a final read, returned ${analysis.describeRead(read)}.`,
-        operations: operationIndices(transactions, [writer, reader]),
-        details: { key: labels.key, value: labels.value },
-      };
-    });
   }
+
   const checkedText = checked === 0 ? '' : `; none of ${plural(checked, 'acknowledged write')} was lost`;
   const uncheckedText = unchecked === 0 ? '' : `; no final read covers ${plural(unchecked, 'acknowledged write')}`;
   return { findings, acknowledged: checked + unchecked, summary: `${checkedText}${uncheckedText}` };
+}
+
+function describeLostWrite(analysis: Analysis, write: number, finalRead: number) {
+  const { transactions } = analysis;
+  const writer = transactions.owners[write]!;
+  const reader = transactions.owners[finalRead]!;
+  const { key, value } = transactions.versions.labels(transactions.operands[write]!);
+  const evidence = `${txnName(transactions, reader)}, a final read, returned ${analysis.describeRead(finalRead)}`;
+  return {
+    sentence: `${txnName(transactions, writer)} was acknowledged, but its write of ${value} to ${key} is lost: ${evidence}.`,
+    operations: operationIndices(transactions, [writer, reader]),
+    details: { key, value },
+  };
+}
+
+/** Returns the micro-operations of the final reads, for each key. */
+function finalReadsByKey(transactions: Transactions): Map<number, number[]> {
+  const { starts, keys } = transactions;
+  const readsOf = new Map<number, number[]>();
+  for (const reader of findFinalReads(transactions)) {
+    for (let mop = starts[reader]!; mop < starts[reader + 1]!; mop++) {
+      addToList(readsOf, keys[mop]!, mop);
+    }
+  }
+  return readsOf;
 }
 
 /**
@@ -85,7 +97,7 @@ const settleTimeFactor = 10;
  * Otherwise only reads after a long pause count.
  */
 function findFinalReads(transactions: Transactions): number[] {
-  const { count, invocations, completions, times, finalReadsFrom } = transactions;
+  const { count, invocations, completions, finalReadsFrom } = transactions;
   const isWriter = markWriters(transactions);
   let lastWrite = none;
   for (let writer = 0; writer < count; writer++) {
@@ -93,37 +105,50 @@ function findFinalReads(transactions: Transactions): number[] {
       lastWrite = Math.max(lastWrite, invocations[writer]!, completions[writer]!);
     }
   }
+
   const readers: number[] = [];
   for (let reader = 0; reader < count; reader++) {
-    if (isWriter[reader] === 1 || invocations[reader]! <= lastWrite) {
-      continue;
-    }
-    if (isCommitted(transactions, reader)) {
+    if (isWriter[reader] === 0 && invocations[reader]! > lastWrite && isCommitted(transactions, reader)) {
       readers.push(reader);
     }
   }
   if (readers.length === 0) {
     return readers;
   }
+
   if (finalReadsFrom !== none) {
     return readers.filter((reader) => invocations[reader]! >= finalReadsFrom);
   }
-  const timeAt = (position: number | undefined): number => times[position ?? none] ?? Number.NaN;
+  const settledAt = timeAt(transactions, lastWrite) + settleTimeFactor * longestDelay(transactions, lastWrite);
+  return readers.filter((reader) => timeAt(transactions, invocations[reader]!) > settledAt);
+}
+
+/**
+ * Returns the time at a position in the history, in nanoseconds. An unknown time is NaN, for which
+ * all comparisons are false.
+ */
+function timeAt({ times }: Transactions, position: number): number {
+  return times[position] ?? Number.NaN;
+}
+
+/** Returns the duration that `settleTimeFactor` multiplies, in nanoseconds. */
+function longestDelay(transactions: Transactions, lastWrite: number): number {
+  const { count, invocations, completions } = transactions;
   let maxDelay = 0;
   for (let transaction = 0; transaction < count; transaction++) {
-    const duration = timeAt(completions[transaction]) - timeAt(invocations[transaction]);
+    const duration = timeAt(transactions, completions[transaction]!) - timeAt(transactions, invocations[transaction]!);
     if (duration > maxDelay && isCommitted(transactions, transaction)) {
       maxDelay = duration;
     }
   }
+
   // Also consider the longest gap between operations. In a test with a low transaction rate, such a
   // gap is normal and does not count as a pause.
   for (let position = 1; position <= lastWrite; position++) {
-    const gap = timeAt(position) - timeAt(position - 1);
+    const gap = timeAt(transactions, position) - timeAt(transactions, position - 1);
     if (gap > maxDelay) {
       maxDelay = gap;
     }
   }
-  const settledAt = timeAt(lastWrite) + settleTimeFactor * maxDelay;
-  return readers.filter((reader) => timeAt(invocations[reader]) > settledAt);
+  return maxDelay;
 }

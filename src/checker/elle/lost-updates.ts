@@ -48,26 +48,26 @@ export class LostUpdateDetector {
    */
   addWrite(write: number, previous: Int32Array): number {
     const { writes } = this.#transactions;
-    let read = none;
+    // A transaction has at most one update per key: its first write to the key, paired with the
+    // last read before that write.
     for (let before = previous[write]!; before !== none; before = previous[before]!) {
-      // A transaction has at most one update per key: its first write to the key, paired with the
-      // last read before that write.
       if (writes[before] === 1) {
         return none;
       }
-      if (read === none) {
-        read = before;
-      }
     }
+
+    const read = previous[write]!;
     const slot = read === none ? none : this.#slotOf(read);
     if (slot === none) {
       return none;
     }
+
     if (this.#reads[slot] === none) {
       this.#reads[slot] = read;
       this.#writes[slot] = write;
       return read;
     }
+
     const conflicts = this.#conflicts.get(slot);
     const first = { read: this.#reads[slot]!, write: this.#writes[slot]! };
     if (conflicts === undefined) {
@@ -78,6 +78,7 @@ export class LostUpdateDetector {
     return read;
   }
 
+  /** The lost updates: groups of two or more updates that started from the same version. */
   get lost(): Iterable<readonly Update[]> {
     return this.#conflicts.values();
   }
@@ -100,7 +101,7 @@ export function describeLostUpdate(
   const writers = updates.map(({ write }) => owners[write]!);
   const names = abbreviate(writers, maxListed, (writer) => txnName(transactions, writer));
   const values = updates.slice(0, maxListed).map(({ write }) => versions.format(operands[write]!));
-  const key = versions.formatKey(keys[updates[0]?.write ?? 0]!);
+  const key = versions.formatKey(keys[updates[0]!.write]!);
   return {
     sentence: `${formatList(names)} ${updates.length === 2 ? 'both' : 'all'} read ${key} = ${readText} and then ${verb} (${values.join(', ')}), so at most one of them saw the version that it overwrote.`,
     operations: operationIndices(transactions, writers),

@@ -1,3 +1,6 @@
+// The hierarchy of consistency models, and the anomalies that each forbids. It answers two
+// questions: what to look for, given a model, and which models are ruled out, given what was found.
+
 import { unknownNameError } from '../../base/errors.ts';
 import { transitiveClosure, union, withImplying } from './anomalies.ts';
 
@@ -185,6 +188,7 @@ export interface Boundary {
   readonly alsoNot: readonly string[];
 }
 
+/** Returns the models that these anomalies rule out, sorted by name. */
 export function boundaryOf(anomalies: Iterable<string>): Boundary {
   const impossible = modelsRuledOutBy(anomalies);
   const isWeakest = (name: string): boolean =>

@@ -1,3 +1,6 @@
+// Turns what the user asked for, such as `snapshot-isolation`, into what the checker must do: which
+// anomalies are forbidden, and which searches can find them.
+
 import { type Budget, unlimited } from '../budget.ts';
 import { resolveAnomaly, sessionAnomalies, snapshotAnomalies, withImplying } from './anomalies.ts';
 import { type Scope, scopes } from './cycles/cycle-classes.ts';
@@ -66,22 +69,29 @@ export function resolveOptions({
   budget = unlimited,
 }: TransactionOptions): ResolvedOptions {
   const isDefault = consistencyModels === undefined && anomalies === undefined;
-  const models = (isDefault ? ['strong-serializable'] : (consistencyModels ?? [])).map(resolveConsistencyModel);
+  const requestedModels = isDefault ? ['strong-serializable'] : (consistencyModels ?? []);
+  const models = requestedModels.map(resolveConsistencyModel);
   const names = (anomalies ?? []).map(resolveAnomaly);
+
   const indirectChecks = [
     ...models.flatMap((name) => indirectCheck(name, confirmingModel(name))),
     ...names.flatMap((name) => indirectCheck(name, snapshotAnomalies.includes(name) ? 'snapshot-isolation' : null)),
   ];
-  const stronger = indirectChecks.map((check) => check.impliedBy);
+  const confirmingModels = indirectChecks.map((check) => check.impliedBy);
+
   const forbidden = new Set([...anomaliesRuledOutBy(models), ...withImplying(names)]);
-  const needed = new Set<Scope>(['data', ...[...models, ...stronger].map(scopeOfModel), ...names.map(scopeOfAnomaly)]);
+  const neededScopes = new Set<Scope>([
+    'data',
+    ...[...models, ...confirmingModels].map(scopeOfModel),
+    ...names.map(scopeOfAnomaly),
+  ]);
   return {
     budget,
     names: [...models, ...names],
     description: [...models, ...names].join(', '),
     forbidden,
-    targets: new Set([...forbidden, ...anomaliesRuledOutBy(stronger)]),
-    scopes: scopes.filter((scope) => needed.has(scope)),
+    targets: new Set([...forbidden, ...anomaliesRuledOutBy(confirmingModels)]),
+    scopes: scopes.filter((scope) => neededScopes.has(scope)),
     hasModel: models.length > 0,
     checksSessions: models.some(needsSessionChecks) || names.some((name) => sessionAnomalies.includes(name)),
     indirectChecks,
@@ -102,6 +112,10 @@ function needsSessionChecks(name: string): boolean {
   return !forbidden.has('G-single-process') && sessionAnomalies.some((anomaly) => forbidden.has(anomaly));
 }
 
+/**
+ * Returns the time order that a model respects. Every model with a time order forbids the G0 of
+ * that scope.
+ */
 function scopeOfModel(name: string): Scope {
   const forbidden = anomaliesRuledOutBy([name]);
   if (forbidden.has('G0-realtime')) {

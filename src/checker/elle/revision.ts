@@ -5,6 +5,9 @@
 export interface Revision {
   readonly text: string;
   readonly integer: bigint;
+  /**
+   * The digits after the point, without trailing zeros, so that they compare correctly as strings.
+   */
   readonly fraction: string;
 }
 
@@ -26,5 +29,8 @@ export function compareRevisions(a: Revision, b: Revision): number {
   if (a.integer !== b.integer) {
     return a.integer < b.integer ? -1 : 1;
   }
-  return a.fraction === b.fraction ? 0 : a.fraction < b.fraction ? -1 : 1;
+  if (a.fraction !== b.fraction) {
+    return a.fraction < b.fraction ? -1 : 1;
+  }
+  return 0;
 }

@@ -1,3 +1,16 @@
+// Reads a history of transactions into the integer columns on which the whole checker works. A
+// million transactions fit in memory this way, because no operation is kept as an object.
+//
+// Everything is a number from 0: transactions, their reads and writes (micro-operations, or
+// *mops*), keys, and written values (*versions*). For example, the register transactions
+// `[w x 5, w y 6]` and `[r y 6]` have `starts` [0, 2, 3], and these columns:
+//
+//   mop        0   1   2
+//   owners     0   0   1    the transaction
+//   writes     1   1   0    1 for a write, 0 for a read
+//   keys       0   1   1    x is key 0, and y is key 1
+//   operands   0   1   1    x = 5 is version 0, and y = 6 is version 1
+
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { isEvent } from '../../history/events.ts';
 import { type Operation, type RecordedPosition, RejectedOperationError, sessionOf } from '../../history/operation.ts';
@@ -130,12 +143,21 @@ class TransactionReader {
    */
   constructor(createOperandParser: (versions: Versions) => OperandParser, length: number) {
     this.#parser = createOperandParser(this.#versions);
-    [this.#indices, this.#txnAt] = [new IntList(length), new IntList(length)];
-    [this.#outcomes, this.#processes] = [new IntList(length / 2), new IntList(length / 2)];
-    [this.#invocations, this.#completions] = [new IntList(length / 2), new IntList(length / 2)];
-    this.#starts = new IntList(length / 2 + 1);
-    [this.#owners, this.#writes] = [new IntList(2 * length), new IntList(2 * length)];
-    [this.#keys, this.#operands] = [new IntList(2 * length), new IntList(2 * length)];
+    this.#indices = new IntList(length);
+    this.#txnAt = new IntList(length);
+
+    const expectedTransactions = length / 2;
+    this.#outcomes = new IntList(expectedTransactions);
+    this.#processes = new IntList(expectedTransactions);
+    this.#invocations = new IntList(expectedTransactions);
+    this.#completions = new IntList(expectedTransactions);
+    this.#starts = new IntList(expectedTransactions + 1);
+
+    const expectedMops = 4 * expectedTransactions;
+    this.#owners = new IntList(expectedMops);
+    this.#writes = new IntList(expectedMops);
+    this.#keys = new IntList(expectedMops);
+    this.#operands = new IntList(expectedMops);
   }
 
   add(operation: Operation): void {
@@ -156,18 +178,19 @@ class TransactionReader {
     if (operation.final === true && this.#finalReadsFrom === none) {
       this.#finalReadsFrom = position;
     }
+
     if (type === 'invoke') {
       addToList(this.#pending, process, { position, operation });
       return;
     }
-    const open = this.#pending.get(process) ?? [];
-    const match = open.length < 2 ? 0 : open.findIndex((entry) => isSameTransaction(entry.operation, operation));
-    const [invocation] = open.splice(Math.max(0, match), 1);
+    const invocation = this.#takeInvocation(operation);
+
     // An `info` with no invocation and no micro-operations is a Jepsen-style note, not a
     // transaction.
     if (type === 'info' && invocation === undefined && !Array.isArray(operation.value)) {
       return;
     }
+
     // Whether the completion contains the micro-operations. A `fail` or `info` may omit them, in
     // which case they are taken from the invocation.
     const hasMops = type === 'ok' || Array.isArray(operation.value) || invocation === undefined;
@@ -185,6 +208,7 @@ class TransactionReader {
       this.#addTransaction(outcomes.info, position, none, operation);
     }
     this.#starts.push(this.#owners.length);
+
     return {
       count: this.#outcomes.length,
       outcomes: this.#outcomes.view(),
@@ -208,6 +232,16 @@ class TransactionReader {
   }
 
   /**
+   * Removes and returns the invocation that a completion belongs to: the one with the same
+   * micro-operations, or else its process's oldest.
+   */
+  #takeInvocation(completion: Operation): PendingInvocation | undefined {
+    const open = this.#pending.get(completion.process) ?? [];
+    const match = open.length < 2 ? 0 : open.findIndex((entry) => isSameTransaction(entry.operation, completion));
+    return open.splice(Math.max(0, match), 1)[0];
+  }
+
+  /**
    * Adds a transaction. `operation` is its invocation or completion, whichever contains the
    * micro-operations.
    */
@@ -224,6 +258,7 @@ class TransactionReader {
     if (completed !== none) {
       this.#txnAt.set(completed, transaction);
     }
+
     const { value, version } = operation;
     if (version !== undefined && outcome !== outcomes.fail) {
       this.#revisions.byTransaction.set(transaction, this.#parseRevision(operation, version));
@@ -236,16 +271,19 @@ class TransactionReader {
     }
   }
 
+  /** Adds a micro-operation, which has the form `[function, key, value, revision?]`. */
   #addMop(operation: Operation, mop: unknown, transaction: number, outcome: number): void {
     const { write } = this.#parser;
     if (!Array.isArray(mop) || (mop[0] !== write && mop[0] !== 'r') || mop.length < 2) {
       throw this.#invalid(operation, `expected ["${write}", key, value] or ["r", key, value], found ${stringify(mop)}`);
     }
+
     const revision: unknown = mop[3] ?? null;
     const hasEffect = mop[0] === write ? outcome !== outcomes.fail : outcome === outcomes.ok;
     if (write === 'w' && revision !== null && hasEffect) {
       this.#revisions.byMop.set(this.#owners.length, this.#parseRevision(operation, revision));
     }
+
     if (mop[0] === write) {
       this.#addWrite(operation, mop, transaction, outcome);
     } else if (outcome === outcomes.ok) {
@@ -260,7 +298,11 @@ class TransactionReader {
     }
     const key = this.#versions.keyOf(mop[1]);
     const version = this.#versions.idOf(key, toValue(value));
-    this.#versions.recordWrite(version, this.#owners.length, outcome === outcomes.fail);
+    if (outcome === outcomes.fail) {
+      this.#versions.failedWriters.set(version, this.#owners.length);
+    } else {
+      this.#versions.recordWrite(version, this.#owners.length);
+    }
     this.#push(transaction, 1, key, version);
   }
 
@@ -316,6 +358,30 @@ export function intermediateWrites({ owners, writes, keys, versions }: Transacti
     writtenBy[key] = owners[mop]!;
   }
   return intermediate;
+}
+
+/** Returns, for each micro-operation, its transaction's previous one on the same key, or `none`. */
+export function linkMopsByKey({ owners, keys, versions }: Transactions): Int32Array {
+  const previous = new Int32Array(owners.length);
+  const latestOnKey = new Int32Array(versions.keyCount).fill(none);
+  for (let mop = 0; mop < owners.length; mop++) {
+    const key = keys[mop]!;
+    const latest = latestOnKey[key]!;
+    previous[mop] = latest !== none && owners[latest] === owners[mop] ? latest : none;
+    latestOnKey[key] = mop;
+  }
+  return previous;
+}
+
+/** Returns a flag for each transaction: 1 if it writes anything. */
+export function markWriters({ count, owners, writes }: Transactions): Uint8Array {
+  const isUpdate = new Uint8Array(count);
+  for (let mop = 0; mop < owners.length; mop++) {
+    if (writes[mop] === 1) {
+      isUpdate[owners[mop]!] = 1;
+    }
+  }
+  return isUpdate;
 }
 
 interface PendingInvocation {

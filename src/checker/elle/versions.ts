@@ -16,6 +16,7 @@ export class Versions {
   readonly keyValues: Value[] = [];
   /** Each version's value. */
   readonly values: Value[] = [];
+  /** Each version's key. */
   readonly keys = new IntList();
   /**
    * For each version, the micro-operation that wrote it, or `none`. Writes by failed transactions
@@ -36,6 +37,7 @@ export class Versions {
    */
   readonly ambiguous = new Map<number, number>();
 
+  /** Returns the number of a key as the history names it, creating one if needed. */
   keyOf(raw: unknown): number {
     const value = toValue(raw);
     let key = this.#keyIds.get(value);
@@ -76,13 +78,11 @@ export class Versions {
   }
 
   /**
-   * Records a write of a version. If both a failed and a non-failed transaction wrote the same
-   * value, the version is attributed to the non-failed one.
+   * Records a write by a transaction that did not fail. It is the version's writer even if a failed
+   * one wrote the same value.
    */
-  recordWrite(version: number, microOperation: number, failed: boolean): void {
-    if (failed) {
-      this.failedWriters.set(version, microOperation);
-    } else if (this.writers.at(version) === none) {
+  recordWrite(version: number, microOperation: number): void {
+    if (this.writers.at(version) === none) {
       this.writers.set(version, microOperation);
     } else if (!this.duplicateWrites.has(version)) {
       this.duplicateWrites.set(version, microOperation);
@@ -163,7 +163,8 @@ export function formatValue(value: Value): string {
   if (value.startsWith(jsonPrefix)) {
     return truncateMiddle(value.slice(jsonPrefix.length));
   }
-  return /^[\w.-]+$/.test(value) && !/^\d/.test(value) ? value : truncateMiddle(JSON.stringify(value));
+  const isPlainWord = /^[\w.-]+$/.test(value) && !/^\d/.test(value);
+  return isPlainWord ? value : truncateMiddle(JSON.stringify(value));
 }
 
 /** The maximum number of list elements shown in a sentence. */

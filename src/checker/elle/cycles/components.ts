@@ -1,58 +1,78 @@
-import { buildGraph, type Graph, targetOf } from './graph.ts';
+import { groupInts } from '../../int-groups.ts';
+import { none } from '../versions.ts';
+import { type Graph, targetOf } from './graph.ts';
 
 /**
- * Labels each node with its strongly connected component (Tarjan 1972). The implementation is
- * iterative because large components would overflow the call stack.
+ * Labels each node with its strongly connected component: a largest set of nodes that all reach
+ * each other. Every cycle lies within one component. An edge between two components leads to the
+ * lower label.
+ *
+ * This is Tarjan's depth-first search (1972), with an explicit path because large components would
+ * overflow the call stack.
  */
 export function findComponents({ starts, edges }: Graph): Int32Array {
   const count = starts.length - 1;
-  const components = new Int32Array(count).fill(-1);
-  const indices = new Int32Array(count);
+  const components = new Int32Array(count).fill(none);
+  let componentCount = 0;
+
+  // Nodes are numbered from 1 as they are visited. A node's low link is the lowest number of an
+  // unlabelled node that it is known to reach.
+  const visitNumbers = new Int32Array(count);
   const lowLinks = new Int32Array(count);
-  const next = starts.slice();
-  const stack = new Int32Array(count);
+  let visitCount = 0;
+
+  // The stack of nodes that are visited but have no label yet.
+  const unlabelled = new Int32Array(count);
+  let unlabelledCount = 0;
+
+  // The path from the root to the current node, and the next edge to follow from each node.
   const path = new Int32Array(count);
-  let order = 0;
-  let stackSize = 0;
+  const nextEdges = starts.slice();
   let depth = 0;
-  let component = 0;
-  const visit = (node: number): void => {
-    order++;
-    indices[node] = order;
-    lowLinks[node] = order;
-    stack[stackSize++] = node;
+
+  const enter = (node: number): void => {
+    visitCount++;
+    visitNumbers[node] = visitCount;
+    lowLinks[node] = visitCount;
+    unlabelled[unlabelledCount++] = node;
     path[depth++] = node;
   };
-  for (let root = 0; root < count; root++) {
-    if (indices[root] !== 0) {
-      continue;
+
+  const leave = (node: number): void => {
+    // A node that reaches no earlier one is the first of its component. The others are above it on
+    // the stack.
+    if (lowLinks[node] === visitNumbers[node]) {
+      while (components[node] === none) {
+        const member = unlabelled[--unlabelledCount]!;
+        components[member] = componentCount;
+      }
+      componentCount++;
     }
-    visit(root);
+    depth--;
+    if (depth > 0) {
+      const parent = path[depth - 1]!;
+      lowLinks[parent] = Math.min(lowLinks[parent]!, lowLinks[node]!);
+    }
+  };
+
+  for (let root = 0; root < count; root++) {
+    if (visitNumbers[root] === 0) {
+      enter(root);
+    }
     while (depth > 0) {
       const node = path[depth - 1]!;
-      const i = next[node]!;
-      if (i < starts[node + 1]!) {
-        next[node] = i + 1;
-        const target = targetOf(edges[i]!);
-        if (indices[target] === 0) {
-          visit(target);
-        } else if (components[target] === -1) {
-          lowLinks[node] = Math.min(lowLinks[node]!, indices[target]!);
-        }
+      const edge = nextEdges[node]!;
+      if (edge === starts[node + 1]) {
+        leave(node);
         continue;
       }
-      depth--;
-      if (lowLinks[node] === indices[node]) {
-        let member: number;
-        do {
-          member = stack[--stackSize]!;
-          components[member] = component;
-        } while (member !== node);
-        component++;
-      }
-      const parent = depth > 0 ? path[depth - 1]! : -1;
-      if (parent >= 0) {
-        lowLinks[parent] = Math.min(lowLinks[parent]!, lowLinks[node]!);
+
+      nextEdges[node] = edge + 1;
+      const target = targetOf(edges[edge]!);
+      if (visitNumbers[target] === 0) {
+        enter(target);
+      } else if (components[target] === none) {
+        lowLinks[node] = Math.min(lowLinks[node]!, visitNumbers[target]!);
       }
     }
   }
@@ -62,11 +82,13 @@ export function findComponents({ starts, edges }: Graph): Int32Array {
 /** Returns the sorted nodes of each component that contains at least two transactions. */
 export function nodesOfComponents(components: Int32Array, transactions: number): Int32Array[] {
   const nodeIds = components.map((_, node) => node);
-  const { starts, edges } = buildGraph(components.length, components, nodeIds);
+  const { starts, members } = groupInts(components.length, components, nodeIds);
+
   const result: Int32Array[] = [];
   for (let component = 0; component < components.length; component++) {
-    const nodes = edges.subarray(starts[component], starts[component + 1]);
-    if ((nodes[1] ?? transactions) < transactions) {
+    const nodes = members.subarray(starts[component], starts[component + 1]);
+    // Transactions have lower numbers than helper nodes, so the second node decides.
+    if (nodes.length >= 2 && nodes[1]! < transactions) {
       result.push(nodes);
     }
   }

@@ -1,3 +1,9 @@
+// The cycle anomalies as data: which edges a cycle of each class may and must contain.
+// `cycle-search.ts` interprets this table, and `graph.ts` explains the kinds of edges.
+//
+// For example, G-single has the anchor rw and allows ww and wr: it is one rw edge, closed into a
+// cycle by any number of ww and wr edges.
+
 import { edgeKinds } from './graph.ts';
 
 /**
@@ -96,6 +102,7 @@ export const requiredEdge: Readonly<Record<Scope, number>> = {
   realtime: 1 << edgeKinds.realtime,
 };
 
+/** Returns the name of an anomaly's variant in a scope, such as `G0-realtime`. */
 export function withScope(name: string, scope: Scope): string {
   return scope === 'data' ? name : `${name}-${scope}`;
 }

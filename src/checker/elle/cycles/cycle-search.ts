@@ -1,6 +1,21 @@
+// Finds a shortest cycle of one class (`cycle-classes.ts`) in one strongly connected component.
+//
+// Every cycle of a class contains an *anchor*, an edge of a certain kind from a *tail* to a *head*.
+// So a breadth-first search from each head looks for a way back to a tail. Whether a path may
+// continue or end depends on the edges it has used, which a *state* of three bits summarizes. The
+// search visits each *pair* of a node and a state at most once.
+//
+// For example, G-nonadjacent needs two rw edges that are not in a row:
+//
+//   T1 -rw-> T2    the anchor; no flag is set, so rw may not come next
+//   T2 -wr-> T3    allowsRwNext
+//   T3 -rw-> T4    hasSecondRw
+//   T4 -ww-> T1    hasSecondRw and allowsRwNext: the anchor may follow, so this is a cycle
+
 import { addToList } from '../../../base/multimap.ts';
 import type { Budget } from '../../budget.ts';
 import { IntList } from '../../int-list.ts';
+import { none } from '../versions.ts';
 import { findComponents } from './components.ts';
 import { type CycleClass, requiredEdge, type Scope, scopeEdges } from './cycle-classes.ts';
 import {
@@ -11,7 +26,8 @@ import {
   forEachEdge,
   type Graph,
   GraphBuilder,
-  isAuxiliaryEdge,
+  hasKind,
+  isHelperEdge,
   kindNames,
   type Subgraph,
   targetOf,
@@ -58,21 +74,52 @@ const hasSecondRw = 2;
 const hasScopeEdge = 4;
 const stateCount = 8;
 
-const via = 1 << edgeKinds.via;
-const rw = 1 << edgeKinds.rw;
+function pairOf(node: number, state: number): number {
+  return node * stateCount + state;
+}
 
-/**
- * Searches one component of the graph for the shortest cycle of a class. Every such cycle contains
- * an *anchor*, an edge of a specific kind. A breadth-first search starts from each candidate anchor
- * and visits (node, state) pairs, where the state comes from a small automaton that describes the
- * class. Each pair is visited at most once, so the cost is not exponential.
- */
+function nodeOf(pair: number): number {
+  return Math.floor(pair / stateCount);
+}
+
+/** The cycles to search for: a class within a scope. */
+interface Pattern {
+  readonly cycleClass: CycleClass;
+  /** A bit mask of the edge kinds that a path may follow. */
+  readonly allowed: number;
+  /** A bit mask of the time edge that the scope requires, or 0. */
+  readonly scopeMask: number;
+  /** The flags that a path must have when it reaches a tail. */
+  readonly goalState: number;
+}
+
+function patternOf(cycleClass: CycleClass, scope: Scope): Pattern {
+  const allowed = cycleClass.allowed | scopeEdges[scope] | (1 << edgeKinds.via);
+  const scopeMask = requiredEdge[scope];
+  const goalState =
+    (cycleClass.needsTwoRw ? hasSecondRw : 0) |
+    (scopeMask === 0 ? 0 : hasScopeEdge) |
+    (cycleClass.anchor === edgeKinds.rw ? allowsRwNext : 0);
+  return { cycleClass, allowed, scopeMask, goalState };
+}
+
+/** The pairs that the search has reached by paths of one length, and has yet to expand. */
+interface Frontier {
+  /** The number of edges between transactions on these paths, including the anchor. */
+  readonly length: number;
+  readonly helpers: number[];
+  readonly transactions: number[];
+}
+
+/** The searches in one component, which share their working memory. */
 export class CycleSearch {
   readonly #subgraph: Subgraph;
   readonly #budget: Pick<Budget, 'deadlineReached'>;
   /** For each transaction in the whole graph, 1 if it writes anything. */
   readonly #isUpdate: Uint8Array;
+  /** For each pair, the number of the last search that visited it. */
   readonly #visits: Int32Array;
+  /** For each pair, the pair from which the search reached it, or `none`. */
   readonly #parents: Int32Array;
   /** For each (node, state) pair, the kind of edge by which the search reached it. */
   readonly #kinds: Uint8Array;
@@ -87,7 +134,11 @@ export class CycleSearch {
    * goals, because they cannot lead back to close the cycle. Null if this pruning is disabled.
    */
   #order: Int32Array | null = null;
+  /** The highest position in `#order` of any goal of the current search. */
+  #maxRank = 0;
+  /** The number of the current breadth-first search. */
   #search = 0;
+  /** The edges that the current `find` has traversed. */
   #steps = 0;
 
   constructor(subgraph: Subgraph, isUpdate: Uint8Array, budget: Pick<Budget, 'deadlineReached'>) {
@@ -102,22 +153,22 @@ export class CycleSearch {
   }
 
   find(cycleClass: CycleClass, scope: Scope): CycleSearchResult {
-    const allowed = cycleClass.allowed | scopeEdges[scope] | via;
-    const anchors = this.#anchorsOf(cycleClass, allowed);
+    const pattern = patternOf(cycleClass, scope);
+    const anchors = this.#anchorsOf(pattern);
     if (anchors === null) {
       return 'undecided';
     }
+
     let best: readonly CycleStep[] | null = null;
     this.#steps = 0;
     for (const [head, tails] of anchors) {
+      // Only a shorter cycle is of interest, and none has fewer than two edges.
       const maxLength = best === null ? Number.POSITIVE_INFINITY : best.length - 1;
       if (maxLength < 2) {
         break;
       }
-      const cycle = this.#searchFrom(head, tails, cycleClass, allowed, requiredEdge[scope], maxLength);
-      if (cycle !== null) {
-        best = cycle;
-      }
+      best = this.#searchFrom(head, tails, pattern, maxLength) ?? best;
+
       if (best !== null && (this.#steps > maxShortenSteps || this.#budget.deadlineReached())) {
         break;
       }
@@ -133,27 +184,27 @@ export class CycleSearch {
    * and whose target has an allowed path back to their source. Returns a map from each target to
    * its sources, or null if this takes too long.
    */
-  #anchorsOf(cycleClass: CycleClass, allowed: number): Map<number, number[]> | null {
+  #anchorsOf(pattern: Pattern): Map<number, number[]> | null {
     const { graph } = this.#subgraph;
     const tails = new IntList();
     const heads = new IntList();
     forEachEdge(graph, (tail, head, kind) => {
-      if (kind !== cycleClass.anchor) {
-        return;
+      if (kind === pattern.cycleClass.anchor) {
+        tails.push(tail);
+        heads.push(head);
       }
-      tails.push(tail);
-      heads.push(head);
     });
-    const closes = this.#findClosable(cycleClass, allowed, heads.view(), tails.view());
+
+    const closes = this.#findClosable(pattern, heads.view(), tails.view());
     if (closes === null) {
       return null;
     }
+
     const anchors = new Map<number, number[]>();
     closes.forEach((isClosing, anchor) => {
-      if (isClosing === 0) {
-        return;
+      if (isClosing === 1) {
+        addToList(anchors, heads.at(anchor), tails.at(anchor));
       }
-      addToList(anchors, heads.at(anchor), tails.at(anchor));
     });
     return anchors;
   }
@@ -162,27 +213,30 @@ export class CycleSearch {
    * For each edge from which a cycle search could start, determines whether allowed edges lead from
    * its target back to its source.
    */
-  #findClosable(
-    { beforeRw, updatesOnly }: CycleClass,
-    allowed: number,
-    heads: Int32Array,
-    tails: Int32Array,
-  ): Uint8Array | null {
+  #findClosable({ cycleClass, allowed }: Pattern, heads: Int32Array, tails: Int32Array): Uint8Array | null {
+    const { beforeRw, updatesOnly } = cycleClass;
     const { graph } = this.#subgraph;
     this.#order = null;
-    if ((allowed & rw) !== 0 && !updatesOnly) {
+
+    // If paths may follow rw edges, the anchor is an edge like any other: it lies on a cycle if its
+    // ends are in one component.
+    if (hasKind(allowed, edgeKinds.rw) && !updatesOnly) {
       const components = findComponents(productGraph(graph, allowed, beforeRw));
-      const start = (beforeRw & rw) === 0 ? 0 : 1;
-      return Uint8Array.from(heads, (head, anchor) =>
-        components[2 * head + start] === components[2 * tails[anchor]! + 1] ? 1 : 0,
-      );
+      const headCopy = copyEnteredBy(edgeKinds.rw, beforeRw);
+      return Uint8Array.from(heads, (head, anchor) => {
+        const tail = tails[anchor]!;
+        return components[2 * head + headCopy] === components[2 * tail + 1] ? 1 : 0;
+      });
     }
+
     const paths = filterEdges(
       graph,
-      (kind, from) => (allowed & (1 << kind)) !== 0 && !(updatesOnly && this.#isReadOnly(from)),
+      (kind, from) => hasKind(allowed, kind) && !(updatesOnly && this.#isReadOnly(from)),
     );
     this.#order = topologicalOrder(paths);
-    return checkReachability(paths, this.#order, heads, tails, (steps) => this.#isOverBudget(steps));
+    return checkReachability(paths, this.#order, { sources: heads, targets: tails }, (steps) =>
+      this.#isOverBudget(steps),
+    );
   }
 
   #isOverBudget(steps: number): boolean {
@@ -205,83 +259,89 @@ export class CycleSearch {
   #searchFrom(
     head: number,
     tails: readonly number[],
-    cycleClass: CycleClass,
-    allowed: number,
-    scopeMask: number,
+    pattern: Pattern,
     maxLength: number,
   ): readonly CycleStep[] | null {
-    const { graph, transactions } = this.#subgraph;
-    const { anchor, beforeRw, updatesOnly, needsTwoRw } = cycleClass;
     this.#search++;
-    let maxRank = 0;
+    this.#maxRank = 0;
     for (const tail of tails) {
       this.#tails[tail] = this.#search;
-      maxRank = Math.max(maxRank, this.#rankOf(tail));
+      this.#maxRank = Math.max(this.#maxRank, this.#rankOf(tail));
     }
-    const goalState =
-      (needsTwoRw ? hasSecondRw : 0) |
-      (scopeMask === 0 ? 0 : hasScopeEdge) |
-      (anchor === edgeKinds.rw ? allowsRwNext : 0);
-    const start = head * stateCount + ((beforeRw & (1 << anchor)) === 0 ? 0 : allowsRwNext);
+
+    const { anchor, beforeRw } = pattern.cycleClass;
+    const start = pairOf(head, hasKind(beforeRw, anchor) ? allowsRwNext : 0);
     this.#visits[start] = this.#search;
-    this.#parents[start] = -1;
-    // The search frontier. `reached` holds transactions, and `helpers` holds the auxiliary nodes
-    // through which some edges are routed. Auxiliary nodes are expanded first because they do not
-    // add to the path length.
-    let [helpers, reached]: [number[], number[]] = head < transactions ? [[], [start]] : [[start], []];
-    for (let length = 1; length <= maxLength && helpers.length + reached.length > 0; length++) {
-      const [nextHelpers, nextReached]: [number[], number[]] = [[], []];
-      for (;;) {
-        const isAuxiliary = helpers.length > 0;
-        const pair = isAuxiliary ? helpers.pop() : reached.pop();
-        if (pair === undefined) {
-          break;
-        }
-        const node = Math.floor(pair / stateCount);
-        if (updatesOnly && this.#isReadOnly(node)) {
-          continue;
-        }
-        for (let i = graph.starts[node]!; i < graph.starts[node + 1]!; i++) {
-          this.#steps++;
-          const edge = graph.edges[i]!;
-          const kind = edgeKindOf(edge);
-          if ((allowed & (1 << kind)) === 0) {
-            continue;
-          }
-          const state = nextState(pair % stateCount, kind, beforeRw, scopeMask);
-          if (state < 0) {
-            continue;
-          }
-          const target = targetOf(edge);
-          const next = target * stateCount + state;
-          if (this.#visits[next] === this.#search || this.#rankOf(target) > maxRank) {
-            continue;
-          }
-          this.#visits[next] = this.#search;
-          this.#parents[next] = pair;
-          this.#kinds[next] = kind;
-          if (this.#tails[target] === this.#search && (state & goalState) === goalState) {
-            // Skip the cycle if its last edge makes it too long. An edge that leaves an auxiliary
-            // node adds no length, because it only continues an edge that was already counted.
-            if (!isAuxiliary && length + 1 > maxLength) {
-              continue;
-            }
-            const cycle = this.#trace(next, anchor);
-            if (cycle !== null) {
-              return cycle;
-            }
-            continue;
-          }
-          if (target < transactions) {
-            (isAuxiliary ? reached : nextReached).push(next);
-          } else {
-            (isAuxiliary ? helpers : nextHelpers).push(next);
-          }
+    this.#parents[start] = none;
+    let frontier: Frontier = { length: 1, helpers: [], transactions: [] };
+    this.#enqueue(frontier, start);
+
+    while (frontier.length <= maxLength && !isEmpty(frontier)) {
+      const next: Frontier = { length: frontier.length + 1, helpers: [], transactions: [] };
+      while (!isEmpty(frontier)) {
+        // An edge that leaves a helper node continues an edge that was already counted. So helper
+        // nodes go first, and what they reach joins the same frontier.
+        const cycle =
+          frontier.helpers.length > 0
+            ? this.#expand(frontier.helpers.pop()!, frontier, pattern, maxLength)
+            : this.#expand(frontier.transactions.pop()!, next, pattern, maxLength);
+        if (cycle !== null) {
+          return cycle;
         }
       }
-      [helpers, reached] = [nextHelpers, nextReached];
+      frontier = next;
     }
     return null;
+  }
+
+  /**
+   * Follows the edges from a pair, and adds the new pairs to `into`. Returns a cycle as soon as an
+   * edge closes one.
+   */
+  #expand(pair: number, into: Frontier, pattern: Pattern, maxLength: number): readonly CycleStep[] | null {
+    const { starts, edges } = this.#subgraph.graph;
+    const { cycleClass, goalState } = pattern;
+    const node = nodeOf(pair);
+    if (cycleClass.updatesOnly && this.#isReadOnly(node)) {
+      return null;
+    }
+
+    for (let i = starts[node]!; i < starts[node + 1]!; i++) {
+      this.#steps++;
+      const kind = edgeKindOf(edges[i]!);
+      const state = nextState(pair % stateCount, kind, pattern);
+      if (state === none) {
+        continue;
+      }
+
+      const target = targetOf(edges[i]!);
+      const next = pairOf(target, state);
+      if (this.#visits[next] === this.#search || this.#rankOf(target) > this.#maxRank) {
+        continue;
+      }
+      this.#visits[next] = this.#search;
+      this.#parents[next] = pair;
+      this.#kinds[next] = kind;
+
+      const isGoal = this.#tails[target] === this.#search && (state & goalState) === goalState;
+      if (!isGoal) {
+        this.#enqueue(into, next);
+      } else if (into.length <= maxLength) {
+        const cycle = this.#trace(next, cycleClass.anchor);
+        if (cycle !== null) {
+          return cycle;
+        }
+      }
+    }
+    return null;
+  }
+
+  #enqueue(frontier: Frontier, pair: number): void {
+    if (nodeOf(pair) < this.#subgraph.transactions) {
+      frontier.transactions.push(pair);
+    } else {
+      frontier.helpers.push(pair);
+    }
   }
 
   /**
@@ -291,19 +351,20 @@ export class CycleSearch {
    */
   #trace(last: number, anchor: number): readonly CycleStep[] | null {
     const { nodes, transactions } = this.#subgraph;
-    const tail = Math.floor(last / stateCount);
+    const tail = nodeOf(last);
     const path: { readonly node: number; readonly kind: number }[] = [];
-    for (let pair = last; pair >= 0; pair = this.#parents[pair]!) {
-      path.push({ node: Math.floor(pair / stateCount), kind: this.#kinds[pair]! });
+    for (let pair = last; pair !== none; pair = this.#parents[pair]!) {
+      path.push({ node: nodeOf(pair), kind: this.#kinds[pair]! });
     }
     path.reverse();
+
     const steps: CycleStep[] = [];
     let from = tail;
     let kind = anchor;
     path.forEach((hop, i) => {
       // A path through helper nodes counts as a single edge and takes its kind from the path's
       // first edge.
-      if (i > 0 && !isAuxiliaryEdge(hop.kind)) {
+      if (i > 0 && !isHelperEdge(hop.kind)) {
         kind = hop.kind;
       }
       if (hop.node >= transactions && i < path.length - 1) {
@@ -314,27 +375,32 @@ export class CycleSearch {
       steps.push({ from: source, to: target, kind: kindNames[kind]! });
       from = hop.node;
     });
+
     return new Set(steps.map((step) => step.from)).size === steps.length ? steps : null;
   }
 }
 
-/**
- * Returns the search state after following an edge, or -1 if the cycle class does not allow the
- * edge.
- */
-function nextState(state: number, kind: number, beforeRw: number, scopeMask: number): number {
-  if (isAuxiliaryEdge(kind)) {
+function isEmpty({ helpers, transactions }: Frontier): boolean {
+  return helpers.length === 0 && transactions.length === 0;
+}
+
+/** Returns the state after following an edge, or `none` if the pattern forbids the edge here. */
+function nextState(state: number, kind: number, { cycleClass, allowed, scopeMask }: Pattern): number {
+  if (!hasKind(allowed, kind)) {
+    return none;
+  }
+  if (isHelperEdge(kind)) {
     return state;
   }
   if (kind === edgeKinds.rw && (state & allowsRwNext) === 0) {
-    return -1;
+    return none;
   }
-  const flags = state & ~allowsRwNext;
-  const next = (beforeRw & (1 << kind)) === 0 ? flags : flags | allowsRwNext;
+
+  const next = hasKind(cycleClass.beforeRw, kind) ? state | allowsRwNext : state & ~allowsRwNext;
   if (kind === edgeKinds.rw) {
     return next | hasSecondRw;
   }
-  return (scopeMask & (1 << kind)) === 0 ? next : next | hasScopeEdge;
+  return hasKind(scopeMask, kind) ? next | hasScopeEdge : next;
 }
 
 /**
@@ -348,16 +414,21 @@ function nextState(state: number, kind: number, beforeRw: number, scopeMask: num
 function productGraph(graph: Graph, allowed: number, beforeRw: number): Graph {
   const builder = new GraphBuilder(2 * (graph.starts.length - 1), 2 * graph.edges.length);
   forEachEdge(graph, (from, to, kind) => {
-    if ((allowed & (1 << kind)) === 0) {
+    if (!hasKind(allowed, kind)) {
       return;
     }
-    for (const allowsRw of [0, 1]) {
-      if (kind === edgeKinds.rw && allowsRw === 0) {
+    for (const fromCopy of [0, 1]) {
+      if (kind === edgeKinds.rw && fromCopy === 0) {
         continue;
       }
-      const next = isAuxiliaryEdge(kind) ? allowsRw : (beforeRw & (1 << kind)) === 0 ? 0 : 1;
-      builder.add(2 * from + allowsRw, 2 * to + next, kind);
+      const toCopy = isHelperEdge(kind) ? fromCopy : copyEnteredBy(kind, beforeRw);
+      builder.add(2 * from + fromCopy, 2 * to + toCopy, kind);
     }
   });
   return builder.build();
+}
+
+/** Returns the copy of its target that an edge enters in the `productGraph`. */
+function copyEnteredBy(kind: number, beforeRw: number): 0 | 1 {
+  return hasKind(beforeRw, kind) ? 1 : 0;
 }

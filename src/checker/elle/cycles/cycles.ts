@@ -1,9 +1,15 @@
-import { unlimited } from '../../budget.ts';
+// Builds the dependency graph of a history, finds its cycles, and describes them.
+//
+// An edge says that one transaction must come before another, so a cycle proves that no serial
+// order explains the history. For example, if T1 reads x = [] and appends to y, while T2 reads y =
+// [] and appends to x, each missed the other's append: T1 -rw-> T2 -rw-> T1, a G2-item.
+
+import { type Budget, unlimited } from '../../budget.ts';
 import { type Anomaly, abbreviate, formatList } from '../../verdict.ts';
 import { type Analysis, explainTimeEdge, operationIndices, transactionId, txnName } from '../analysis.ts';
 import { withImplied } from '../anomalies.ts';
 import type { ResolvedOptions } from '../request.ts';
-import type { Transactions } from '../transactions.ts';
+import { markWriters } from '../transactions.ts';
 import { none } from '../versions.ts';
 import { findComponents, nodesOfComponents } from './components.ts';
 import { type CycleClass, cycleClasses, type Scope, withScope } from './cycle-classes.ts';
@@ -53,7 +59,7 @@ export function noCycles(dependencies: number): Cycles {
  */
 export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const { transactions } = analysis;
-  const { scopes, forbidden, targets, budget = unlimited } = request;
+  const { scopes, forbidden } = request;
   const builder = new GraphBuilder(transactions.count, 2 * transactions.owners.length + 3 * transactions.count);
   analysis.addDependencies(builder);
   const dependencies = builder.edgeCount;
@@ -64,81 +70,123 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
     addRealtimeOrder(transactions, builder);
   }
   const graph = builder.build();
+
   const components = findComponents(graph);
-  const extract = subgraphExtractor(graph, components, transactions.count, forbidsOnlyRwCycles(forbidden));
-  const isUpdate = markWriters(transactions);
-  const found: Cycle[] = [];
-  const undecided = new Set<string>();
+  const componentNodes = nodesOfComponents(components, transactions.count);
+  const extract = subgraphExtractor(graph, components, {
+    transactionCount: transactions.count,
+    keepParallelRw: forbidsOnlyRwCycles(forbidden),
+  });
+  const finder = new CycleFinder(analysis, request);
+  let largest = 0;
+  for (const nodes of componentNodes) {
+    const subgraph = extract(nodes);
+    largest = Math.max(largest, subgraph.transactions);
+    finder.searchComponent(subgraph);
+  }
+  return { found: finder.found, undecided: finder.undecided, dependencies, components: componentNodes.length, largest };
+}
+
+/** Collects the cycles of one component after another. */
+class CycleFinder {
+  readonly found: Cycle[] = [];
+  readonly undecided = new Set<string>();
+  readonly #analysis: Analysis;
+  readonly #request: CycleQuery;
+  readonly #budget: Budget;
+  readonly #isUpdate: Uint8Array;
+
+  constructor(analysis: Analysis, request: CycleQuery) {
+    this.#analysis = analysis;
+    this.#request = request;
+    this.#budget = request.budget ?? unlimited;
+    this.#isUpdate = markWriters(analysis.transactions);
+  }
+
+  searchComponent(subgraph: Subgraph): void {
+    const { targets } = this.#request;
+    const cycles = this.#cyclesIn(subgraph, null);
+    this.found.push(...cycles);
+
+    // Writes that no read observed have an unknown order. Try their possible orders only if no
+    // relevant cycle has been found yet and the requested models depend on that order.
+    if (!cycles.some(({ kind }) => targets.has(kind)) && orderMatters(targets)) {
+      this.#searchUnreadOrders(subgraph);
+    }
+  }
+
+  /** Reports cycles if every order of the component's unobserved writes has one. */
+  #searchUnreadOrders(subgraph: Subgraph): void {
+    const { targets } = this.#request;
+    const writers = this.#analysis.unreadWriters(subgraph);
+    if (writers.length === 0) {
+      return;
+    }
+
+    // A transaction that read a key's latest version normally has its write ordered first among the
+    // unobserved writes. Drop that constraint if lost updates are permitted, because another write
+    // may then fall between its read and its write.
+    const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
+    const attempt = tryOrders(subgraph, unread, (ordered, order) =>
+      this.#cyclesIn(ordered, order).filter(({ kind }) => targets.has(kind)),
+    );
+
+    if (attempt.outcome === 'impossible') {
+      this.found.push(...attempt.first);
+    } else if (attempt.outcome === 'undecided') {
+      for (const { kind } of attempt.first) {
+        this.undecided.add(kind);
+      }
+    }
+  }
 
   /**
    * Finds the cycles in a component. `order` is the assumed order of unobserved writes, or null if
    * none is assumed.
    */
-  const cyclesIn = (subgraph: Subgraph, order: UnreadOrder | null): Cycle[] => {
-    const txnSearch = new CycleSearch(subgraph, isUpdate, budget);
-    let operationSearch: CycleSearch | null = null;
+  #cyclesIn(subgraph: Subgraph, order: UnreadOrder | null): Cycle[] {
+    const { scopes, targets } = this.#request;
+    const searchFor = this.#prepareSearches(subgraph, order);
     let implied = new Set<string>();
     const cycles: Cycle[] = [];
+
     for (const scope of scopes) {
       for (const cycleClass of cycleClasses) {
         const kind = withScope(cycleClass.name, scope);
         if (implied.has(kind) || !shouldSearch(cycleClass, scope, targets)) {
           continue;
         }
-        let search = txnSearch;
-        if (cycleClass.isOperationLevel) {
-          if (analysis.toOperationGraph === null) {
-            continue;
-          }
-          operationSearch ??= new CycleSearch(analysis.toOperationGraph(subgraph, order), isUpdate, budget);
-          search = operationSearch;
+        const result = searchFor(cycleClass)?.find(cycleClass, scope) ?? 'absent';
+        if (result === 'undecided') {
+          this.undecided.add(kind);
+        } else if (result !== 'absent') {
+          cycles.push({ kind, steps: result, component: subgraph.transactions });
+          implied = withImplied([...implied, kind]);
         }
-        const cycle = search.find(cycleClass, scope);
-        if (cycle === 'undecided') {
-          undecided.add(kind);
-        }
-        if (cycle === 'undecided' || cycle === 'absent') {
-          continue;
-        }
-        cycles.push({ kind, steps: cycle, component: subgraph.transactions });
-        implied = withImplied([...implied, kind]);
       }
     }
     return cycles;
-  };
-
-  const isTargetKind = ({ kind }: Cycle): boolean => targets.has(kind);
-  const componentNodes = nodesOfComponents(components, transactions.count);
-  let largest = 0;
-  for (const nodes of componentNodes) {
-    const subgraph = extract(nodes);
-    largest = Math.max(largest, subgraph.transactions);
-    const cycles = cyclesIn(subgraph, null);
-    found.push(...cycles);
-    // Writes that no read observed have an unknown order. Try their possible orders only if no
-    // relevant cycle has been found yet and the requested models depend on that order.
-    if (cycles.some(isTargetKind) || !orderMatters(targets)) {
-      continue;
-    }
-    const writers = analysis.unreadWriters(subgraph);
-    if (writers.length === 0) {
-      continue;
-    }
-    // A transaction that read a key's latest version normally has its write ordered first among the
-    // unobserved writes. Drop that constraint if lost updates are permitted, because another write
-    // may then fall between its read and its write.
-    const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
-    const attempt = tryOrders(subgraph, unread, (ordered, order) => cyclesIn(ordered, order).filter(isTargetKind));
-    if (attempt.outcome === 'impossible') {
-      found.push(...attempt.first);
-    }
-    if (attempt.outcome === 'undecided') {
-      for (const { kind } of attempt.first) {
-        undecided.add(kind);
-      }
-    }
   }
-  return { found, undecided, dependencies, components: componentNodes.length, largest };
+
+  /**
+   * Returns a function that picks the search for a class: among transactions, or among operations.
+   * The graph of operations is built on first use. Registers have none, so the function then
+   * returns null.
+   */
+  #prepareSearches(subgraph: Subgraph, order: UnreadOrder | null): (cycleClass: CycleClass) => CycleSearch | null {
+    const analysis = this.#analysis;
+    const transactionSearch = new CycleSearch(subgraph, this.#isUpdate, this.#budget);
+    let operationSearch: CycleSearch | null = null;
+    return ({ isOperationLevel }) => {
+      if (!isOperationLevel) {
+        return transactionSearch;
+      }
+      if (analysis.toOperationGraph !== null) {
+        operationSearch ??= new CycleSearch(analysis.toOperationGraph(subgraph, order), this.#isUpdate, this.#budget);
+      }
+      return operationSearch;
+    };
+  }
 }
 
 function shouldSearch({ name, superset }: CycleClass, scope: Scope, targets: ReadonlySet<string>): boolean {
@@ -152,17 +200,6 @@ function shouldSearch({ name, superset }: CycleClass, scope: Scope, targets: Rea
  */
 function orderMatters(targets: ReadonlySet<string>): boolean {
   return ['G-cursor', 'G-monotonic', 'G-single', 'write-conflict'].some((kind) => targets.has(kind));
-}
-
-/** Returns a flag for each transaction: 1 if it writes anything. */
-export function markWriters({ count, owners, writes }: Transactions): Uint8Array {
-  const isUpdate = new Uint8Array(count);
-  for (let mop = 0; mop < owners.length; mop++) {
-    if (writes[mop] === 1) {
-      isUpdate[owners[mop]!] = 1;
-    }
-  }
-  return isUpdate;
 }
 
 /**
@@ -186,6 +223,7 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
   const reasons = steps.map((step) => explainStep(analysis, step));
   const names = abbreviate(members, maxExplainedEdges, (member) => txnName(transactions, member));
   const explanation = reasons.slice(0, maxExplainedEdges).join('; ');
+
   return {
     sentence: `${formatList(names)} form a cycle: ${explanation}${members.length > maxExplainedEdges ? '; and so on' : ''}.`,
     operations: operationIndices(transactions, members),

@@ -1,3 +1,7 @@
+// Directed graphs of dependencies between transactions. A history may have millions of edges, so a
+// graph is two integer arrays (compressed sparse rows), and is immutable once built.
+
+import { groupInts } from '../../int-groups.ts';
 import { IntList } from '../../int-list.ts';
 import { none } from '../versions.ts';
 
@@ -21,6 +25,11 @@ export type EdgeKindName = Exclude<keyof typeof edgeKinds, 'via' | 'back' | 'onw
 
 export const kindNames: readonly EdgeKindName[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
 
+/** Whether a bit mask of edge kinds, such as `1 << edgeKinds.ww`, includes `kind`. */
+export function hasKind(mask: number, kind: number): boolean {
+  return (mask & (1 << kind)) !== 0;
+}
+
 /**
  * A directed graph. The outgoing edges of node `n` occupy the range [`starts[n]`, `starts[n + 1]`)
  * of `edges`.
@@ -31,6 +40,7 @@ export interface Graph {
   readonly edges: Int32Array;
 }
 
+/** Packs an edge into one integer: the kind in the lowest three bits, and the target above them. */
 export function packEdge(target: number, kind: number): number {
   return target * 8 + kind;
 }
@@ -45,7 +55,7 @@ export function edgeKindOf(edge: number): number {
 
 /**
  * Builds a graph edge by edge. Nodes 0 to `transactions - 1` are the transactions, and any
- * auxiliary nodes are numbered after them.
+ * helper nodes are numbered after them.
  */
 export class GraphBuilder {
   readonly #sources: IntList;
@@ -55,7 +65,8 @@ export class GraphBuilder {
   /** `capacity` is the estimated number of edges. */
   constructor(transactions: number, capacity: number) {
     this.#nodes = transactions;
-    [this.#sources, this.#edges] = [new IntList(capacity), new IntList(capacity)];
+    this.#sources = new IntList(capacity);
+    this.#edges = new IntList(capacity);
   }
 
   /** Adds a helper node and returns its number. */
@@ -90,6 +101,7 @@ export class GraphBuilder {
       }
       return;
     }
+
     const prefixChain = this.#chain(writers);
     const suffixChain = this.#chain(writers.toReversed()).reverse();
     const positionOf = new Map(writers.map((writer, position) => [writer, position]));
@@ -130,10 +142,10 @@ export class GraphBuilder {
 }
 
 /**
- * Whether edges of this kind begin at an auxiliary node of the dependency graph rather than at a
+ * Whether edges of this kind begin at a helper node of the dependency graph rather than at a
  * transaction.
  */
-export function isAuxiliaryEdge(kind: number): boolean {
+export function isHelperEdge(kind: number): boolean {
   return kind >= edgeKinds.via;
 }
 
@@ -157,22 +169,8 @@ export function reverseGraph(graph: Graph): Graph {
  * their order.
  */
 export function buildGraph(nodes: number, sources: Int32Array, edges: Int32Array): Graph {
-  const starts = new Int32Array(nodes + 1);
-  for (const source of sources) {
-    starts[source + 1] = starts[source + 1]! + 1;
-  }
-  for (let node = 0; node < nodes; node++) {
-    starts[node + 1] = starts[node + 1]! + starts[node]!;
-  }
-  const next = starts.slice();
-  const sorted = new Int32Array(edges.length);
-  for (let i = 0; i < edges.length; i++) {
-    const source = sources[i]!;
-    const position = next[source]!;
-    sorted[position] = edges[i]!;
-    next[source] = position + 1;
-  }
-  return { starts, edges: sorted };
+  const { starts, members } = groupInts(nodes, sources, edges);
+  return { starts, edges: members };
 }
 
 /**
@@ -181,6 +179,7 @@ export function buildGraph(nodes: number, sources: Int32Array, edges: Int32Array
  */
 export interface Subgraph {
   readonly graph: Graph;
+  /** The number of nodes that are transactions. */
   readonly transactions: number;
   /** Maps each node in the component to its number in the whole graph. */
   readonly nodes: Int32Array;
@@ -192,16 +191,16 @@ const dataEdgeMask = (1 << edgeKinds.ww) | (1 << edgeKinds.wr);
  * Returns a function that extracts a strongly connected component from a graph, given the
  * component's nodes. Duplicate edges are dropped.
  *
- * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepAll` is set. Any
- * cycle through it also exists through the ww or wr edge, where it is a more severe anomaly.
+ * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepParallelRw` is set.
+ * Any cycle through it also exists through the ww or wr edge, where it is a more severe anomaly.
  */
 export function subgraphExtractor(
   { starts, edges }: Graph,
   components: Int32Array,
-  count: number,
-  keepAll: boolean,
+  { transactionCount, keepParallelRw }: { readonly transactionCount: number; readonly keepParallelRw: boolean },
 ): (nodes: Int32Array) => Subgraph {
   const localOf = new Int32Array(components.length);
+
   return (nodes) => {
     nodes.forEach((node, local) => {
       localOf[node] = local;
@@ -209,7 +208,9 @@ export function subgraphExtractor(
     const component = components[nodes[0]!];
     const masks = new Int32Array(nodes.length);
     const builder = new GraphBuilder(nodes.length, 2 * nodes.length);
+
     nodes.forEach((node, local) => {
+      // Merge the node's edges into one mask of kinds for each target.
       const targets: number[] = [];
       for (let i = starts[node]!; i < starts[node + 1]!; i++) {
         const edge = edges[i]!;
@@ -222,20 +223,26 @@ export function subgraphExtractor(
         }
         masks[target] = masks[target]! | (1 << edgeKindOf(edge));
       }
+
       for (const target of targets) {
         const mask = masks[target]!;
         masks[target] = 0;
-        const keptMask = keepAll || (mask & dataEdgeMask) === 0 ? mask : mask & ~(1 << edgeKinds.rw);
-        for (let kind: number = edgeKinds.ww; kind <= edgeKinds.via; kind++) {
-          if ((keptMask & (1 << kind)) !== 0) {
-            builder.add(local, target, kind);
-          }
-        }
+        const dropsRw = !keepParallelRw && (mask & dataEdgeMask) !== 0;
+        addEdgeOfEachKind(builder, local, target, dropsRw ? mask & ~(1 << edgeKinds.rw) : mask);
       }
     });
-    const transactions = nodes.findIndex((node) => node >= count);
-    return { graph: builder.build(), transactions: transactions < 0 ? nodes.length : transactions, nodes };
+
+    const firstHelper = nodes.findIndex((node) => node >= transactionCount);
+    return { graph: builder.build(), transactions: firstHelper < 0 ? nodes.length : firstHelper, nodes };
   };
+}
+
+function addEdgeOfEachKind(builder: GraphBuilder, from: number, to: number, mask: number): void {
+  for (let kind: number = edgeKinds.ww; kind <= edgeKinds.via; kind++) {
+    if (hasKind(mask, kind)) {
+      builder.add(from, to, kind);
+    }
+  }
 }
 
 export interface Edge {
@@ -244,11 +251,13 @@ export interface Edge {
   readonly kind: number;
 }
 
+/** Returns a copy of the graph with additional edges. */
 export function withEdges({ starts, edges }: Graph, extra: readonly Edge[]): Graph {
   const sources = new Int32Array(edges.length + extra.length);
   for (let node = 0; node + 1 < starts.length; node++) {
     sources.fill(node, starts[node]!, starts[node + 1]!);
   }
+
   const all = new Int32Array(sources.length);
   all.set(edges);
   extra.forEach(({ from, to, kind }, i) => {
@@ -275,6 +284,7 @@ export function shortestPath({ starts, edges }: Graph, from: number, to: number)
   const reachedBy = new Int32Array(starts.length - 1).fill(none);
   const sources = new Int32Array(starts.length - 1).fill(none);
   const queue = [from];
+
   for (let next = 0; next < queue.length && reachedBy[to] === none; next++) {
     const node = queue[next]!;
     for (let i = starts[node]!; i < starts[node + 1]!; i++) {
@@ -287,14 +297,18 @@ export function shortestPath({ starts, edges }: Graph, from: number, to: number)
       queue.push(target);
     }
   }
+
   if (reachedBy[to] === none) {
     return null;
   }
+
+  // Walk back from the end. Take at least one edge, because `from` and `to` may be the same node.
   const path: Edge[] = [];
   let node = to;
   do {
     const source = sources[node]!;
-    path.push({ from: source, to: node, kind: edgeKindOf(edges[reachedBy[node]!]!) });
+    const edge = edges[reachedBy[node]!]!;
+    path.push({ from: source, to: node, kind: edgeKindOf(edge) });
     node = source;
   } while (node !== from);
   return path.reverse();

@@ -1,5 +1,14 @@
+// Answers many queries of the form "is there a path from this node to that one?" at once. The cycle
+// search uses it to skip the edges that lie on no cycle.
+//
+// A node's *rank* is its position in `topologicalOrder`, so no edge leads to a lower rank. Each
+// source gets one bit, and a single sweep over the ranks passes the bits along the edges. For
+// example, with the edges A -> C, B -> C and B -> D, and the bits A = 01 and B = 10, the sweep
+// leaves C = 11 and D = 10. So A reaches C, but not D.
+
+import { groupInts, type IntGroups } from '../../int-groups.ts';
 import { findComponents } from './components.ts';
-import { buildGraph, type Graph, reverseGraph, targetOf } from './graph.ts';
+import { type Graph, reverseGraph, targetOf } from './graph.ts';
 
 /**
  * Returns each node's position in a topological order of the graph's strongly connected components.
@@ -10,92 +19,135 @@ export function topologicalOrder(graph: Graph): Int32Array {
   return findComponents(reverseGraph(graph));
 }
 
+/** Query `i` asks for a path from node `sources[i]` to node `targets[i]`. */
+interface PathQueries {
+  readonly sources: Int32Array;
+  readonly targets: Int32Array;
+}
+
+/** The number of bits in a mask. */
+const sourcesPerSweep = 32;
+
+/** The queries that one sweep answers. */
+interface Batch {
+  readonly queries: number[];
+  /** The bit of each source, by its rank. */
+  readonly sourceBits: Map<number, number>;
+  /** The sweep covers only the ranks from the first source to the last target. */
+  readonly minRank: number;
+  maxRank: number;
+}
+
 /**
- * For each i, determines whether there is a path from `sources[i]` to `targets[i]`. Gives up and
- * returns null if `isOverBudget` returns true.
- *
- * Each pass handles 32 sources at once, by propagating a bit mask with one bit per source in
- * topological order. A pass covers only the range from its first source to its last target.
+ * Returns 1 for each query whose path exists, and 0 for the others. Gives up and returns null once
+ * `isOverBudget` is true for the number of edges traversed.
  */
 export function checkReachability(
   graph: Graph,
-  order: Int32Array,
-  sources: ArrayLike<number>,
-  targets: ArrayLike<number>,
+  ranks: Int32Array,
+  { sources, targets }: PathQueries,
   isOverBudget: (steps: number) => boolean,
 ): Uint8Array | null {
-  const rankOf = (node: number): number => order[node]!;
+  const sourceRanks = sources.map((node) => ranks[node]!);
+  const targetRanks = targets.map((node) => ranks[node]!);
+
+  // Nodes of the same rank reach each other, and a lower rank cannot be reached.
   const isReachable = new Uint8Array(sources.length);
   const pending: number[] = [];
-  for (let pair = 0; pair < sources.length; pair++) {
-    const from = rankOf(sources[pair]!);
-    const to = rankOf(targets[pair]!);
-    if (from === to) {
-      isReachable[pair] = 1;
-    } else if (from < to) {
-      pending.push(pair);
+  for (let query = 0; query < sources.length; query++) {
+    if (sourceRanks[query] === targetRanks[query]) {
+      isReachable[query] = 1;
+    } else if (sourceRanks[query]! < targetRanks[query]!) {
+      pending.push(query);
     }
   }
   if (pending.length === 0) {
     return isReachable;
   }
-  pending.sort((a, b) => rankOf(sources[a]!) - rankOf(sources[b]!));
-  const { starts, edges } = graph;
-  const rankCount = order.reduce((max, rank) => Math.max(max, rank + 1), 0);
-  const nodeIds = order.map((_, node) => node);
-  const { starts: rankStarts, edges: nodes } = buildGraph(rankCount, order, nodeIds);
-  const masks = new Int32Array(rankStarts.length);
-  let steps = 0;
-  for (let first = 0; first < pending.length; ) {
-    const lowest = rankOf(sources[pending[first]!]!);
-    let highest = lowest;
-    let bits = 0;
-    let last = first;
-    for (let previous = -1; last < pending.length; last++) {
-      const pair = pending[last]!;
-      const rank = rankOf(sources[pair]!);
-      if (rank !== previous) {
-        if (bits === 32) {
-          break;
-        }
-        masks[rank] = masks[rank]! | (1 << bits++);
-        previous = rank;
-      }
-      highest = Math.max(highest, rankOf(targets[pair]!));
+
+  const sweeper = new Sweeper(graph, ranks);
+  for (const batch of splitIntoBatches(pending, sourceRanks, targetRanks)) {
+    const masks = sweeper.sweep(batch);
+    for (const query of batch.queries) {
+      const sourceBit = batch.sourceBits.get(sourceRanks[query]!)!;
+      const targetMask = masks[targetRanks[query]!]!;
+      isReachable[query] = (targetMask & sourceBit) === 0 ? 0 : 1;
     }
-    for (let rank = lowest; rank < highest; rank++) {
-      const mask = masks[rank]!;
-      if (mask === 0) {
-        continue;
-      }
-      for (let i = rankStarts[rank]!; i < rankStarts[rank + 1]!; i++) {
-        const node = nodes[i]!;
-        const end = starts[node + 1]!;
-        for (let edge = starts[node]!; edge < end; edge++) {
-          const target = rankOf(targetOf(edges[edge]!));
-          if (target <= highest) {
-            masks[target] = masks[target]! | mask;
-          }
-        }
-        steps += end - starts[node]!;
-      }
-    }
-    let bit = -1;
-    for (let previous = -1; first < last; first++) {
-      const pair = pending[first]!;
-      const rank = rankOf(sources[pair]!);
-      if (rank !== previous) {
-        bit++;
-      }
-      previous = rank;
-      if ((masks[rankOf(targets[pair]!)]! & (1 << bit)) !== 0) {
-        isReachable[pair] = 1;
-      }
-    }
-    masks.fill(0, lowest, highest + 1);
-    if (isOverBudget(steps)) {
+    if (isOverBudget(sweeper.steps)) {
       return null;
     }
   }
   return isReachable;
+}
+
+/** Puts queries with nearby sources into the same batch, which keeps the sweeps short. */
+function splitIntoBatches(queries: readonly number[], sourceRanks: Int32Array, targetRanks: Int32Array): Batch[] {
+  const batches: Batch[] = [];
+  for (const query of queries.toSorted((a, b) => sourceRanks[a]! - sourceRanks[b]!)) {
+    const rank = sourceRanks[query]!;
+    let batch = batches.at(-1);
+    if (batch === undefined || (batch.sourceBits.size === sourcesPerSweep && !batch.sourceBits.has(rank))) {
+      batch = { queries: [], sourceBits: new Map(), minRank: rank, maxRank: rank };
+      batches.push(batch);
+    }
+
+    if (!batch.sourceBits.has(rank)) {
+      batch.sourceBits.set(rank, 1 << batch.sourceBits.size);
+    }
+    batch.queries.push(query);
+    batch.maxRank = Math.max(batch.maxRank, targetRanks[query]!);
+  }
+  return batches;
+}
+
+class Sweeper {
+  /** The edges traversed in all sweeps. */
+  steps = 0;
+  readonly #graph: Graph;
+  readonly #ranks: Int32Array;
+  readonly #nodesByRank: IntGroups;
+  readonly #masks: Int32Array;
+
+  constructor(graph: Graph, ranks: Int32Array) {
+    const rankCount = ranks.reduce((max, rank) => Math.max(max, rank + 1), 0);
+    const nodes = ranks.map((_, node) => node);
+    this.#graph = graph;
+    this.#ranks = ranks;
+    this.#nodesByRank = groupInts(rankCount, ranks, nodes);
+    this.#masks = new Int32Array(rankCount);
+  }
+
+  /**
+   * Returns, for each rank in the batch's range, the bits of the sources that reach it. Valid until
+   * the next sweep.
+   */
+  sweep({ sourceBits, minRank, maxRank }: Batch): Int32Array {
+    const masks = this.#masks.fill(0, minRank, maxRank + 1);
+    for (const [rank, bit] of sourceBits) {
+      masks[rank] = bit;
+    }
+
+    const { starts, members } = this.#nodesByRank;
+    for (let rank = minRank; rank < maxRank; rank++) {
+      const mask = masks[rank]!;
+      if (mask === 0) {
+        continue;
+      }
+      for (let i = starts[rank]!; i < starts[rank + 1]!; i++) {
+        this.#passToSuccessors(members[i]!, mask);
+      }
+    }
+    return masks;
+  }
+
+  #passToSuccessors(node: number, mask: number): void {
+    const { starts, edges } = this.#graph;
+    const start = starts[node]!;
+    const end = starts[node + 1]!;
+    for (let i = start; i < end; i++) {
+      const targetRank = this.#ranks[targetOf(edges[i]!)]!;
+      this.#masks[targetRank]! |= mask;
+    }
+    this.steps += end - start;
+  }
 }

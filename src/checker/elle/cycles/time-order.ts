@@ -1,3 +1,6 @@
+// Adds the edges that come from time rather than from data: real-time order, which the strong
+// consistency models respect, and process order, which the strong session models respect.
+
 import { getOrCreate } from '../../../base/multimap.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
@@ -31,7 +34,8 @@ function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void 
   const timelines = new Map<string, Timeline>();
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isInvocation, position) => {
     const { process, node } = transactions.recorded[position]!;
-    for (const clock of [`process ${process}`, ...(node === undefined ? [] : [`node ${node}`])]) {
+    const clocks = node === undefined ? [`process ${process}`] : [`process ${process}`, `node ${node}`];
+    for (const clock of clocks) {
       const timeline = getOrCreate(timelines, clock, () => new Timeline(graph, edgeKinds.realtime));
       if (isInvocation) {
         timeline.begin(transaction);
@@ -61,7 +65,8 @@ export function recordedOrder({ txnAt, recorded }: Transactions): readonly numbe
 export function addProcessOrder(transactions: Transactions, graph: GraphBuilder): void {
   const timelines = transactions.processNames.map(() => new Timeline(graph, edgeKinds.process));
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isInvocation) => {
-    const timeline = timelines[transactions.processes[transaction]!]!;
+    const process = transactions.processes[transaction]!;
+    const timeline = timelines[process]!;
     // A completion without an invocation also marks the beginning of its transaction, because a
     // process runs one transaction at a time.
     if (isInvocation || transactions.invocations[transaction] === none) {
@@ -75,14 +80,19 @@ export function addProcessOrder(transactions: Transactions, graph: GraphBuilder)
 
 /**
  * Adds edges so that each transaction reaches all transactions that began after it completed.
- * Direct edges would be quadratic in number, so auxiliary nodes represent points in time. A
+ * Direct edges would be quadratic in number, so helper nodes represent points in time. A
  * transaction links to the point at which it completed. Each point links to the next point, and to
  * the transactions that began before that next point.
+ *
+ * For example, A and B complete, C begins, D completes, and E begins. With the points p and q, the
+ * edges are A -> p, B -> p, p -> C, p -> q, D -> q and q -> E. So D reaches E, but not C.
  */
 class Timeline {
   readonly #graph: GraphBuilder;
   readonly #kind: number;
+  /** The latest point in time, or `none` before the first completion. */
   #timeNode: number = none;
+  /** Whether a transaction has begun since that point. The next completion then needs a new one. */
   #hasSuccessor = false;
 
   constructor(graph: GraphBuilder, kind: number) {

@@ -1,4 +1,10 @@
-import { edgeKinds, type Subgraph, withEdges } from './graph.ts';
+// Tries the possible orders of appends that no read observed.
+//
+// If the last read of x returned [1], and T2 and T3 then append 2 and 3, the list may be [1 2 3] or
+// [1 3 2]. Each order adds a different ww edge to the dependency graph. The history violates a
+// model only if every order closes a forbidden cycle.
+
+import { type Edge, edgeKinds, type Subgraph, withEdges } from './graph.ts';
 
 /** For each key, the assumed order of the transactions whose writes no read observed. */
 export type UnreadOrder = ReadonlyMap<number, readonly number[]>;
@@ -53,6 +59,7 @@ export function tryOrders<Violation>(
   return { outcome: 'impossible', first: first ?? [] };
 }
 
+/** Yields every combination of one permutation for each key. */
 function* enumerateOrders([next, ...others]: readonly UnreadWriters[]): Generator<Map<number, readonly number[]>> {
   if (next === undefined) {
     yield new Map();
@@ -83,22 +90,25 @@ function* permutations(items: readonly number[]): Generator<readonly number[]> {
  * key's latest version, also gets an edge to all the others.
  */
 function withOrder(subgraph: Subgraph, unread: readonly UnreadWriters[], order: UnreadOrder): Subgraph {
-  const locals = new Map(Array.from(subgraph.nodes.subarray(0, subgraph.transactions), (node, local) => [node, local]));
-  const pairs: (readonly [from: number, to: number])[] = [];
+  const transactions = subgraph.nodes.subarray(0, subgraph.transactions);
+  const localNodes = new Map(Array.from(transactions, (transaction, local) => [transaction, local]));
+  const edges: Edge[] = [];
+  const addEdge = (from: number, to: number): void => {
+    edges.push({ from: localNodes.get(from)!, to: localNodes.get(to)!, kind: edgeKinds.ww });
+  };
+
   for (const { key, writers, updater } of unread) {
     const ordered = order.get(key) ?? [];
     for (let i = 1; i < ordered.length; i++) {
-      pairs.push([ordered[i - 1]!, ordered[i]!]);
+      addEdge(ordered[i - 1]!, ordered[i]!);
     }
     if (writers.includes(updater)) {
       for (const other of writers) {
         if (other !== updater) {
-          pairs.push([updater, other]);
+          addEdge(updater, other);
         }
       }
     }
   }
-  const local = (node: number): number => locals.get(node)!;
-  const edges = pairs.map(([from, to]) => ({ from: local(from), to: local(to), kind: edgeKinds.ww }));
   return { ...subgraph, graph: withEdges(subgraph.graph, edges) };
 }

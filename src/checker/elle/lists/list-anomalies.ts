@@ -1,8 +1,21 @@
+// The anomalies of list histories that show without a dependency graph, such as a read of an
+// element that a failed transaction appended. The README has a table of their names.
+//
+// A *mop* is the number of a micro-operation, and a *version* that of an appended element
+// (`transactions.ts`). A read's result is stored as a prefix of a *chain* (`lists.ts`).
+
 import { isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector, type Update } from '../lost-updates.ts';
-import { intermediateWrites, type Transactions } from '../transactions.ts';
+import { intermediateWrites, linkMopsByKey, type Transactions } from '../transactions.ts';
 import { formatElements, formatValue, none } from '../versions.ts';
-import { findLongerRead, formatRead, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
+import {
+  findLongerRead,
+  formatRead,
+  hasUnknownPosition,
+  isAmbiguous,
+  isCompatible,
+  type ListOrder,
+} from './list-order.ts';
 
 /**
  * Reports the list anomalies that need no cycle search. Makes three passes: over the reads, over
@@ -31,8 +44,8 @@ class ListScan {
    * same key.
    */
   readonly #intermediate: Uint8Array;
-  /** For each key, the current transaction's latest micro-operation on that key. */
-  readonly #latest: Int32Array;
+  /** For each micro-operation, its transaction's previous one on the same key, or `none`. */
+  readonly #previous: Int32Array;
 
   constructor(order: ListOrder, report: ReportAnomaly) {
     this.#order = order;
@@ -42,7 +55,7 @@ class ListScan {
     this.#abortedAt = firstMatches(order, (version) => versions.isAborted(version));
     this.#garbageAt = firstMatches(order, (version) => versions.isGarbage(version));
     this.#intermediate = intermediateWrites(order.transactions);
-    this.#latest = new Int32Array(versions.keyCount).fill(none);
+    this.#previous = linkMopsByKey(order.transactions);
   }
 
   /**
@@ -50,7 +63,7 @@ class ListScan {
    * incompatible-order.
    */
   checkReads(): void {
-    const { lists, shared } = this.#order;
+    const { lists } = this.#order;
     const { owners, writes, keys, operands, versions } = this.#transactions;
     const contradicted = new Set<number>();
     for (let mop = 0; mop < owners.length; mop++) {
@@ -62,73 +75,88 @@ class ListScan {
       if (isAmbiguous(versions, key)) {
         continue;
       }
-      const length = lists.length(read);
-      const chain = lists.chain(read);
-      if (lists.duplicateAt(read) !== none) {
-        this.#reportDuplicate(mop, lists.duplicateAt(read));
-      }
-      const elements = lists.versionsOf(chain);
-      const aborted = this.#abortedAt[chain]!;
-      if (aborted !== none && aborted < length) {
-        this.#reportAbortedRead(mop, elements[aborted]!);
-      }
-      const garbage = this.#garbageAt[chain]!;
-      if (garbage !== none && garbage < length) {
-        this.#reportGarbage(mop, elements[garbage]!);
-      }
-      const last = versions.writers.at(lists.last(read));
-      if (last !== none && this.#intermediate[last] === 1 && owners[last] !== owners[mop]) {
-        this.#reportIntermediate(mop, last);
-      }
-      if (!isCompatible(lists, shared, read) && !contradicted.has(key)) {
+      this.#checkElements(mop);
+
+      // One contradiction is enough for a key: many later reads would repeat it.
+      if (!isCompatible(this.#order, read) && !contradicted.has(key)) {
         contradicted.add(key);
         this.#reportIncompatible(mop);
       }
     }
   }
 
+  /** Checks that a non-empty read returned only elements that it may see. */
+  #checkElements(mop: number): void {
+    const { lists } = this.#order;
+    const { owners, operands, versions } = this.#transactions;
+    const read = operands[mop]!;
+    if (lists.duplicateAt(read) !== none) {
+      this.#reportDuplicate(mop, lists.duplicateAt(read));
+    }
+
+    const length = lists.length(read);
+    const chain = lists.chain(read);
+    const elements = lists.versionsOf(chain);
+    const aborted = this.#abortedAt[chain]!;
+    if (aborted !== none && aborted < length) {
+      this.#reportAbortedRead(mop, elements[aborted]!);
+    }
+    const garbage = this.#garbageAt[chain]!;
+    if (garbage !== none && garbage < length) {
+      this.#reportGarbage(mop, elements[garbage]!);
+    }
+
+    const lastAppend = versions.writers.at(lists.last(read));
+    if (lastAppend !== none && this.#intermediate[lastAppend] === 1 && owners[lastAppend] !== owners[mop]) {
+      this.#reportIntermediate(mop, lastAppend);
+    }
+  }
+
   /**
-   * Checks each transaction and reports missed-own-write, internal, future-read, G-cursor and
-   * lost-update. The first three are reported only once per transaction.
+   * Checks each committed transaction, and reports missed-own-write, internal, future-read,
+   * G-cursor and lost-update.
    */
   checkTransactions(): void {
-    const { outcomes, starts, writes, keys } = this.#transactions;
     const updates = new LostUpdateDetector(this.#transactions, this.#order.successors.length, (mop) =>
       this.#slotOf(mop),
     );
-    const previous = new Int32Array(writes.length).fill(none);
-    for (let transaction = 0; transaction < outcomes.length; transaction++) {
-      if (!isCommitted(this.#transactions, transaction)) {
-        continue;
-      }
-      const start = starts[transaction]!;
-      const end = starts[transaction + 1]!;
-      let isConsistent = true;
-      let noFutureRead = true;
-      for (let mop = start; mop < end; mop++) {
-        const key = keys[mop]!;
-        const before = this.#latest[key]!;
-        previous[mop] = before;
-        this.#latest[key] = mop;
-        if (before === none) {
-          continue;
-        }
-        if (writes[mop] === 0) {
-          isConsistent = this.#checkInternal(mop, previous, isConsistent) && isConsistent;
-        } else if (noFutureRead) {
-          noFutureRead = this.#checkFutureRead(mop, previous);
-        }
-        const read = writes[mop] === 1 ? updates.addWrite(mop, previous) : none;
-        if (read !== none) {
-          this.#checkUpdate(read, mop);
-        }
-      }
-      for (let mop = start; mop < end; mop++) {
-        this.#latest[keys[mop]!] = none;
+    for (let transaction = 0; transaction < this.#transactions.count; transaction++) {
+      if (isCommitted(this.#transactions, transaction)) {
+        this.#checkTransaction(transaction, updates);
       }
     }
     for (const appends of updates.lost) {
       this.#reportLostUpdate(appends);
+    }
+  }
+
+  /**
+   * Compares each operation with the transaction's earlier ones on its key. Reports internal and
+   * future-read at most once.
+   */
+  #checkTransaction(transaction: number, updates: LostUpdateDetector): void {
+    const { starts, writes } = this.#transactions;
+    let hasInconsistentRead = false;
+    let hasFutureRead = false;
+
+    for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
+      if (this.#previous[mop] === none) {
+        continue;
+      }
+      if (writes[mop] === 1) {
+        hasFutureRead ||= this.#reportIfReadEarlier(mop);
+        const read = updates.addWrite(mop, this.#previous);
+        if (read !== none) {
+          this.#checkUpdate(read, mop);
+        }
+      } else if (!this.#isInternallyConsistent(mop)) {
+        if (this.#missesOwnWrite(mop)) {
+          this.#reportInconsistent('missed-own-write', mop);
+        } else if (!hasInconsistentRead) {
+          this.#reportInconsistent('internal', mop);
+        }
+        hasInconsistentRead = true;
+      }
     }
   }
 
@@ -143,10 +171,10 @@ class ListScan {
       if (longest === none || this.#abortedAt[longest]! === none || isAmbiguous(versions, key)) {
         return;
       }
-      const elements = lists.versionsOf(longest);
+
+      // The first failed append since the last committed one.
       let aborted: number = none;
-      for (let i = 0; i < elements.length; i++) {
-        const version = elements[i]!;
+      for (const version of lists.versionsOf(longest)) {
         const writer = writerOf(this.#transactions, version);
         if (versions.isAborted(version)) {
           if (aborted === none) {
@@ -162,9 +190,9 @@ class ListScan {
     });
   }
 
-  #reportDuplicate(mop: number, i: number): void {
+  #reportDuplicate(mop: number, position: number): void {
     this.#reportRead('duplicate-elements', mop, () => {
-      const element = this.#elementAt(mop, i);
+      const element = this.#elementAt(mop, position);
       return { detail: `, where ${element} appears twice although it was appended once`, element };
     });
   }
@@ -205,67 +233,76 @@ class ListScan {
   }
 
   #reportIncompatible(mop: number): void {
-    const { lists, shared } = this.#order;
+    const { lists, sharedLengths } = this.#order;
     const { owners, keys, operands } = this.#transactions;
     this.#reportRead('incompatible-order', mop, () => {
-      const common = shared[lists.chain(operands[mop]!)]!;
+      const common = sharedLengths[lists.chain(operands[mop]!)]!;
       const other = findLongerRead(this.#order, keys[mop]!, common);
-      const [element, otherElement] = [mop, other].map((item) => this.#elementAt(item, common));
+      const element = this.#elementAt(mop, common);
+      const otherElement = this.#elementAt(other, common);
       const detail = `, but ${this.#describeRead(other)}: neither is a prefix of the other; at position ${common + 1}, the first has ${element} and the second ${otherElement}`;
       return { detail, others: [owners[other]!] };
     });
   }
 
   /**
-   * Returns whether a read is consistent with its own transaction's earlier reads and appends
-   * (Cerone's INT axiom). A read that lacks one of those appends is always reported, as
-   * missed-own-write. Any other inconsistency is reported as internal, but only if it is the
-   * transaction's first (`isFirst`).
+   * Returns what a read should return, by its own transaction: the result of the `earlierRead` of
+   * the key (`none` if there was none), followed by the versions `appended` since.
    */
-  #checkInternal(mop: number, previous: Int32Array, isFirst: boolean): boolean {
-    const { lists } = this.#order;
-    const { operands, writes, versions } = this.#transactions;
+  #expectationOf(mop: number): { readonly earlierRead: number; readonly appended: readonly number[] } {
+    const { operands, writes } = this.#transactions;
     const appended: number[] = [];
-    let before = previous[mop]!;
-    for (; before !== none && writes[before] === 1; before = previous[before]!) {
+    let before = this.#previous[mop]!;
+    while (before !== none && writes[before] === 1) {
       appended.push(operands[before]!);
+      before = this.#previous[before]!;
     }
-    appended.reverse();
-    const read = operands[mop]!;
-    const length = lists.length(read);
-    const baseLength = before === none ? length - appended.length : lists.length(operands[before]!);
-    let matches = baseLength >= 0 && length === baseLength + appended.length;
+    return { earlierRead: before === none ? none : operands[before]!, appended: appended.reverse() };
+  }
+
+  /**
+   * Whether a read agrees with its own transaction's earlier reads and appends (Cerone's INT
+   * axiom). After reading [1] and appending 2, it must read [1 2]. Without that first read, any
+   * list that ends with 2 will do.
+   */
+  #isInternallyConsistent(mop: number): boolean {
+    const { lists } = this.#order;
+    const { earlierRead, appended } = this.#expectationOf(mop);
+    const read = this.#transactions.operands[mop]!;
     const chain = lists.chain(read);
-    if (matches && before !== none && baseLength > 0) {
-      const earlier = lists.chain(operands[before]!);
-      matches = chain === earlier || lists.commonPrefixLength(chain, earlier) >= baseLength;
-    }
-    for (let i = 0; matches && i < appended.length; i++) {
-      matches = lists.versionsOf(chain)[baseLength + i] === appended[i];
-    }
-    if (matches) {
-      return true;
-    }
-    const isMissing = this.#missesOwnWrite(mop, previous);
-    if (!isMissing && !isFirst) {
+    const prefixLength = lists.length(read) - appended.length;
+    if (prefixLength < 0) {
       return false;
     }
-    this.#reportRead(isMissing ? 'missed-own-write' : 'internal', mop, () => {
-      const ownAppends = appended.map((version) => versions.values[version]!);
-      const base = before === none ? [] : lists.elements(operands[before]!);
+
+    if (earlierRead !== none) {
+      if (lists.length(earlierRead) !== prefixLength) {
+        return false;
+      }
+      const earlierChain = lists.chain(earlierRead);
+      if (prefixLength > 0 && chain !== earlierChain && lists.commonPrefixLength(chain, earlierChain) < prefixLength) {
+        return false;
+      }
+    }
+    return appended.every((version, i) => lists.versionsOf(chain)[prefixLength + i] === version);
+  }
+
+  #reportInconsistent(kind: 'missed-own-write' | 'internal', mop: number): void {
+    this.#reportRead(kind, mop, () => {
+      const { earlierRead, appended } = this.#expectationOf(mop);
+      const ownAppends = appended.map((version) => this.#transactions.versions.values[version]!);
       const expected =
-        before === none
+        earlierRead === none
           ? `a list that ends with ${formatElements(ownAppends)}`
-          : formatElements([...base, ...ownAppends]);
+          : formatElements([...this.#order.lists.elements(earlierRead), ...ownAppends]);
       return { detail: `, but its own earlier reads and appends imply ${expected}` };
     });
-    return false;
   }
 
   /** Whether a read misses an earlier append by its own transaction. */
-  #missesOwnWrite(mop: number, previous: Int32Array): boolean {
+  #missesOwnWrite(mop: number): boolean {
     const { operands, writes } = this.#transactions;
-    for (let before = previous[mop]!; before !== none; before = previous[before]!) {
+    for (let before = this.#previous[mop]!; before !== none; before = this.#previous[before]!) {
       if (writes[before] === 1 && !this.#contains(operands[mop]!, operands[before]!)) {
         return true;
       }
@@ -273,33 +310,37 @@ class ListScan {
     return false;
   }
 
-  /** Whether an appended element is absent from all earlier reads in the same transaction. */
-  #checkFutureRead(mop: number, previous: Int32Array): boolean {
+  /**
+   * Reports future-read if a transaction read an element before it appended it. Returns whether it
+   * did.
+   */
+  #reportIfReadEarlier(mop: number): boolean {
     const { lists } = this.#order;
     const { operands, writes, versions } = this.#transactions;
     const version = operands[mop]!;
     if (!lists.isSeen(version)) {
-      return true;
+      return false;
     }
-    for (let before = previous[mop]!; before !== none; before = previous[before]!) {
+
+    for (let before = this.#previous[mop]!; before !== none; before = this.#previous[before]!) {
       const read = operands[before]!;
       if (writes[before] === 1 || !this.#contains(read, version)) {
         continue;
       }
       const detail = `, with ${versions.format(version)}, which it only appended later`;
       this.#reportRead('future-read', before, () => ({ detail }));
-      return false;
+      return true;
     }
-    return true;
+    return false;
   }
 
   #contains(read: number, version: number): boolean {
-    const { lists, positions, shared } = this.#order;
+    const { lists, positions } = this.#order;
     const position = positions[version]!;
     if (lists.chain(read) === none) {
       return false;
     }
-    if (isCompatible(lists, shared, read)) {
+    if (isCompatible(this.#order, read)) {
       return position !== none && position < lists.length(read);
     }
     return lists.versionsOf(lists.chain(read)).slice(0, lists.length(read)).includes(version);
@@ -311,11 +352,11 @@ class ListScan {
    * `none` if the read cannot be placed in the key's append order.
    */
   #slotOf(mop: number): number {
-    const { lists, shared, offsets } = this.#order;
+    const { lists, offsets } = this.#order;
     const { keys, operands, versions } = this.#transactions;
     const key = keys[mop]!;
     const read = operands[mop]!;
-    if (isAmbiguous(versions, key) || !isCompatible(lists, shared, read)) {
+    if (isAmbiguous(versions, key) || !isCompatible(this.#order, read)) {
       return none;
     }
     return offsets[key]! + lists.length(read);
@@ -326,15 +367,16 @@ class ListScan {
    * the key and its append.
    */
   #checkUpdate(read: number, write: number): void {
-    const { positions, successors, lists } = this.#order;
+    const { successors } = this.#order;
     const { owners, operands, versions } = this.#transactions;
     const version = operands[write]!;
     const next = successors[this.#slotOf(read)] ?? none;
-    if (next === none || next === owners[write] || (positions[version] === none && lists.isSeen(version))) {
+    if (next === none || next === owners[write] || hasUnknownPosition(this.#order, version)) {
       return;
     }
     this.#reportRead('G-cursor', read, () => {
-      const [name, other] = [owners[write]!, next].map((item) => txnName(this.#transactions, item));
+      const name = txnName(this.#transactions, owners[write]!);
+      const other = txnName(this.#transactions, next);
       const detail = ` and then appended ${versions.format(version)} to it, but ${other} had appended in between, which ${name} did not see`;
       return { detail, others: [next] };
     });
@@ -344,7 +386,7 @@ class ListScan {
     const { lists } = this.#order;
     const { operands, owners } = this.#transactions;
     this.#report('lost-update', owners[updates.at(-1)!.write]!, () => {
-      const [first] = updates as readonly [Update];
+      const first = updates[0]!;
       const readText = formatElements(lists.elements(operands[first.read]!));
       return describeLostUpdate(this.#transactions, updates, readText, 'appended to it');
     });
@@ -356,7 +398,8 @@ class ListScan {
     this.#report('dirty-update', writer, () => {
       const failed = owners[versions.failedWriters.at(aborted)]!;
       const { key } = versions.labels(version);
-      const [lost, committed] = [aborted, version].map((item) => versions.format(item));
+      const lost = versions.format(aborted);
+      const committed = versions.format(version);
       return {
         sentence: `${txnName(this.#transactions, writer)} appended ${committed} to ${key} after ${lost} from ${txnName(this.#transactions, failed)}, which failed.`,
         operations: operationIndices(this.#transactions, [failed, writer]),
@@ -385,7 +428,8 @@ class ListScan {
   }
 
   #elementAt(mop: number, position: number): string {
-    return formatValue(this.#order.lists.elements(this.#transactions.operands[mop]!)[position] ?? '');
+    const read = this.#transactions.operands[mop]!;
+    return formatValue(this.#order.lists.elements(read)[position] ?? '');
   }
 
   /** Describes a read, such as `T5 read x = [1 2]`. */
@@ -400,6 +444,7 @@ class ListScan {
   }
 }
 
+/** For each chain, returns the position of its first element that matches, or `none`. */
 function firstMatches({ lists }: ListOrder, matches: (version: number) => boolean): Int32Array {
   return Int32Array.from({ length: lists.chainCount }, (_, chain) => lists.versionsOf(chain).findIndex(matches));
 }

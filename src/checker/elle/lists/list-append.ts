@@ -1,6 +1,17 @@
+// The `Analysis` of list-append histories: it derives the edges of the dependency graph, and
+// explains those that end up in a reported cycle.
+//
+// For example, T1 appends 1 to x, T2 appends 2, T3 reads x = [1], and T4 reads x = [1 2]:
+//
+//   T1 -ww-> T2                 2 follows 1 in the longest read
+//   T1 -wr-> T3, T2 -wr-> T4    a read depends on the writer of its last element
+//   T3 -rw-> T2                 T3 missed the next element
+//
+// Edges carry no reasons, to keep the graph small. The `#explain` methods find them again.
+
 import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';
-import { type Analysis, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
+import { type Analysis, describeAmbiguities, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { edgeKinds, type GraphBuilder, type Subgraph } from '../cycles/graph.ts';
 import type { UnreadOrder, UnreadWriters } from '../cycles/unread-order.ts';
 import { readTransactions, type Transactions } from '../transactions.ts';
@@ -8,11 +19,14 @@ import { none } from '../versions.ts';
 import { reportListAnomalies } from './list-anomalies.ts';
 import {
   formatRead,
+  hasUnknownPosition,
   inferListOrder,
   isAmbiguous,
   isCompatible,
   type ListOrder,
   lastExternalVersion,
+  nextWriter,
+  writerAt,
 } from './list-order.ts';
 import { reportSessionAnomalies } from './list-sessions.ts';
 import { ReadLists } from './lists.ts';
@@ -58,8 +72,12 @@ class ListAnalysis implements Analysis {
 
   unreadWriters({ nodes, transactions: count }: Subgraph): UnreadWriters[] {
     const { unread } = this.#order;
+    if (unread.size === 0) {
+      return [];
+    }
+
     const writersOf = new Map<number, number[]>();
-    for (const transaction of unread.size === 0 ? [] : nodes.subarray(0, count)) {
+    for (const transaction of nodes.subarray(0, count)) {
       for (const key of this.#keysOf(transaction)) {
         if (!unread.get(key)?.has(transaction) || isAmbiguous(this.transactions.versions, key)) {
           continue;
@@ -67,6 +85,7 @@ class ListAnalysis implements Analysis {
         addToList(writersOf, key, transaction);
       }
     }
+
     return [...writersOf]
       .filter(([, writers]) => writers.length > 1)
       .map(([key, writers]) => {
@@ -83,7 +102,6 @@ class ListAnalysis implements Analysis {
   /** Whether a transaction read the key's longest known list before appending to the key. */
   #hasReadLatest(transaction: number, key: number): boolean {
     const { starts, keys, writes, operands } = this.transactions;
-    const { lists, shared, offsets, successors } = this.#order;
     let isLatest = false;
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       if (keys[mop] !== key) {
@@ -93,7 +111,7 @@ class ListAnalysis implements Analysis {
         return isLatest;
       }
       const read = operands[mop]!;
-      isLatest = isCompatible(lists, shared, read) && successors[offsets[key]! + lists.length(read)] === none;
+      isLatest = isCompatible(this.#order, read) && nextWriter(this.#order, key, read) === none;
     }
     return false;
   }
@@ -104,7 +122,9 @@ class ListAnalysis implements Analysis {
     if (isAmbiguous(versions, key)) {
       return null;
     }
+
     const survivors = new Set<number>();
+    // How much of each chain has been added. Reads share chains, so this avoids quadratic time.
     const lengths = new Map<number, number>();
     for (const mop of reads) {
       const read = operands[mop]!;
@@ -135,15 +155,14 @@ class ListAnalysis implements Analysis {
         continue;
       }
       const isWrite = writes[mop] === 1;
-      if (isWrite !== (kind !== 'wr')) {
-        continue;
+      let reason: string | null = null;
+      if (kind === 'wr' && !isWrite) {
+        reason = this.#explainWr(from, to, mop);
+      } else if (kind === 'ww' && isWrite) {
+        reason = this.#explainWw(from, to, mop);
+      } else if (kind === 'rw' && isWrite) {
+        reason = this.#explainRw(from, to, mop);
       }
-      const reason =
-        kind === 'wr'
-          ? this.#explainWr(from, to, mop)
-          : kind === 'ww'
-            ? this.#explainWw(from, to, mop)
-            : this.#explainRw(from, to, mop);
       if (reason !== null) {
         return reason;
       }
@@ -163,6 +182,7 @@ class ListAnalysis implements Analysis {
     return { transactionsWithUnreadAppends: unread };
   }
 
+  /** Explains that the read `mop` of `to` ends with an append of `from`. Null if it does not. */
   #explainWr(from: number, to: number, mop: number): string | null {
     const read = this.transactions.operands[mop]!;
     const version = lastExternalVersion(this.#order, read, to);
@@ -175,29 +195,31 @@ class ListAnalysis implements Analysis {
     return `${reader} read ${formatRead(this.#order, mop)}, with ${writer}'s append of ${element}`;
   }
 
+  /** Explains that the append `mop` of `to` directly follows one of `from`. Null if it does not. */
   #explainWw(from: number, to: number, mop: number): string | null {
     const { longestChains, lists, positions } = this.#order;
     const { keys, operands } = this.transactions;
     const version = operands[mop]!;
     const longest = longestChains[keys[mop]!]!;
-    if (longest === none) {
+    if (longest === none || hasUnknownPosition(this.#order, version)) {
       return null;
     }
+
+    // Walk back to the nearest element that another transaction appended.
     const position = positions[version]!;
     const order = lists.versionsOf(longest);
     const isUnread = position === none;
-    if (isUnread && lists.isSeen(version)) {
-      return null;
-    }
-    for (let i = (isUnread ? order.length : position) - 1; i >= 0; i--) {
+    const end = isUnread ? order.length : position;
+    for (let i = end - 1; i >= 0; i--) {
       const before = order[i]!;
-      const writer = writerOf(this.transactions, before);
-      if (positions[before] !== i || writer === none || writer === to) {
+      const writer = writerAt(this.#order, order, i);
+      if (writer === none || writer === to) {
         continue;
       }
       if (writer !== from) {
         return null;
       }
+
       const second = txnName(this.transactions, to);
       const first = txnName(this.transactions, from);
       const { key, value: element } = this.transactions.versions.labels(version);
@@ -207,25 +229,32 @@ class ListAnalysis implements Analysis {
     return null;
   }
 
+  /**
+   * Explains that `to` is the first writer that a read of `from` missed, by its append `mop`. Null
+   * if it is not.
+   */
   #explainRw(from: number, to: number, mop: number): string | null {
-    const { shared, lists, offsets, successors, positions } = this.#order;
+    const { lists, positions } = this.#order;
     const { starts, keys, operands, writes } = this.transactions;
     const version = operands[mop]!;
     const key = keys[mop]!;
     const position = positions[version]!;
-    if (position === none && lists.isSeen(version)) {
+    if (hasUnknownPosition(this.#order, version)) {
       return null;
     }
+
     for (let i = starts[from]!; i < starts[from + 1]!; i++) {
       const read = operands[i]!;
-      if (keys[i] !== key || writes[i] === 1 || !isCompatible(lists, shared, read)) {
+      if (keys[i] !== key || writes[i] === 1 || !isCompatible(this.#order, read)) {
         continue;
       }
-      const next = successors[offsets[key]! + lists.length(read)]!;
+      const next = nextWriter(this.#order, key, read);
       const isNext = next === to && position >= lists.length(read);
-      if (!isNext && !(next === none && position === none)) {
+      const missesUnreadAppend = next === none && position === none;
+      if (!isNext && !missesUnreadAppend) {
         continue;
       }
+
       const reader = txnName(this.transactions, from);
       const writer = txnName(this.transactions, to);
       const element = this.transactions.versions.format(version);
@@ -236,32 +265,19 @@ class ListAnalysis implements Analysis {
 }
 
 /**
- * Explains why some keys could not be checked: several transactions wrote the same element to them.
- */
-export function describeAmbiguities(transactions: Transactions, verb: 'appended' | 'written'): string[] {
-  const { versions, owners } = transactions;
-  return [...versions.ambiguous].map(([key, version]) => {
-    const writers = [versions.writers.at(version), versions.duplicateWrites.get(version)!];
-    const names = writers.map((mop) => txnName(transactions, owners[mop]!)).join(' and ');
-    const value = versions.format(version);
-    const name = versions.formatKey(key);
-    return `${value} was ${verb} to ${name} more than once (${names}), so reads of it are ambiguous`;
-  });
-}
-
-/**
  * Adds the ww edges: from each version's writer to the next version's writer, and from the last
  * writer to the writers of unobserved appends.
  */
-function addWwEdges({ transactions, lists, longestChains, positions, unread }: ListOrder, graph: GraphBuilder): void {
+function addWwEdges(order: ListOrder, graph: GraphBuilder): void {
+  const { transactions, lists, longestChains, unread } = order;
   longestChains.forEach((longest, key) => {
     if (longest === none || isAmbiguous(transactions.versions, key)) {
       return;
     }
-    const order = lists.versionsOf(longest);
+    const elements = lists.versionsOf(longest);
     let last = none;
-    for (let i = 0; i < order.length; i++) {
-      const writer = positions[order[i]!] === i ? writerOf(transactions, order[i]!) : none;
+    for (let i = 0; i < elements.length; i++) {
+      const writer = writerAt(order, elements, i);
       if (writer === none) {
         continue;
       }
@@ -270,6 +286,7 @@ function addWwEdges({ transactions, lists, longestChains, positions, unread }: L
       }
       last = writer;
     }
+
     for (const writer of unread.get(key) ?? []) {
       if (last !== none && last !== writer) {
         graph.add(last, writer, edgeKinds.ww);
@@ -283,15 +300,17 @@ function addWwEdges({ transactions, lists, longestChains, positions, unread }: L
  * reader to the writer of the next version.
  */
 function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
-  const { transactions, lists, shared, offsets, successors, unread } = order;
+  const { transactions, unread } = order;
   const { owners, writes, keys, operands, versions } = transactions;
   /** For each key, the transactions that read its longest known list. */
   const lastReaders = new Map<number, Set<number>>();
+
   for (let mop = 0; mop < owners.length; mop++) {
     const key = keys[mop]!;
     if (writes[mop] === 1 || isAmbiguous(versions, key)) {
       continue;
     }
+
     const reader = owners[mop]!;
     const read = operands[mop]!;
     // The read depends on the last element that another transaction appended. Any elements at the
@@ -300,10 +319,11 @@ function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
     if (version !== none) {
       graph.add(writerOf(transactions, version), reader, edgeKinds.wr);
     }
-    if (!isCompatible(lists, shared, read)) {
+
+    if (!isCompatible(order, read)) {
       continue;
     }
-    const next = successors[offsets[key]! + lists.length(read)]!;
+    const next = nextWriter(order, key, read);
     if (next !== none) {
       if (next !== reader) {
         graph.add(reader, next, edgeKinds.rw);
@@ -312,6 +332,8 @@ function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
       addToSet(lastReaders, key, reader);
     }
   }
+
+  // A read of the longest list missed every append that no read observed.
   for (const [key, readers] of lastReaders) {
     graph.addAntiDependencies([...readers], [...(unread.get(key) ?? [])]);
   }

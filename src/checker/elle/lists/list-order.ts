@@ -1,3 +1,9 @@
+// Infers the order of each key's appends: it is the order of the longest list read from the key.
+//
+// For example, T1, T2 and T3 append a, b and c to a key, and its longest read is [a b]. Then a and
+// b have the `positions` 0 and 1. The `successors` of the reads [], [a] and [a b] are T1, T2 and
+// `none`. T3 is `unread`: all that is known is that c comes after b.
+
 import { addToSet } from '../../../base/multimap.ts';
 import { writerOf } from '../analysis.ts';
 import type { Transactions } from '../transactions.ts';
@@ -17,7 +23,7 @@ export interface ListOrder {
    * For each stored read result, the length of the prefix it shares with the longest list read from
    * the same key.
    */
-  readonly shared: Int32Array;
+  readonly sharedLengths: Int32Array;
   /** For each appended element, its position in the longest list read from its key, or `none`. */
   readonly positions: Int32Array;
   /** For each key, the index in `successors` at which its entries start. */
@@ -38,28 +44,32 @@ export interface ListOrder {
 export function inferListOrder(transactions: Transactions, lists: ReadLists): ListOrder {
   const { versions } = transactions;
   const longestChains = new Int32Array(versions.keyCount);
-  const shared = new Int32Array(lists.chainCount);
+  const sharedLengths = new Int32Array(lists.chainCount);
   const positions = new Int32Array(versions.count).fill(none);
   const offsets = new Int32Array(versions.keyCount);
-  let size = 0;
+
+  let successorCount = 0;
   for (let key = 0; key < versions.keyCount; key++) {
     const longest = lists.longestChainOf(key);
     longestChains[key] = longest;
-    offsets[key] = size;
-    size += (longest === none ? 0 : lists.versionsOf(longest).length) + 1;
+    offsets[key] = successorCount;
+    successorCount += (longest === none ? 0 : lists.versionsOf(longest).length) + 1;
     if (longest === none) {
       continue;
     }
+
     for (const chain of lists.chainsOf(key)) {
-      shared[chain] = lists.commonPrefixLength(chain, longest);
+      sharedLengths[chain] = lists.commonPrefixLength(chain, longest);
     }
+    // Go backwards, so that a duplicated element keeps its first position.
     const order = lists.versionsOf(longest);
     for (let i = order.length - 1; i >= 0; i--) {
       positions[order[i]!] = i;
     }
   }
+
   const unread = findUnreadWriters(transactions, lists);
-  const successors = new Int32Array(size).fill(none);
+  const successors = new Int32Array(successorCount).fill(none);
   longestChains.forEach((longest, key) => {
     if (longest === none) {
       return;
@@ -67,16 +77,42 @@ export function inferListOrder(transactions: Transactions, lists: ReadLists): Li
     const order = lists.versionsOf(longest);
     let next = none;
     for (let i = order.length - 1; i >= 0; i--) {
-      const version = order[i]!;
-      // If the list contains an element twice, only the first occurrence has a writer.
-      const writer = positions[version] === i ? writerOf(transactions, version) : none;
+      const writer = writerAt({ transactions, positions }, order, i);
       if (writer !== none) {
         next = writer;
       }
       successors[offsets[key]! + i] = next;
     }
   });
-  return { transactions, lists, longestChains, shared, positions, offsets, successors, unread };
+  return { transactions, lists, longestChains, sharedLengths, positions, offsets, successors, unread };
+}
+
+/**
+ * Returns the transaction that appended the element at `position` of a key's longest list, or
+ * `none`. If the list contains an element twice, only the first occurrence has a writer.
+ */
+export function writerAt(
+  { transactions, positions }: Pick<ListOrder, 'transactions' | 'positions'>,
+  longestList: readonly number[],
+  position: number,
+): number {
+  const version = longestList[position]!;
+  return positions[version] === position ? writerOf(transactions, version) : none;
+}
+
+/**
+ * Returns the transaction that appended the first element that a compatible read missed, or `none`.
+ */
+export function nextWriter({ lists, offsets, successors }: ListOrder, key: number, read: number): number {
+  return successors[offsets[key]! + lists.length(read)]!;
+}
+
+/**
+ * Whether an element appears only in reads that contradict its key's longest list, so that it
+ * cannot be placed in the append order.
+ */
+export function hasUnknownPosition({ positions, lists }: ListOrder, version: number): boolean {
+  return positions[version] === none && lists.isSeen(version);
 }
 
 function findUnreadWriters(transactions: Transactions, lists: ReadLists): Map<number, Set<number>> {
@@ -97,9 +133,9 @@ function findUnreadWriters(transactions: Transactions, lists: ReadLists): Map<nu
  * Whether a read returned a prefix of the longest list read from its key. If not, the two reads
  * contradict each other, and this one cannot be placed in the key's append order.
  */
-export function isCompatible(lists: ReadLists, shared: Int32Array, read: number): boolean {
+export function isCompatible({ lists, sharedLengths }: ListOrder, read: number): boolean {
   const chain = lists.chain(read);
-  return chain === none || lists.length(read) <= shared[chain]!;
+  return chain === none || lists.length(read) <= sharedLengths[chain]!;
 }
 
 /**

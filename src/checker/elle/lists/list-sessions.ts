@@ -1,16 +1,18 @@
 import { getOrCreate } from '../../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';
 import { none } from '../versions.ts';
-import { formatRead, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
+import { formatRead, hasUnknownPosition, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
 
 /**
  * One process's view of one key: the longest list it has read so far, and the last element it has
  * appended.
  */
 interface Session {
+  /** The micro-operation that read the longest list, or `none`. */
   read: number;
   /** The length of the longest list that the process has read. */
   length: number;
+  /** The micro-operation that appended the last element, or `none`. */
   append: number;
   /**
    * The position of the last element that the process appended, or Infinity if no read observed
@@ -26,73 +28,109 @@ interface Session {
  * (missing-read-write-dependency).
  */
 export function reportSessionAnomalies(order: ListOrder, report: ReportAnomaly): void {
-  const { transactions, lists, shared, positions } = order;
-  const { count, starts, keys, writes, operands, processes, versions } = transactions;
+  const { count, processes, versions } = order.transactions;
   const sessions = new Map<number, Session>();
   for (let transaction = 0; transaction < count; transaction++) {
-    if (!isCommitted(transactions, transaction)) {
+    if (!isCommitted(order.transactions, transaction)) {
       continue;
     }
-    const start = starts[transaction]!;
-    const end = starts[transaction + 1]!;
-    const writtenKeys = new Set<number>();
-    const updates: (() => void)[] = [];
-    for (let mop = start; mop < end; mop++) {
-      const key = keys[mop]!;
-      const operand = operands[mop]!;
-      if (isAmbiguous(versions, key)) {
-        continue;
-      }
+    const sessionFor = (key: number): Session => {
       const id = processes[transaction]! * versions.keyCount + key;
-      const session = getOrCreate(sessions, id, () => ({ read: none, length: 0, append: none, position: none }));
-      if (writes[mop] === 1) {
-        const position = positions[operand]!;
-        // Skip an element that appears only in reads that contradict the key's longest list. Its
-        // position in the append order is unknown.
-        if (position === none && lists.isSeen(operand)) {
-          continue;
-        }
-        const rank = position === none ? Number.POSITIVE_INFINITY : position;
-        writtenKeys.add(key);
-        if (session.position > rank) {
-          reportViolation(order, report, 'non-monotonic-writes', session.append, mop);
-        }
-        if (session.length > rank) {
-          reportViolation(order, report, 'missing-read-write-dependency', session.read, mop);
-        }
-        updates.push(() => {
-          if (session.append === none || rank > session.position) {
-            Object.assign(session, { append: mop, position: rank });
-          }
-        });
-      } else if (!writtenKeys.has(key) && isCompatible(lists, shared, operand)) {
-        const length = lists.length(operand);
-        if (session.length > length) {
-          reportViolation(order, report, 'non-monotonic-reads', session.read, mop);
-        }
-        if (session.position >= length) {
-          reportViolation(order, report, 'missing-your-writes', session.append, mop);
-        }
-        updates.push(() => {
-          if (length > session.length) {
-            Object.assign(session, { read: mop, length });
-          }
-        });
-      }
+      return getOrCreate(sessions, id, () => ({ read: none, length: 0, append: none, position: none }));
+    };
+
+    // Check all accesses before recording any, because session guarantees do not constrain the
+    // order within a transaction.
+    const accesses = orderedAccesses(order, transaction);
+    for (const access of accesses) {
+      checkAccess(order, sessionFor(access.key), access, report);
     }
-    // Apply the transaction's reads and writes to the session only at the end, because session
-    // guarantees do not constrain the order within a transaction.
-    for (const update of updates) {
-      update();
+    for (const access of accesses) {
+      recordAccess(sessionFor(access.key), access);
     }
   }
 }
 
+/** A read or an append, placed in the order of its key. */
+interface Access {
+  readonly mop: number;
+  readonly key: number;
+  readonly isAppend: boolean;
+  /**
+   * For a read, the length of its list. For an append, the position of its element, or Infinity if
+   * no read observed it.
+   */
+  readonly position: number;
+}
+
 /**
- * Reports that two micro-operations by the same process violate a session guarantee, because the
- * second is not ordered after the first.
+ * Returns a transaction's accesses that can be placed in their key's order, except reads of keys
+ * that it has already appended to.
  */
-function reportViolation(order: ListOrder, report: ReportAnomaly, kind: string, first: number, second: number): void {
+function orderedAccesses(order: ListOrder, transaction: number): Access[] {
+  const { starts, keys, writes, operands, versions } = order.transactions;
+  const accesses: Access[] = [];
+  const writtenKeys = new Set<number>();
+  for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
+    const key = keys[mop]!;
+    const operand = operands[mop]!;
+    if (isAmbiguous(versions, key)) {
+      continue;
+    }
+
+    const isAppend = writes[mop] === 1;
+    if (isAppend && !hasUnknownPosition(order, operand)) {
+      const position = order.positions[operand]!;
+      accesses.push({ mop, key, isAppend, position: position === none ? Number.POSITIVE_INFINITY : position });
+      writtenKeys.add(key);
+    } else if (!isAppend && !writtenKeys.has(key) && isCompatible(order, operand)) {
+      accesses.push({ mop, key, isAppend, position: order.lists.length(operand) });
+    }
+  }
+  return accesses;
+}
+
+function checkAccess(
+  order: ListOrder,
+  session: Session,
+  { mop, isAppend, position }: Access,
+  report: ReportAnomaly,
+): void {
+  const reportAfter = (earlier: number, kind: string): void =>
+    report(kind, order.transactions.owners[mop]!, () => describeViolation(order, earlier, mop));
+
+  if (isAppend) {
+    if (session.position > position) {
+      reportAfter(session.append, 'non-monotonic-writes');
+    }
+    if (session.length > position) {
+      reportAfter(session.read, 'missing-read-write-dependency');
+    }
+  } else {
+    if (session.length > position) {
+      reportAfter(session.read, 'non-monotonic-reads');
+    }
+    if (session.position >= position) {
+      reportAfter(session.append, 'missing-your-writes');
+    }
+  }
+}
+
+function recordAccess(session: Session, { mop, isAppend, position }: Access): void {
+  if (isAppend && position > session.position) {
+    session.append = mop;
+    session.position = position;
+  } else if (!isAppend && position > session.length) {
+    session.read = mop;
+    session.length = position;
+  }
+}
+
+/**
+ * Describes two micro-operations by the same process, of which the second is not ordered after the
+ * first.
+ */
+function describeViolation(order: ListOrder, first: number, second: number) {
   const { transactions } = order;
   const { keys, operands, writes, versions } = transactions;
   const describeOp = (mop: number): string => {
@@ -102,5 +140,5 @@ function reportViolation(order: ListOrder, report: ReportAnomaly, kind: string, 
     return `appended ${versions.format(operands[mop]!)} to ${versions.formatKey(keys[mop]!)}`;
   };
   const suffix = writes[second] === 1 ? ', which is ordered earlier in the list' : '';
-  report(kind, transactions.owners[second]!, () => describeSession(transactions, [first, second], describeOp, suffix));
+  return describeSession(transactions, [first, second], describeOp, suffix);
 }

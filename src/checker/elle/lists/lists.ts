@@ -8,6 +8,7 @@ import { none, toValue, type Value, type Versions } from '../versions.ts';
  */
 interface Chain {
   readonly elements: Value[];
+  /** The number of each element (see `Versions`). */
   readonly versions: number[];
   /** The position of the first duplicate element, or `none`. */
   duplicateAt: number;
@@ -23,8 +24,8 @@ const maxComparedChains = 8;
 /**
  * Stores the lists that reads returned, without repeating common prefixes. In a correct history,
  * all reads of a key are prefixes of the longest one. So only that list is stored, as a *chain*,
- * and each read is a reference to the chain plus a length. For example, the reads [1], [1 2] and [1
- * 2 3] share the chain [1 2 3].
+ * and each read is a reference to the chain plus a length. For example, the reads `[1]`, `[1 2]`
+ * and `[1 2 3]` share the chain `[1 2 3]`.
  *
  * A read that fits no existing chain, such as [1 3], starts a new one. A key's longest chain (the
  * first, in case of a tie) is taken as its append order.
@@ -128,7 +129,7 @@ export class ReadLists {
 
   #findOrAddChain(key: number, list: readonly unknown[]): number {
     this.#chainsOf[key] ??= [];
-    const chains = this.#chainsOf[key] as number[];
+    const chains = this.#chainsOf[key];
     for (let i = 0; i < chains.length && i < maxComparedChains; i++) {
       const id = chains[i]!;
       const chain = this.#chains[id]!;
@@ -140,6 +141,7 @@ export class ReadLists {
       }
       return id;
     }
+
     const chain: Chain = { elements: [], versions: [], duplicateAt: none };
     const id = this.#chains.push(chain) - 1;
     chains.push(id);
@@ -147,6 +149,7 @@ export class ReadLists {
     return id;
   }
 
+  /** Appends to a chain the elements that `list` has beyond its end. */
   #extend(key: number, id: number, list: readonly unknown[]): void {
     const chain = this.#chains[id]!;
     const { elements, versions } = chain;
@@ -163,6 +166,7 @@ export class ReadLists {
       elements.push(element);
       versions.push(version);
     }
+
     const longest = this.longestChainOf(key);
     if (longest === none || versions.length > this.versionsOf(longest).length) {
       this.#longestChains[key] = id;

@@ -1,14 +1,22 @@
+// The dependency graph at the level of single reads and appends, for the weak isolation levels.
+//
+// For example, W appends to x and y, and R sees the append to x but misses the one to y. Between
+// transactions this is always the cycle W -wr-> R -rw-> W. Between operations, the order counts:
+//
+//   R reads x first:   W -wr-> read x -via->  read y -rw-> W    observed-transaction-vanishes
+//   R reads y first:   W -wr-> read x -back-> read y -rw-> W    only a fractured-read
+
 import { binarySearch } from '../../../base/binary-search.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
 import { isCommitted, writerOf } from '../analysis.ts';
-import { edgeKinds, forEachEdge, GraphBuilder, isAuxiliaryEdge, type Subgraph } from '../cycles/graph.ts';
+import { edgeKinds, forEachEdge, GraphBuilder, isHelperEdge, type Subgraph } from '../cycles/graph.ts';
 import type { UnreadOrder } from '../cycles/unread-order.ts';
 import { none } from '../versions.ts';
-import { isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
+import { hasUnknownPosition, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
 
 /**
- * An operation on a key. For a write, `position` is its position in the list (`unreadPosition` if
- * no read observed it). For a read, `position` is the number of elements returned.
+ * An operation on a key. For a write, `position` is its position in the list (see
+ * `appendPosition`). For a read, it is the number of elements returned.
  */
 interface KeyOperation {
   readonly node: number;
@@ -41,11 +49,14 @@ interface KeyOperations {
  */
 export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder | null): Subgraph {
   const graph = new GraphBuilder(subgraph.nodes.length, 8 * subgraph.nodes.length);
+  // The transaction to which each new node belongs, after the nodes of the component.
   const nodes = [...subgraph.nodes];
   const addNode = (transaction: number): number => {
     nodes.push(transaction);
     return graph.addNode();
   };
+
+  // Add a node for each operation, linked to its neighbours and to its transaction.
   const firstOps = new Int32Array(subgraph.nodes.length).fill(none);
   const keys = new Map<number, KeyOperations>();
   for (let local = 0; local < subgraph.transactions; local++) {
@@ -61,10 +72,12 @@ export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread
         graph.add(node, previous, edgeKinds.back);
       }
       previous = node;
+
       const operations = getOrCreate(keys, key, () => ({ writes: [], reads: [] }));
       operations[isWrite ? 'writes' : 'reads'].push({ node, transaction: local, position });
     }
   }
+
   for (const operations of keys.values()) {
     addKeyEdges(graph, operations, () => addNode(none));
   }
@@ -73,11 +86,8 @@ export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread
 }
 
 /** Yields a transaction's operations on keys with a known write order. */
-function* operationsOf(
-  { transactions, lists, shared, positions }: ListOrder,
-  transaction: number,
-  unread: UnreadOrder | null,
-) {
+function* operationsOf(order: ListOrder, transaction: number, unread: UnreadOrder | null) {
+  const { transactions, lists } = order;
   const { starts, keys, writes, operands, versions } = transactions;
   for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
     const key = keys[mop]!;
@@ -86,26 +96,35 @@ function* operationsOf(
       continue;
     }
     if (writes[mop] === 0) {
-      if (isCommitted(transactions, transaction) && isCompatible(lists, shared, operand)) {
+      if (isCommitted(transactions, transaction) && isCompatible(order, operand)) {
         yield { key, isWrite: false, position: lists.length(operand) };
       }
-    } else if (writerOf(transactions, operand) === transaction) {
-      const position = positions[operand]!;
-      // Skip an element that appears only in reads that contradict the key's longest list. Its
-      // position in the append order is unknown.
-      if (position !== none) {
-        yield { key, isWrite: true, position };
-      } else if (!lists.isSeen(operand)) {
-        const rank = unread?.get(key)?.indexOf(transaction) ?? none;
-        yield { key, isWrite: true, position: rank === none ? Number.POSITIVE_INFINITY : unreadPosition + rank };
-      }
+    } else if (writerOf(transactions, operand) === transaction && !hasUnknownPosition(order, operand)) {
+      yield { key, isWrite: true, position: appendPosition(order, operand, unread?.get(key)) };
     }
   }
 }
 
 /**
+ * Returns an element's position in its list. Unobserved elements follow from `unreadPosition` on,
+ * in the assumed order of their writers. Without such an order, their position is Infinity.
+ */
+function appendPosition(
+  { transactions, positions }: ListOrder,
+  version: number,
+  assumedOrder: readonly number[] = [],
+): number {
+  const position = positions[version]!;
+  if (position !== none) {
+    return position;
+  }
+  const rank = assumedOrder.indexOf(writerOf(transactions, version));
+  return rank === none ? Number.POSITIVE_INFINITY : unreadPosition + rank;
+}
+
+/**
  * Adds the wr, ww and rw edges for one key. Direct edges would be quadratic in number, so each kind
- * is routed through its own chain of auxiliary nodes, with one node per write in list order. One
+ * is routed through its own chain of helper nodes, with one node per write in list order. One
  * edge to or from a chain is then enough for each operation:
  *
  * - wr: a read that observes a write also observes all earlier ones.
@@ -123,15 +142,18 @@ function addKeyEdges(graph: GraphBuilder, { writes, reads }: KeyOperations, addN
     }
     return links;
   });
+
   for (let i = 1; i < chain.length; i++) {
-    const [before, after] = [chain[i - 1], chain[i]] as [(typeof chain)[0], (typeof chain)[0]];
+    const before = chain[i - 1]!;
+    const after = chain[i]!;
     graph.add(before.observed, after.observed, edgeKinds.via);
     graph.add(before.overwritten, after.overwritten, edgeKinds.via);
     graph.add(before.missed, after.missed, edgeKinds.via);
   }
+
   /**
    * Finds the last write before list position `position` that does not belong to `transaction`.
-   * Returns that write's auxiliary nodes, or undefined if there is no such write.
+   * Returns that write's helper nodes, or undefined if there is no such write.
    */
   const lastBefore = (position: number, transaction: number) => {
     let i = countBefore(writes, position) - 1;
@@ -140,12 +162,14 @@ function addKeyEdges(graph: GraphBuilder, { writes, reads }: KeyOperations, addN
     }
     return chain[i];
   };
+
   for (const { node, transaction, position } of writes) {
     const before = lastBefore(position, transaction);
     if (before !== undefined) {
       graph.add(before.overwritten, node, edgeKinds.via);
     }
   }
+
   for (const { node, transaction, position } of reads) {
     const before = lastBefore(position, transaction);
     if (before !== undefined) {
@@ -167,9 +191,13 @@ function countBefore(writes: readonly KeyOperation[], position: number): number 
  * Adds the real-time and process order edges. Each edge points to the later transaction's first
  * operation, and therefore applies to all its operations.
  */
-function addTimeEdges(graph: GraphBuilder, { graph: folded, transactions }: Subgraph, firstOps: Int32Array): void {
-  forEachEdge(folded, (from, to, kind) => {
-    if (kind !== edgeKinds.process && kind !== edgeKinds.realtime && !isAuxiliaryEdge(kind)) {
+function addTimeEdges(
+  graph: GraphBuilder,
+  { graph: transactionGraph, transactions }: Subgraph,
+  firstOps: Int32Array,
+): void {
+  forEachEdge(transactionGraph, (from, to, kind) => {
+    if (kind !== edgeKinds.process && kind !== edgeKinds.realtime && !isHelperEdge(kind)) {
       return;
     }
     const first = to < transactions ? firstOps[to]! : none;

@@ -1,7 +1,7 @@
 import { operationIndices, type ReportAnomaly, txnName } from '../analysis.ts';
 import { outcomes } from '../transactions.ts';
 import { none } from '../versions.ts';
-import { findLongerRead, formatRead, isAmbiguous, type ListOrder } from './list-order.ts';
+import { findLongerRead, formatRead, hasUnknownPosition, isAmbiguous, type ListOrder } from './list-order.ts';
 
 /**
  * Finds cyclic-versions, in which a transaction appended two elements to a key but a read shows
@@ -9,8 +9,9 @@ import { findLongerRead, formatRead, isAmbiguous, type ListOrder } from './list-
  * transaction's element lies between the two, the anomaly is also a G0.
  */
 export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): void {
-  const { transactions, positions, lists } = order;
+  const { transactions, positions } = order;
   const { starts, writes, keys, operands, versions } = transactions;
+
   /**
    * Returns a version's position in its key's longest list. Unobserved appends come after all
    * others.
@@ -19,52 +20,60 @@ export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): 
     const position = positions[version]!;
     return position === none ? Number.POSITIVE_INFINITY : position;
   };
+
   /**
    * For each key, the current transaction's previous append, if its position in the list is known.
    */
-  const latest = new Int32Array(versions.keyCount).fill(none);
+  const latestAppends = new Int32Array(versions.keyCount).fill(none);
+
   for (let transaction = 0; transaction < transactions.count; transaction++) {
     if (transactions.outcomes[transaction] === outcomes.fail) {
       continue;
     }
+
     const start = starts[transaction]!;
     const end = starts[transaction + 1]!;
     let isReported = false;
     for (let mop = start; mop < end; mop++) {
       const key = keys[mop]!;
-      if (writes[mop] !== 1 || isAmbiguous(versions, key)) {
-        continue;
-      }
       const version = operands[mop]!;
-      if (positions[version] === none && lists.isSeen(version)) {
+      if (writes[mop] !== 1 || isAmbiguous(versions, key) || hasUnknownPosition(order, version)) {
         continue;
       }
-      const before = latest[key]!;
-      latest[key] = mop;
+
+      const before = latestAppends[key]!;
+      latestAppends[key] = mop;
       if (isReported || before === none || positionOf(version) >= positionOf(operands[before]!)) {
         continue;
       }
       isReported = true;
-      report('cyclic-versions', transaction, () => describe(order, transaction, before, mop));
+      report('cyclic-versions', transaction, () => describeReversal(order, transaction, before, mop));
     }
+
+    // Forget this transaction's appends before the next one.
     for (let mop = start; mop < end; mop++) {
-      latest[keys[mop]!] = none;
+      latestAppends[keys[mop]!] = none;
     }
   }
 }
 
-function describe(order: ListOrder, writer: number, first: number, second: number) {
+/** Describes two appends of `writer`, given in its own order, and a read that contradicts it. */
+function describeReversal(order: ListOrder, writer: number, first: number, second: number) {
   const { transactions, positions } = order;
   const { owners, keys, operands, versions } = transactions;
-  const [earlier, later] = [first, second].map((mop) => operands[mop]!) as [number, number];
+  const earlier = operands[first]!;
+  const later = operands[second]!;
   const last = Math.max(positions[earlier]!, positions[later]!);
   const read = findLongerRead(order, keys[first]!, last);
   const reader = owners[read]!;
+
   const key = versions.formatKey(keys[first]!);
-  const [element, next] = [earlier, later].map((version) => versions.format(version));
-  const name = txnName(transactions, writer);
+  const element = versions.format(earlier);
+  const next = versions.format(later);
+  const relation = positions[earlier] === none ? 'but without' : 'before';
+  const observed = `${txnName(transactions, reader)} read ${formatRead(order, read)}, with ${next} ${relation} ${element}`;
   return {
-    sentence: `${txnName(transactions, reader)} read ${formatRead(order, read)}, with ${next} ${positions[earlier] === none ? 'but without' : 'before'} ${element}, though ${name} appended ${element} first and then ${next}.`,
+    sentence: `${observed}, though ${txnName(transactions, writer)} appended ${element} first and then ${next}.`,
     operations: operationIndices(transactions, [writer, reader]),
     details: { key },
   };

@@ -1,6 +1,6 @@
+import { groupInts, type IntGroups } from '../../int-groups.ts';
 import { IntList } from '../../int-list.ts';
 import { isCommitted } from '../analysis.ts';
-import { buildGraph } from '../cycles/graph.ts';
 import type { Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
 
@@ -14,6 +14,7 @@ import { none } from '../versions.ts';
  * initial state of key k.
  */
 export interface Accesses {
+  readonly transactionCount: number;
   /**
    * `reads` holds the states that each transaction read, in read order. Transaction `t` occupies
    * the range [`readStarts[t]`, `readStarts[t + 1]`).
@@ -35,6 +36,11 @@ export interface Accesses {
   readonly keyCount: number;
 }
 
+/** Returns the state of `key` that a read returned. `version` is `none` for the initial value. */
+export function stateOf({ versions }: Transactions, key: number, version: number): number {
+  return version === none ? versions.count + key : version;
+}
+
 /**
  * Extracts the externally visible reads and writes from a history. `isExcluded` selects keys to
  * ignore because several transactions may have written the same value to them. A transaction with
@@ -46,28 +52,38 @@ export function extractAccesses(
   intermediate: Uint8Array,
   isExcluded: (key: number) => boolean,
 ): Accesses {
-  const { count, starts, owners, writes: isWrite, keys, operands, versions } = transactions;
+  const { versions, owners } = transactions;
   const { keyCount } = versions;
-  const states = versions.count + keyCount;
-  const stateKeys = new Int32Array(states);
-  const writers = new Int32Array(states).fill(none);
-  const excluded = Uint8Array.from({ length: keyCount }, (_, key) => (isExcluded(key) ? 1 : 0));
+  const keys = new Int32Array(versions.count + keyCount);
+  const writers = new Int32Array(keys.length).fill(none);
   for (let version = 0; version < versions.count; version++) {
     const key = versions.keys.at(version);
-    stateKeys[version] = key;
+    keys[version] = key;
     const mop = versions.writers.at(version);
-    if (mop !== none && intermediate[mop] !== 1 && excluded[key] === 0) {
+    if (mop !== none && intermediate[mop] !== 1 && !isExcluded(key)) {
       writers[version] = owners[mop]!;
     }
   }
   for (let key = 0; key < keyCount; key++) {
-    stateKeys[versions.count + key] = key;
+    keys[stateOf(transactions, key, none)] = key;
   }
 
+  const { starts: readStarts, members: reads } = externalReads(transactions, writers, isExcluded);
+  const { starts: writeStarts, members: writes } = installedWrites(transactions, writers, reads);
+  return { transactionCount: transactions.count, readStarts, reads, writeStarts, writes, writers, keys, keyCount };
+}
+
+/** Returns, for each transaction, the states that it read and did not write itself. */
+function externalReads(
+  transactions: Transactions,
+  writers: Int32Array,
+  isExcluded: (key: number) => boolean,
+): IntGroups {
+  const { count, starts, owners, writes: isWrite, keys, operands, versions } = transactions;
   const readStarts = new Int32Array(count + 1);
   const reads = new IntList(owners.length);
-  const wasRead = new Uint8Array(count);
-  const writtenBy = new Int32Array(keyCount).fill(none);
+  const writtenBy = new Int32Array(versions.keyCount).fill(none);
+
   for (let transaction = 0; transaction < count; transaction++) {
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       const key = keys[mop]!;
@@ -75,23 +91,34 @@ export function extractAccesses(
         writtenBy[key] = transaction;
         continue;
       }
+
       const version = operands[mop]!;
       const writer = version === none ? none : writers[version]!;
       // Whether the read observed the initial state or another transaction's final write. Reads of
       // intermediate or never-written values are reported as separate anomalies.
       const isKnown = version === none || (writer !== none && writer !== transaction);
-      if (writtenBy[key] === transaction || excluded[key] === 1 || !isKnown) {
-        continue;
-      }
-      reads.push(version === none ? versions.count + key : version);
-      if (writer !== none) {
-        wasRead[writer] = 1;
+      if (isKnown && writtenBy[key] !== transaction && !isExcluded(key)) {
+        reads.push(stateOf(transactions, key, version));
       }
     }
     readStarts[transaction + 1] = reads.length;
   }
+  return { starts: readStarts, members: reads.view() };
+}
 
-  // The final writes of all transactions that took effect, grouped by writer and sorted by key.
+/**
+ * Returns, for each transaction that committed or was read from, its final writes, sorted by key.
+ */
+function installedWrites(transactions: Transactions, writers: Int32Array, reads: Int32Array): IntGroups {
+  const { count, versions } = transactions;
+  const wasRead = new Uint8Array(count);
+  for (let i = 0; i < reads.length; i++) {
+    const writer = writers[reads[i]!]!;
+    if (writer !== none) {
+      wasRead[writer] = 1;
+    }
+  }
+
   const installed = new IntList(versions.count);
   for (let version = 0; version < versions.count; version++) {
     const writer = writers[version]!;
@@ -99,11 +126,13 @@ export function extractAccesses(
       installed.push(version);
     }
   }
-  const installedKeys = installed.view().map((version) => stateKeys[version]!);
-  const byKey = buildGraph(keyCount, installedKeys, installed.view()).edges;
+
+  // Grouping keeps the order, so after grouping by key and then by writer, each writer's versions
+  // are sorted by key.
+  const installedKeys = installed.view().map((version) => versions.keys.at(version));
+  const byKey = groupInts(versions.keyCount, installedKeys, installed.view()).members;
   const installers = byKey.map((version) => writers[version]!);
-  const { starts: writeStarts, edges: writes } = buildGraph(count, installers, byKey);
-  return { readStarts, reads: reads.view(), writeStarts, writes, writers, keys: stateKeys, keyCount };
+  return groupInts(count, installers, byKey);
 }
 
 /**
@@ -114,13 +143,17 @@ export function updatesOnly(accesses: Accesses): Accesses {
   const starts = new Int32Array(readStarts.length);
   const keptReads = new IntList(reads.length);
   const writtenBy = new Int32Array(keyCount).fill(none);
-  for (let transaction = 0; transaction + 1 < readStarts.length; transaction++) {
+
+  for (let transaction = 0; transaction < accesses.transactionCount; transaction++) {
     for (let i = writeStarts[transaction]!; i < writeStarts[transaction + 1]!; i++) {
-      writtenBy[keys[writes[i]!]!] = transaction;
+      const version = writes[i]!;
+      const key = keys[version]!;
+      writtenBy[key] = transaction;
     }
     for (let i = readStarts[transaction]!; i < readStarts[transaction + 1]!; i++) {
       const state = reads[i]!;
-      if (writtenBy[keys[state]!] === transaction) {
+      const key = keys[state]!;
+      if (writtenBy[key] === transaction) {
         keptReads.push(state);
       }
     }

@@ -1,5 +1,16 @@
+// Infers the order of writes that causal consistency requires.
+//
+// For example, A writes x = 1 and y = 1, B reads y = 1 and writes z = 1, and C reads z = 1 and x =
+// 2. C knows A through B, and yet did not read A's x. So x = 1 must precede x = 2.
+//
+// To store what each transaction knows, the transactions are split into *chains*, in which each
+// knows all earlier ones. Whoever knows one transaction of a chain then knows the chain up to
+// there, so one position for each chain is enough: a vector clock.
+
+import { binarySearch } from '../../../base/binary-search.ts';
+import { groupInts, type IntGroups } from '../../int-groups.ts';
 import { IntList } from '../../int-list.ts';
-import { buildGraph, type Graph, targetOf } from '../cycles/graph.ts';
+import { type Graph, targetOf } from '../cycles/graph.ts';
 import { none } from '../versions.ts';
 import type { Accesses } from './accesses.ts';
 import type { SearchBudget } from './order-search.ts';
@@ -35,6 +46,7 @@ export function causalOrders(
   if (chains.count * (graph.edges.length + accesses.reads.length) > budget.steps) {
     return null;
   }
+
   const orders = new WriteOrders();
   const clocks = new Int32Array(Math.min(chains.count, maxChainsPerPass) * sorted.length);
   for (let first = 0; first < chains.count; first += maxChainsPerPass) {
@@ -42,8 +54,9 @@ export function causalOrders(
       return null;
     }
     const width = Math.min(maxChainsPerPass, chains.count - first);
-    computeVectorClocks(clocks.fill(0), width, first, chains, graph, sorted);
-    inferWriteOrders(clocks, width, first, chains, accesses, orders);
+    const pass = { chains, first, width, clocks: clocks.fill(0) };
+    computeVectorClocks(pass, graph, sorted);
+    inferWriteOrders(pass, accesses, orders);
   }
   return orders;
 }
@@ -55,17 +68,39 @@ export function causalOrders(
  */
 interface Chains {
   readonly count: number;
+  /** Each transaction's chain. */
+  readonly chainOf: Int32Array;
+  /** Each transaction's position in its chain, from 1. */
+  readonly positions: Int32Array;
+  /** Each chain's transactions, in order. */
+  readonly transactions: IntGroups;
+}
+
+/** One pass over the graph, which handles the `width` chains from number `first` on. */
+interface Pass {
+  readonly chains: Chains;
+  readonly first: number;
+  readonly width: number;
   /**
-   * `chains` maps each transaction to its chain, and `positions` to its one-based position in that
-   * chain.
+   * A row for each node, with a column for each of these chains: the position of the chain's latest
+   * transaction that the node knows, or 0. A transaction knows itself.
    */
+  readonly clocks: Int32Array;
+}
+
+/**
+ * The writes of a pass's chains, as rows sorted by key, then by chain, then by position in the
+ * chain.
+ */
+interface WriteTable {
+  /** The rows of key `k` are the range [`keyStarts[k]`, `keyStarts[k + 1]`). */
+  readonly keyStarts: Int32Array;
+  readonly versions: Int32Array;
+  /** For each row, the chain of its writer, and the writer's position in it. */
   readonly chains: Int32Array;
   readonly positions: Int32Array;
-  /**
-   * The transactions in each causal chain (a sequence in which each transaction depends on the
-   * previous one), in order.
-   */
-  readonly members: Graph;
+  /** For each row, the row after the last one with the same key and chain. */
+  readonly groupEnds: Int32Array;
 }
 
 /**
@@ -73,58 +108,60 @@ interface Chains {
  * predecessor. If that chain has already been extended, it extends the chain of a transaction it
  * read from, or else starts a new chain.
  */
-function buildChains({ readStarts, reads, writers }: Accesses, sorted: Int32Array, sessions: Int32Array): Chains {
-  const transactions = readStarts.length - 1;
-  const chains = new Int32Array(transactions);
-  const positions = new Int32Array(transactions);
-  const isFollowed = new Uint8Array(transactions);
+function buildChains(accesses: Accesses, sorted: Int32Array, sessions: Int32Array): Chains {
+  const { transactionCount, readStarts, reads, writers } = accesses;
+  const inOrder = sorted.filter((node) => node < transactionCount);
+  const chainOf = new Int32Array(transactionCount);
+  const positions = new Int32Array(transactionCount);
+  const isFollowed = new Uint8Array(transactionCount);
+  const endsChain = (transaction: number): boolean => transaction !== none && isFollowed[transaction] === 0;
+
   let count = 0;
-  for (const node of sorted) {
-    if (node >= transactions) {
-      continue;
+  for (const transaction of inOrder) {
+    let predecessor = sessions[transaction]!;
+    for (let i = readStarts[transaction]!; i < readStarts[transaction + 1]! && !endsChain(predecessor); i++) {
+      const state = reads[i]!;
+      predecessor = writers[state]!;
     }
-    let last = sessions[node]!;
-    for (let i = readStarts[node]!; i < readStarts[node + 1]!; i++) {
-      if (last !== none && isFollowed[last] === 0) {
-        break;
-      }
-      last = writers[reads[i]!]!;
+
+    if (endsChain(predecessor)) {
+      isFollowed[predecessor] = 1;
+      chainOf[transaction] = chainOf[predecessor]!;
+      positions[transaction] = positions[predecessor]! + 1;
+    } else {
+      chainOf[transaction] = count++;
+      positions[transaction] = 1;
     }
-    const extendsChain = last !== none && isFollowed[last] === 0;
-    if (extendsChain) {
-      isFollowed[last] = 1;
-    }
-    chains[node] = extendsChain ? chains[last]! : count++;
-    positions[node] = extendsChain ? positions[last]! + 1 : 1;
   }
-  const inOrder = sorted.filter((node) => node < transactions);
-  const chainIds = inOrder.map((transaction) => chains[transaction]!);
-  return { count, chains, positions, members: buildGraph(count, chainIds, inOrder) };
+
+  const chainIds = inOrder.map((transaction) => chainOf[transaction]!);
+  return { count, chainOf, positions, transactions: groupInts(count, chainIds, inOrder) };
 }
 
 /**
- * Computes a vector clock for each node. Its entry for a chain is the position of the chain's
- * latest transaction in the node's causal past, or 0 if there is none.
+ * Fills the clocks of a pass. In topological order, each node passes what it knows to its
+ * successors.
  */
 function computeVectorClocks(
-  clocks: Int32Array,
-  width: number,
-  first: number,
-  { chains, positions }: Chains,
+  { chains, first, width, clocks }: Pass,
   { starts, edges }: Graph,
   sorted: Int32Array,
 ): void {
+  const { chainOf, positions } = chains;
   for (const node of sorted) {
-    const column = node < chains.length ? chains[node]! - first : none;
-    if (column >= 0 && column < width) {
-      clocks[node * width + column] = positions[node]!;
+    const row = node * width;
+    const isTransaction = node < chainOf.length;
+    const ownColumn = isTransaction ? chainOf[node]! - first : none;
+    if (ownColumn >= 0 && ownColumn < width) {
+      clocks[row + ownColumn] = positions[node]!;
     }
+
     for (let i = starts[node]!; i < starts[node + 1]!; i++) {
-      const to = targetOf(edges[i]!) * width;
-      for (let chain = 0; chain < width; chain++) {
-        const position = clocks[node * width + chain]!;
-        if (position > clocks[to + chain]!) {
-          clocks[to + chain] = position;
+      const successorRow = targetOf(edges[i]!) * width;
+      for (let column = 0; column < width; column++) {
+        const position = clocks[row + column]!;
+        if (position > clocks[successorRow + column]!) {
+          clocks[successorRow + column] = position;
         }
       }
     }
@@ -136,104 +173,81 @@ function computeVectorClocks(
  * the chain's latest write to that key in the reader's causal past. If the read returned a
  * different write, the one found must precede it.
  */
-function inferWriteOrders(
-  clocks: Int32Array,
-  width: number,
-  first: number,
-  chains: Chains,
-  accesses: Accesses,
-  orders: WriteOrders,
-): void {
-  const { readStarts, reads, writers, keys, keyCount } = accesses;
-  const initial = writers.length - keyCount;
-  const rows = writesByChain(chains, first, width, accesses);
-  const ends = groupEnds(rows, chains, accesses);
-  for (let reader = 0; reader + 1 < readStarts.length; reader++) {
-    for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
-      const state = reads[i]!;
-      const writer = writers[state]!;
-      const key = keys[state]!;
-      for (let row = rows.starts[key]!; row < rows.starts[key + 1]!; row = ends[row]!) {
-        const chain = chains.chains[writers[rows.edges[row]!]!]!;
-        // Exclude the reading transaction from its own causal past, because its writes follow its
-        // reads.
-        const selfOffset = chains.chains[reader] === chain ? 1 : 0;
-        const last = clocks[reader * width + chain - first]! - selfOffset;
-        const writerClock = state < initial ? clocks[writer * width + chain - first]! : 0;
-        // Skip this causal chain of transactions if the writer of the value that was read had
-        // already seen as much of it as the reader. The chain's writes are then already ordered
-        // before that value.
-        if (last <= writerClock) {
-          continue;
-        }
-        const latest = latestUpTo(last, row, ends[row]!, rows, chains, writers);
-        if (latest === none || latest === state) {
-          continue;
-        }
-        if (chains.positions[writers[latest]!]! > writerClock) {
-          orders.add(latest, state, reader);
-        }
+function inferWriteOrders(pass: Pass, accesses: Accesses, orders: WriteOrders): void {
+  const { transactionCount, readStarts, reads, writers, keys } = accesses;
+  const table = buildWriteTable(pass, accesses);
+
+  const inferFromRead = (reader: number, state: number): void => {
+    const writer = writers[state]!;
+    const key = keys[state]!;
+    for (let row = table.keyStarts[key]!; row < table.keyStarts[key + 1]!; row = table.groupEnds[row]!) {
+      const chain = table.chains[row]!;
+      // The reader itself does not count, because its writes follow its reads.
+      const selfOffset = pass.chains.chainOf[reader] === chain ? 1 : 0;
+      const knownToReader = clockOf(pass, reader, chain) - selfOffset;
+
+      // The writes that the writer of `state` knew are ordered before it already.
+      const knownToWriter = writer === none ? 0 : clockOf(pass, writer, chain);
+      if (knownToReader <= knownToWriter) {
+        continue;
+      }
+
+      const latest = latestRowUpTo(table, row, knownToReader);
+      if (latest !== none && table.versions[latest] !== state && table.positions[latest]! > knownToWriter) {
+        orders.add(table.versions[latest]!, state, reader);
       }
     }
-  }
-}
+  };
 
-/**
- * Returns a key's latest version written at or before position `last` in a causal chain of
- * transactions, or `none` if there is none.
- */
-function latestUpTo(
-  last: number,
-  start: number,
-  end: number,
-  { edges }: Graph,
-  { positions }: Chains,
-  writers: Int32Array,
-): number {
-  let low = start;
-  let high = end;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (positions[writers[edges[middle]!]!]! <= last) {
-      low = middle + 1;
-    } else {
-      high = middle;
+  for (let reader = 0; reader < transactionCount; reader++) {
+    for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
+      inferFromRead(reader, reads[i]!);
     }
   }
-  return low === start ? none : edges[low - 1]!;
+}
+
+function clockOf({ clocks, first, width }: Pass, node: number, chain: number): number {
+  return clocks[node * width + chain - first]!;
 }
 
 /**
- * Takes a table of writes sorted by key and then by chain. For each entry, returns the index just
- * past the last entry with the same key and chain, so that callers can skip to the next group.
+ * Among the rows of one key and chain, which begin at `start`, returns the last one at or before
+ * `maxPosition`, or `none`.
  */
-function groupEnds({ starts, edges }: Graph, { chains }: Chains, { writers }: Accesses): Int32Array {
-  const ends = new Int32Array(edges.length);
-  const chainAt = (row: number): number => chains[writers[edges[row]!]!]!;
-  for (let key = 0; key + 1 < starts.length; key++) {
-    const end = starts[key + 1]!;
-    for (let row = end - 1; row >= starts[key]!; row--) {
-      ends[row] = row + 1 < end && chainAt(row) === chainAt(row + 1) ? ends[row + 1]! : row + 1;
+function latestRowUpTo({ positions, groupEnds }: WriteTable, start: number, maxPosition: number): number {
+  const firstLater = binarySearch(start, groupEnds[start]!, (row) => positions[row]! > maxPosition);
+  return firstLater === start ? none : firstLater - 1;
+}
+
+function buildWriteTable(pass: Pass, accesses: Accesses): WriteTable {
+  const { starts: keyStarts, members: versions } = writesByKey(pass, accesses);
+  const writers = versions.map((version) => accesses.writers[version]!);
+  const chains = writers.map((writer) => pass.chains.chainOf[writer]!);
+  const positions = writers.map((writer) => pass.chains.positions[writer]!);
+
+  const groupEnds = new Int32Array(versions.length);
+  for (let key = 0; key < accesses.keyCount; key++) {
+    const end = keyStarts[key + 1]!;
+    for (let row = end - 1; row >= keyStarts[key]!; row--) {
+      const groupContinues = row + 1 < end && chains[row] === chains[row + 1];
+      groupEnds[row] = groupContinues ? groupEnds[row + 1]! : row + 1;
     }
   }
-  return ends;
+  return { keyStarts, versions, chains, positions, groupEnds };
 }
 
-/**
- * For each key, returns the versions written by a range of causal chains of transactions, sorted by
- * chain and then by position in the chain.
- */
-function writesByChain({ members }: Chains, first: number, width: number, accesses: Accesses): Graph {
+/** For each key, returns the versions that the chains of a pass wrote, chain by chain. */
+function writesByKey({ chains, first, width }: Pass, accesses: Accesses): IntGroups {
   const { writeStarts, writes, keys, keyCount } = accesses;
-  const sources = new IntList();
+  const { starts, members } = chains.transactions;
+  const writtenKeys = new IntList();
   const versions = new IntList();
-  for (let i = members.starts[first]!; i < members.starts[first + width]!; i++) {
-    const member = members.edges[i]!;
-    for (let write = writeStarts[member]!; write < writeStarts[member + 1]!; write++) {
-      const version = writes[write]!;
-      sources.push(keys[version]!);
+  for (const writer of members.subarray(starts[first], starts[first + width])) {
+    for (let i = writeStarts[writer]!; i < writeStarts[writer + 1]!; i++) {
+      const version = writes[i]!;
+      writtenKeys.push(keys[version]!);
       versions.push(version);
     }
   }
-  return buildGraph(keyCount, sources.view(), versions.view());
+  return groupInts(keyCount, writtenKeys.view(), versions.view());
 }

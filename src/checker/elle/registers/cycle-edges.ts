@@ -1,3 +1,6 @@
+// Turns the cycle with which a register check ended into a witness that a person can verify: a
+// cycle of transactions, with a proof for each edge that was inferred rather than observed.
+
 import type { CycleStep } from '../cycles/cycle-search.ts';
 import { type Edge, edgeKinds, type Graph, kindNames, shortestPath } from '../cycles/graph.ts';
 import { none } from '../versions.ts';
@@ -55,12 +58,16 @@ export function toCycleEdges(
     return edge === undefined ? null : { ...edge, proof: findProof(events, edge, graphBefore(i)) };
   };
   const transactionAt = (node: number): number => transactionOf(events, node);
-  // An edge between two transactions may be routed through auxiliary nodes. Rotate the cycle to
+
+  // An edge between two transactions may be routed through helper nodes. Rotate the cycle to
   // start at a transaction, so that no such edge is cut in two.
   const start = cycle.findIndex(({ from, kind }) => transactionAt(from) !== none && kind !== edgeKinds.via);
+  const rotated = [...cycle.slice(start), ...cycle.slice(0, start)];
+
+  // An edge is pending from where the cycle leaves a transaction until it enters the next.
   const cycleEdges: CycleEdge[] = [];
   let pending: Omit<CycleEdge, 'to'> | null = null;
-  for (const edge of [...cycle.slice(start), ...cycle.slice(0, start)]) {
+  for (const edge of rotated) {
     const from = transactionAt(edge.from);
     const to = transactionAt(edge.to);
     if (from !== none && from !== to) {
@@ -75,6 +82,10 @@ export function toCycleEdges(
   return cycleEdges;
 }
 
+/**
+ * Returns the `proof` of an `Inference`. It is empty for an initial value, which precedes all
+ * writes.
+ */
 function findProof(events: EventGraph, edge: InferredEdge, graph: Graph): readonly number[] | null {
   const { writers } = events.accesses;
   const earlier = writers[edge.before]!;
@@ -82,6 +93,7 @@ function findProof(events: EventGraph, edge: InferredEdge, graph: Graph): readon
   if (earlier === none || later === none) {
     return [];
   }
+
   const isLaterRead = edge.kind === edgeKinds.ww && edge.reader !== none;
   const path = isLaterRead
     ? shortestPath(graph, earlier + events.writeOffset, edge.reader)
@@ -89,10 +101,14 @@ function findProof(events: EventGraph, edge: InferredEdge, graph: Graph): readon
   if (path === null) {
     return null;
   }
-  const transactions = [path[0]?.from ?? none, ...path.map(({ to }) => to)].map((node) => transactionOf(events, node));
+
+  // Drop helper nodes, and name a transaction once even if the path has both of its events.
+  const nodes = [path[0]?.from ?? none, ...path.map(({ to }) => to)];
+  const transactions = nodes.map((node) => transactionOf(events, node));
   return transactions.filter((transaction, i) => transaction !== none && transaction !== transactions[i - 1]);
 }
 
+/** Returns the transaction that reads or writes at a node, or `none` for a helper node. */
 function transactionOf({ transactions, writeOffset }: EventGraph, node: number): number {
   if (node < transactions) {
     return node;

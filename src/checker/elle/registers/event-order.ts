@@ -14,19 +14,25 @@ export type Choices = readonly number[];
  * Nanni and Rohnert 1996). An added edge is either a guess by the search or forced by other edges.
  * For each one, this class records the guesses it depends on, so that the search knows which guess
  * to undo after a contradiction.
+ *
+ * For example, the order is A B C D, with the one edge A -> C. A new edge D -> A points backwards.
+ * So A and what it reaches move behind D, and the order becomes B D A C.
  */
 export class EventOrder {
   readonly #graph: Graph;
+  /** The node at each position. Every edge, original or added, leads to a later position. */
   readonly #nodes: Int32Array;
+  /** The position of each node. */
   readonly #positions: Int32Array;
   /**
-   * Each node's added edges, as a linked list. `#last` holds the most recently added edge from each
-   * node, and `#previous` links each edge to the previous one from the same node.
+   * Each node's added edges, as a linked list. `#lastEdges` holds the most recently added edge from
+   * each node, and `#previousEdges` links each edge to the previous one from the same node.
    */
-  readonly #last: Int32Array;
-  readonly #previous = new IntList();
+  readonly #lastEdges: Int32Array;
+  readonly #previousEdges = new IntList();
   readonly #sources = new IntList();
   readonly #edges = new IntList();
+  /** For each added edge, the guesses that it depends on. A guess depends on itself. */
   readonly #choices: Choices[] = [];
   /**
    * For each node: the number of the last search that visited it, its parent in that search, and
@@ -48,7 +54,7 @@ export class EventOrder {
     order.forEach((node, position) => {
       this.#positions[node] = position;
     });
-    this.#last = new Int32Array(order.length).fill(none);
+    this.#lastEdges = new Int32Array(order.length).fill(none);
     this.#visits = new Int32Array(order.length);
     this.#parents = new Int32Array(order.length);
     this.#parentEdges = new Int32Array(order.length);
@@ -96,6 +102,7 @@ export class EventOrder {
     if (!this.#isReachable(to, from)) {
       return null;
     }
+
     const choices = new Set<number>();
     for (let node = from; node !== to; node = this.#parents[node]!) {
       const edge = this.#parentEdges[node]!;
@@ -114,23 +121,25 @@ export class EventOrder {
    */
   add(from: number, to: number, kind: number, causes: Choices | null): void {
     if (!this.isBefore(from, to)) {
+      // This finds no path, but marks the nodes that must move.
       this.#isReachable(to, from);
       this.#moveVisited(this.#positions[to]!, this.#positions[from]!);
     }
+
     const edge = this.#edges.length;
     this.#edges.push(packEdge(to, kind));
     this.#sources.push(from);
-    this.#previous.push(this.#last[from]!);
+    this.#previousEdges.push(this.#lastEdges[from]!);
     this.#choices[edge] = causes ?? [edge];
-    this.#last[from] = edge;
+    this.#lastEdges[from] = edge;
   }
 
   /** Removes all but the first `count` added edges. The node order remains valid. */
   rollBackTo(count: number): void {
     while (this.#edges.length > count) {
       const edge = this.#edges.length - 1;
-      this.#last[this.#sources.at(edge)] = this.#previous.at(edge);
-      for (const column of [this.#edges, this.#sources, this.#previous]) {
+      this.#lastEdges[this.#sources.at(edge)] = this.#previousEdges.at(edge);
+      for (const column of [this.#edges, this.#sources, this.#previousEdges]) {
         column.pop();
       }
     }
@@ -157,21 +166,23 @@ export class EventOrder {
    * two in the current order.
    */
   #isReachable(from: number, to: number): boolean {
-    const last = this.#positions[to]!;
-    if (this.#positions[from]! > last) {
+    const maxPosition = this.#positions[to]!;
+    if (this.#positions[from]! > maxPosition) {
       return false;
     }
+
     const { starts, edges } = this.#graph;
     this.#search++;
     this.#visits[from] = this.#search;
     this.#stack.push(from);
+
     while (this.#stack.length > 0) {
       const node = this.#stack.pop();
       for (let i = starts[node]!; i < starts[node + 1]!; i++) {
-        this.#visit(node, targetOf(edges[i]!), none, last);
+        this.#visit(node, targetOf(edges[i]!), none, maxPosition);
       }
-      for (let edge = this.#last[node]!; edge !== none; edge = this.#previous.at(edge)) {
-        this.#visit(node, targetOf(this.#edges.at(edge)), edge, last);
+      for (let edge = this.#lastEdges[node]!; edge !== none; edge = this.#previousEdges.at(edge)) {
+        this.#visit(node, targetOf(this.#edges.at(edge)), edge, maxPosition);
       }
       if (this.#visits[to] === this.#search) {
         this.#stack.truncate(0);
@@ -181,9 +192,9 @@ export class EventOrder {
     return false;
   }
 
-  #visit(from: number, node: number, edge: number, last: number): void {
+  #visit(from: number, node: number, edge: number, maxPosition: number): void {
     this.#steps++;
-    if (this.#visits[node] === this.#search || this.#positions[node]! > last) {
+    if (this.#visits[node] === this.#search || this.#positions[node]! > maxPosition) {
       return;
     }
     this.#visits[node] = this.#search;
@@ -204,6 +215,7 @@ export class EventOrder {
       this.#nodes[position] = node;
       this.#positions[node] = position++;
     };
+
     for (let i = first; i <= last; i++) {
       const node = this.#nodes[i]!;
       if (this.#visits[node] === this.#search) {
@@ -215,6 +227,7 @@ export class EventOrder {
     for (const node of moved) {
       placeNode(node);
     }
+
     this.#steps += last - first;
     this.#firstMoved = Math.min(this.#firstMoved, first);
   }

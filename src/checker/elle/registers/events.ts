@@ -15,7 +15,7 @@ export type OrderRule = 'serial' | 'snapshot' | 'prefix';
 /**
  * A graph of the events that a search must put in order. Each transaction has two events: the
  * instant at which it reads and the instant at which it writes. Under the `serial` rule, both are
- * the same node. The auxiliary nodes of the transaction graph are carried over.
+ * the same node. The helper nodes of the transaction graph are carried over.
  */
 export interface EventGraph {
   readonly rule: OrderRule;
@@ -35,14 +35,22 @@ export function buildEventGraph(rule: OrderRule, accesses: Accesses, transaction
   if (rule === 'serial') {
     return { rule, accesses, transactions, graph: known, writeOffset: 0 };
   }
-  const nodes = known.starts.length - 1;
-  const graph = new GraphBuilder(nodes + transactions, known.edges.length + transactions);
+
+  // The nodes of `known` keep their numbers, and the write events follow them.
+  const writeOffset = known.starts.length - 1;
+  const graph = new GraphBuilder(writeOffset + transactions, known.edges.length + transactions);
   forEachEdge(known, (from, to, kind) => {
+    // A transaction's writes precede the reads of a later one. Only `prefix` lets two writers of a
+    // key overlap, so there a ww edge orders just their writes.
     const targetsWrite = rule === 'prefix' && kind === edgeKinds.ww;
-    graph.add(from < transactions ? from + nodes : from, targetsWrite ? to + nodes : to, kind);
+    const source = from < transactions ? from + writeOffset : from;
+    const target = targetsWrite ? to + writeOffset : to;
+    graph.add(source, target, kind);
   });
+
+  // Each transaction reads before it writes.
   for (let transaction = 0; transaction < transactions; transaction++) {
-    graph.add(transaction, transaction + nodes, edgeKinds.via);
+    graph.add(transaction, transaction + writeOffset, edgeKinds.via);
   }
-  return { rule, accesses, transactions, graph: graph.build(), writeOffset: nodes };
+  return { rule, accesses, transactions, graph: graph.build(), writeOffset };
 }

@@ -17,8 +17,7 @@ const maxListed = 3;
  */
 export function explainInference(
   transactions: Transactions,
-  from: number,
-  to: number,
+  { from, to }: { readonly from: number; readonly to: number },
   { kind, before, after, reader, proof }: Inference,
   explainWr: (from: number, to: number) => string | null,
 ): string {
@@ -26,11 +25,15 @@ export function explainInference(
   const name = (transaction: number): string => txnName(transactions, transaction);
   const first = name(from);
   const second = name(to);
+
+  // States beyond the versions are initial values (see `Accesses`).
   const isWritten = before < versions.count;
-  const [earlier, later] = [before, after].map((state) => versions.format(state));
+  const earlier = versions.format(before);
+  const later = versions.format(after);
   const key = versions.formatKey(versions.keys.at(isWritten ? before : after));
   const cause =
     proof === null ? 'the other order contradicts other reads' : explainPath(transactions, proof, explainWr);
+
   if (kind === edgeKinds.rw) {
     return isWritten
       ? `${first} read ${key} = ${earlier}, before ${second} wrote ${later} (${cause})`
@@ -56,9 +59,13 @@ function explainPath(
     const listed = formatList(abbreviate(proof.slice(1, -1), maxListed, name));
     return `${name(second)} comes after ${name(first)} via ${listed}`;
   }
+
+  const readReason = explainWr(first, second);
+  if (readReason !== null) {
+    return readReason;
+  }
   const isLater = (transactions.completions[first] ?? none) < (transactions.invocations[second] ?? none);
-  return (
-    explainWr(first, second) ??
-    (isLater ? explainTimeEdge(transactions, first, second, 'realtime') : `${name(second)} comes after ${name(first)}`)
-  );
+  return isLater
+    ? explainTimeEdge(transactions, first, second, 'realtime')
+    : `${name(second)} comes after ${name(first)}`;
 }

@@ -1,12 +1,21 @@
+// Chooses the order of events from which `OrderSearch` starts. Any topological order would be
+// correct, but the closer it is to what the database did, the less the search has to repair.
+
 import { type Graph, targetOf } from '../cycles/graph.ts';
 import type { EventGraph } from './events.ts';
+
+/**
+ * The preferred position of a node that may come as late as its successors allow: the largest
+ * 32-bit integer.
+ */
+export const noPreference = 0x7fff_ffff;
 
 /**
  * Returns an initial guess at the event order: writes follow the order in which their transactions
  * ended (`ends`), as far as the edges allow. Returns null if the edges form a cycle.
  */
 export function initialOrder({ graph, transactions, writeOffset }: EventGraph, ends: Int32Array): Int32Array | null {
-  const positions = new Int32Array(graph.starts.length - 1).fill(0x7fff_ffff);
+  const positions = new Int32Array(graph.starts.length - 1).fill(noPreference);
   positions.set(ends.subarray(0, transactions), writeOffset);
   return closestOrder(graph, positions);
 }
@@ -22,20 +31,24 @@ export function closestOrder(graph: Graph, positions: Int32Array): Int32Array | 
     return null;
   }
   const priorities = earliestOfSuccessors(graph, sorted, positions);
+
   // Sort by the adjusted preferred position, and break ties by topological rank. No node's adjusted
   // position is later than that of its successors, so the result is still a topological order.
+  // Both go into one number, because a typed array sorts much faster without a comparator.
   const count = sorted.length;
   const keys = Float64Array.from(sorted, (node, rank) => priorities[node]! * count + rank).sort();
   return Int32Array.from(keys, (key) => sorted[key % count]!);
 }
 
-/** A topological order of all nodes; null if there is a cycle. */
+/** Returns a topological order of all nodes (Kahn 1962), or null if there is a cycle. */
 export function topologicalSort({ starts, edges }: Graph): Int32Array | null {
   const count = starts.length - 1;
   const inDegree = new Int32Array(count);
   for (const edge of edges) {
-    inDegree[targetOf(edge)] = inDegree[targetOf(edge)]! + 1;
+    inDegree[targetOf(edge)]! += 1;
   }
+
+  // `sorted` is also the queue: a node joins it once all its predecessors have been processed.
   const sorted = new Int32Array(count);
   let length = 0;
   for (let node = 0; node < count; node++) {
@@ -43,6 +56,7 @@ export function topologicalSort({ starts, edges }: Graph): Int32Array | null {
       sorted[length++] = node;
     }
   }
+
   for (let next = 0; next < length; next++) {
     const node = sorted[next]!;
     for (let i = starts[node]!; i < starts[node + 1]!; i++) {
@@ -66,7 +80,8 @@ function earliestOfSuccessors({ starts, edges }: Graph, sorted: Int32Array, posi
     const node = sorted[i]!;
     let earliest = positions[node]!;
     for (let edge = starts[node]!; edge < starts[node + 1]!; edge++) {
-      earliest = Math.min(earliest, positions[targetOf(edges[edge]!)]!);
+      const successor = targetOf(edges[edge]!);
+      earliest = Math.min(earliest, positions[successor]!);
     }
     positions[node] = earliest;
   }

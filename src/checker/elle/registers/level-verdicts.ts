@@ -1,3 +1,6 @@
+// Turns the models and anomalies that a user requested for a register history into one verdict.
+// `register-models.ts` maps each name to isolation levels, and `levels.ts` decides those.
+
 import type { OrderVerdict } from '../analysis.ts';
 import type { CycleEdge } from './cycle-edges.ts';
 import type { IsolationChecker, IsolationLevel } from './levels.ts';
@@ -22,36 +25,41 @@ export function decideLevels(
   toVerdict: (violation: Violation) => OrderVerdict,
 ): OrderVerdict {
   const allBounds = names.map(levelBoundsFor);
+
   // Try strict serializability first: most histories satisfy it, it is quick to prove, and it
   // implies all other levels.
   if (allBounds.some((bounds) => bounds !== null && needsSearch(bounds.holdsIf)) && levels.isStrict(budget)) {
     return { kind: 'holds', isSerial: true, dependencies: levels.dependencies };
   }
+
   let undecided: OrderVerdict | null = null;
-  let isSerial = names.length > 0;
   for (const [i, name] of names.entries()) {
     const bounds = allBounds[i] ?? null;
-    isSerial &&= bounds?.holdsIf.rule === 'serial';
     if (bounds === null) {
       continue;
     }
+
     const { holdsIf, failsIf } = bounds;
     const decision = levels.decide(holdsIf, budget);
     if (decision.kind === 'holds') {
       continue;
     }
-    const isSame = failsIf?.rule === holdsIf.rule;
-    const lowerBound = isSame || failsIf === null ? decision : levels.decide(failsIf, budget);
-    if (failsIf !== null && lowerBound.kind === 'violated') {
-      // Report the cycle that proves the violation. If none was returned, the dependency graph
-      // itself has a cycle, and the separate cycle search reports it.
-      if (lowerBound.cycle !== null) {
-        return toVerdict(classifyViolation(failsIf, lowerBound.cycle, levels, budget));
+
+    if (failsIf !== null) {
+      const weakerDecision = failsIf.rule === holdsIf.rule ? decision : levels.decide(failsIf, budget);
+      if (weakerDecision.kind === 'violated') {
+        // Report the cycle that proves the violation. If none was returned, the dependency graph
+        // itself has a cycle, and the separate cycle search reports it.
+        const { cycle } = weakerDecision;
+        return cycle === null
+          ? { kind: 'violated', anomaly: null }
+          : toVerdict(classifyViolation(failsIf, cycle, levels, budget));
       }
-      return { kind: 'violated', anomaly: null };
     }
     undecided ??= { kind: 'undecided', reason: undecidedReason(name, decision) };
   }
+
+  const isSerial = names.length > 0 && allBounds.every((bounds) => bounds?.holdsIf.rule === 'serial');
   return undecided ?? { kind: 'holds', isSerial, dependencies: levels.dependencies };
 }
 
@@ -72,12 +80,14 @@ function classifyViolation(
   if (level.scope !== 'data') {
     weaker.push({ ...level, scope: 'data' });
   }
+
   for (const other of weaker) {
     const decision = levels.decide(other, budget);
     if (decision.kind === 'violated' && decision.cycle !== null) {
       return { kind: weakestAnomalyOf(other), cycle: decision.cycle };
     }
   }
+
   // A cycle with exactly one rw edge, such as a stale read, should be called G-single whichever
   // model was requested. Use that name if the history also violates parallel snapshot isolation,
   // the level that forbids G-single.

@@ -1,3 +1,14 @@
+// Decides whether a register history satisfies an isolation level.
+//
+// A register read does not reveal the order of earlier writes, so a level holds if *some* order of
+// the writes explains all reads. Every procedure starts from the graph of what is certain (a writer
+// precedes its readers), and works in one of two ways:
+//
+// - Inference, for the weak levels: the reads force some writes to precede others
+//   (`read-axioms.ts`, `causal-orders.ts`), and the level holds if these orders close no cycle.
+// - Search, for the strong levels: guess orders, and backtrack (`order-search.ts`, `#checkPsi`). A
+//   search can run out of budget, which leaves the level undecided.
+
 import { findComponents } from '../cycles/components.ts';
 import { type Scope, scopes } from '../cycles/cycle-classes.ts';
 import {
@@ -39,6 +50,9 @@ export interface IsolationLevel {
 }
 
 type SearchLevel = { readonly rule: OrderRule; readonly scope: Scope };
+
+/** A graph with all the write orders that causality forces, or the reason why there is none. */
+type Saturation = { readonly kind: 'saturated'; readonly graph: Graph } | Exclude<OrderDecision, { kind: 'holds' }>;
 
 /**
  * Decides which isolation levels a register history satisfies. `known` lists the pairs of versions
@@ -145,31 +159,40 @@ export class IsolationChecker {
     if (this.decide({ rule: 'snapshot', scope }, budget).kind === 'holds') {
       return { kind: 'holds' };
     }
+
     let steps = budget.steps;
     let refuted: OrderDecision | null = null;
+    // Each entry is a branch of the search: the write orders that it assumes.
     const pending: (readonly Edge[])[] = [[]];
-    for (let chosen = pending.pop(); chosen !== undefined; chosen = pending.pop()) {
+    while (pending.length > 0) {
+      const chosen = pending.pop()!;
       const graph = withEdges(this.#graphOf(scope), chosen);
       steps -= graph.edges.length;
       if (steps < 0 || budget.deadlineReached()) {
         return { kind: 'undecided', reason: steps < 0 ? 'steps' : 'time' };
       }
-      const forced = this.#saturate(graph, scope, { ...budget, steps });
-      if (!('starts' in forced)) {
-        if (forced.kind === 'undecided') {
-          return forced;
-        }
-        refuted ??= forced;
+
+      // Step 1: add the forced orders.
+      const saturation = this.#saturate(graph, scope, { ...budget, steps });
+      if (saturation.kind === 'undecided') {
+        return saturation;
+      }
+      if (saturation.kind === 'violated') {
+        refuted ??= saturation;
         continue;
       }
+      const forced = saturation.graph;
+
+      // Step 2: guess the rest.
       const sorted = topologicalSort(forced)!;
       const inOrder = this.#writesInOrder(sorted);
       const decision = this.#checkCausal(withEdges(forced, inOrder), scope, { ...budget, steps });
       if (decision.kind !== 'violated') {
         return decision;
       }
-      // Whether two writes are still unordered. Always returns true once the budget is exhausted,
-      // because the search will stop in its next iteration anyway.
+
+      // Step 3: branch on two unordered writes, preferably on the cycle. Once the budget is
+      // exhausted any pair will do, because the next iteration stops the search.
       const isUnordered = ({ from, to }: { readonly from: number; readonly to: number }): boolean => {
         steps -= forced.edges.length;
         if (steps < 0 || budget.deadlineReached()) {
@@ -184,6 +207,7 @@ export class IsolationChecker {
         refuted ??= decision;
         continue;
       }
+
       const { from, to } = unordered;
       pending.push(
         [...chosen, { from: to, to: from, kind: edgeKinds.ww }],
@@ -194,21 +218,24 @@ export class IsolationChecker {
   }
 
   /**
-   * Returns the graph extended with all write orders that causality requires. Returns an
-   * `OrderDecision` instead if these orders contradict each other or the budget runs out.
+   * Adds the write orders that causality requires. Each new edge may force more, so this repeats
+   * until none is new.
    */
-  #saturate(graph: Graph, scope: Scope, budget: SearchBudget): Graph | OrderDecision {
-    for (let known = graph; ; ) {
+  #saturate(graph: Graph, scope: Scope, budget: SearchBudget): Saturation {
+    let known = graph;
+    while (true) {
       const sorted = topologicalSort(known);
       if (sorted === null) {
         return { kind: 'violated', cycle: null };
       }
+
       const orders = causalOrders(this.#accesses, known, sorted, this.#sessionsOf(scope), budget);
       if (orders === null || budget.deadlineReached()) {
         return budgetExhausted(budget);
       }
+
       if (orders.before.length === 0) {
-        return known;
+        return { kind: 'saturated', graph: known };
       }
       const decision = this.#checkAcyclic(known, orders);
       if (decision.kind !== 'holds') {
@@ -224,18 +251,20 @@ export class IsolationChecker {
    */
   #writesInOrder(sorted: Int32Array): Edge[] {
     const { writeStarts, writes, keys, keyCount } = this.#accesses;
-    const last = new Int32Array(keyCount).fill(none);
+    const lastWriters = new Int32Array(keyCount).fill(none);
     const edges: Edge[] = [];
+
     for (const node of sorted) {
       if (node >= this.#transactions.count) {
         continue;
       }
       for (let i = writeStarts[node]!; i < writeStarts[node + 1]!; i++) {
-        const key = keys[writes[i]!]!;
-        if (last[key] !== none) {
-          edges.push({ from: last[key]!, to: node, kind: edgeKinds.ww });
+        const version = writes[i]!;
+        const key = keys[version]!;
+        if (lastWriters[key] !== none) {
+          edges.push({ from: lastWriters[key]!, to: node, kind: edgeKinds.ww });
         }
-        last[key] = node;
+        lastWriters[key] = node;
       }
     }
     return edges;
@@ -251,19 +280,24 @@ export class IsolationChecker {
    * impossible.
    */
   #search(rule: OrderRule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {
+    // The cached searches cover all accesses, so a search over fewer cannot resume them.
     const searches = accesses === this.#accesses ? this.#searches : new Map<string, OrderSearch>();
     const pending = new Set(this.#strictestFirst(rule, scope));
     let last: OrderSearch | null = null;
     const initialSteps = stepsPerEdge * (1 + this.#graphOf(scope).edges.length);
-    for (let steps = Math.min(budget.steps, initialSteps); ; steps = Math.min(budget.steps, stepLimitGrowth * steps)) {
+    let steps = Math.min(budget.steps, initialSteps);
+
+    while (true) {
       for (const level of pending) {
         if (budget.deadlineReached()) {
           return { kind: 'undecided', reason: 'time' };
         }
+
         const name = `${level.rule} ${level.scope}`;
         const search: OrderSearch = searches.get(name) ?? this.#startSearch(level, accesses, last);
         searches.set(name, search);
         const decision = search.run({ ...budget, steps });
+
         const isRequested = level.rule === rule && level.scope === scope;
         if (decision.kind === 'holds' || (decision.kind === 'violated' && isRequested)) {
           return decision;
@@ -273,9 +307,11 @@ export class IsolationChecker {
         }
         last = search;
       }
+
       if (steps === budget.steps) {
         return budgetExhausted(budget);
       }
+      steps = Math.min(budget.steps, stepLimitGrowth * steps);
     }
   }
 
@@ -320,21 +356,24 @@ export class IsolationChecker {
    * process order or real-time order.
    */
   #graphOf(scope: Scope): Graph {
-    const known = this.#graphs.get(scope);
-    if (known !== undefined) {
-      return known;
+    const cached = this.#graphs.get(scope);
+    if (cached !== undefined) {
+      return cached;
     }
+
     const { readStarts, reads, writers } = this.#accesses;
     const { count } = this.#transactions;
     const builder = new GraphBuilder(count, reads.length + 3 * count);
     for (let reader = 0; reader < count; reader++) {
       for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
-        const writer = writers[reads[i]!]!;
+        const state = reads[i]!;
+        const writer = writers[state]!;
         if (writer !== none) {
           builder.add(writer, reader, edgeKinds.wr);
         }
       }
     }
+
     for (const { from, to } of this.#versionEdges) {
       const first = from === none ? none : writers[from]!;
       const second = writers[to]!;
@@ -342,12 +381,14 @@ export class IsolationChecker {
         builder.add(first, second, edgeKinds.ww);
       }
     }
+
     if (scope === 'process') {
       addProcessOrder(this.#transactions, builder);
     }
     if (scope === 'realtime') {
       addRealtimeOrder(this.#transactions, builder);
     }
+
     const graph = builder.build();
     this.#graphs.set(scope, graph);
     return graph;
@@ -363,12 +404,14 @@ export class IsolationChecker {
     if (scope === 'data') {
       return sessions;
     }
+
     const last = new Int32Array(processNames.length).fill(none);
     for (const position of recordedOrder(this.#transactions) ?? this.#transactions.txnAt.keys()) {
       const transaction = txnAt[position]!;
       if (transaction === none || allOutcomes[transaction] === outcomes.fail) {
         continue;
       }
+
       const process = processes[transaction]!;
       const invoked = invocations[transaction]!;
       if (invoked === position || invoked === none) {
@@ -392,19 +435,12 @@ export class IsolationChecker {
     if (topologicalSort(extended) !== null) {
       return { kind: 'holds' };
     }
-    const components = findComponents(extended);
-    const isClosing = ({ from, to }: InferredEdge): boolean => components[from] === components[to];
-    const closing = edges.filter(isClosing);
-    let shortest: readonly Edge[] | null = null;
-    for (const edge of closing.slice(0, maxCycleAttempts)) {
-      const path = shortestPath(extended, edge.to, edge.from);
-      if (path !== null && (shortest === null || path.length + 1 < shortest.length)) {
-        shortest = [edge, ...path];
-      }
-    }
+
+    const shortest = shortCycleThrough(extended, edges);
     if (shortest === null) {
       return { kind: 'violated', cycle: null };
     }
+
     const events: EventGraph = buildEventGraph('serial', this.#accesses, this.#transactions.count, graph);
     return { kind: 'violated', cycle: toCycleEdges(events, shortest, edges, () => known) };
   }
@@ -431,7 +467,25 @@ export class IsolationChecker {
   }
 }
 
-function budgetExhausted(budget: SearchBudget): OrderDecision {
+/**
+ * Returns a short cycle through one of the graph's `edges`, or null if none of them lies on a
+ * cycle.
+ */
+function shortCycleThrough(graph: Graph, edges: readonly Edge[]): readonly Edge[] | null {
+  const components = findComponents(graph);
+  const closing = edges.filter(({ from, to }) => components[from] === components[to]);
+
+  let shortest: readonly Edge[] | null = null;
+  for (const edge of closing.slice(0, maxCycleAttempts)) {
+    const path = shortestPath(graph, edge.to, edge.from);
+    if (path !== null && (shortest === null || path.length + 1 < shortest.length)) {
+      shortest = [edge, ...path];
+    }
+  }
+  return shortest;
+}
+
+function budgetExhausted(budget: SearchBudget): Extract<OrderDecision, { kind: 'undecided' }> {
   return { kind: 'undecided', reason: budget.deadlineReached() ? 'time' : 'steps' };
 }
 

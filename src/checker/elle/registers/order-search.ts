@@ -1,9 +1,14 @@
+// The search that decides serializability, snapshot isolation and prefix consistency for registers.
+// `Replay` finds the first read that the current order gets wrong, `OrderSearch` chooses an edge
+// that repairs it, and `EventOrder` reorders the events to fit that edge.
+
 import { IntList } from '../../int-list.ts';
 import { edgeKinds, shortestPath } from '../cycles/graph.ts';
 import { none } from '../versions.ts';
 import { type CycleEdge, type InferredEdge, toCycleEdges } from './cycle-edges.ts';
 import { type Choices, EventOrder } from './event-order.ts';
 import type { EventGraph } from './events.ts';
+import { noPreference } from './initial-order.ts';
 
 export type OrderDecision =
   | { readonly kind: 'holds' }
@@ -75,7 +80,7 @@ export class OrderSearch {
     if (this.#order === null) {
       return null;
     }
-    const positions = new Int32Array(graph.starts.length - 1).fill(0x7fff_ffff);
+    const positions = new Int32Array(graph.starts.length - 1).fill(noPreference);
     this.#order.nodes.forEach((node, position) => {
       const writer = node - this.#events.writeOffset;
       if (node < transactions) {
@@ -93,6 +98,7 @@ export class OrderSearch {
     if (order === null) {
       return { kind: 'violated', cycle: null };
     }
+
     const replay = new Replay(this.#events, order);
     for (let mismatch = replay.next(); mismatch !== null; mismatch = replay.next()) {
       if (order.steps > budget.steps) {
@@ -101,12 +107,14 @@ export class OrderSearch {
       if (budget.deadlineReached()) {
         return { kind: 'undecided', reason: 'time' };
       }
+
       const choice = this.#choiceFor(mismatch);
       const conflict = this.#resolve(order, choice);
-      if (conflict !== null && conflict.length === 0) {
-        return { kind: 'violated', cycle: this.#cycle(order, choice) };
-      }
       if (conflict !== null) {
+        // A contradiction that depends on no guess is final.
+        if (conflict.length === 0) {
+          return { kind: 'violated', cycle: this.#cycle(order, choice) };
+        }
         this.#backjump(order, conflict);
       }
       replay.rewindTo(order.takeFirstMoved());
@@ -124,6 +132,7 @@ export class OrderSearch {
     if (firstConflict !== null && secondConflict !== null) {
       return mergeChoices(firstConflict, secondConflict);
     }
+
     if (firstConflict !== null) {
       this.#add(order, second, firstConflict, null);
     } else if (secondConflict !== null) {
@@ -132,7 +141,8 @@ export class OrderSearch {
       // Neither ordering creates a cycle, so choose the one that changes the current topological
       // order less.
       const isFirstNearer = order.distance(first.to, first.from) < order.distance(second.to, second.from);
-      const [chosen, other] = isFirstNearer ? [first, second] : [second, first];
+      const chosen = isFirstNearer ? first : second;
+      const other = isFirstNearer ? second : first;
       this.#add(order, chosen, null, other);
     }
     return null;
@@ -149,17 +159,27 @@ export class OrderSearch {
     this.#add(order, other, conflict.slice(0, -1), null);
   }
 
+  /**
+   * Adds an edge that is either forced by the guesses in `causes`, or is a guess with the
+   * alternative `other`.
+   */
   #add(order: EventOrder, edge: InferredEdge, causes: Choices | null, other: InferredEdge | null): void {
     this.#addedEdges[order.addedCount] = edge;
     this.#alternatives[order.addedCount] = other;
     order.add(edge.from, edge.to, edge.kind, causes);
   }
 
+  /**
+   * Returns the two ways to move the interfering write `other` out of the way: earlier, or later.
+   */
   #choiceFor({ reader, state, other }: ReplayMismatch): EdgeChoice {
     const { rule, accesses, writeOffset } = this.#events;
     const writer = accesses.writers[state]!;
     const otherWriter = accesses.writers[other]!;
+    // An earlier writer of a key must finish before the later one reads its snapshot. Under
+    // `prefix`, only before it writes.
     const beginOf = (transaction: number): number => (rule === 'prefix' ? transaction + writeOffset : transaction);
+
     const first: InferredEdge = {
       from: otherWriter + writeOffset,
       // This edge puts the interfering write before the write that was read. If the read returned
@@ -171,6 +191,9 @@ export class OrderSearch {
       after: state,
       reader,
     };
+
+    // This edge puts the interfering write after the read or, if two writers overlap, after the
+    // other writer.
     const second: InferredEdge =
       reader === none
         ? { from: writer + writeOffset, to: otherWriter, kind: edgeKinds.ww, before: state, after: other, reader }
@@ -213,7 +236,7 @@ interface ReplayMismatch {
  * Executes the events in order, stopping when a read returns something other than what the history
  * recorded.
  */
-export class Replay {
+class Replay {
   readonly #events: EventGraph;
   readonly #order: EventOrder;
   /** Each key's state after the events executed so far. */
@@ -230,7 +253,8 @@ export class Replay {
     const { writers, keyCount } = events.accesses;
     this.#events = events;
     this.#order = order;
-    this.#current = Int32Array.from({ length: keyCount }, (_, key) => writers.length - keyCount + key);
+    const firstInitialState = writers.length - keyCount;
+    this.#current = Int32Array.from({ length: keyCount }, (_, key) => firstInitialState + key);
     this.#counts = new Int32Array(order.nodes.length);
   }
 
@@ -240,13 +264,10 @@ export class Replay {
    */
   next(): ReplayMismatch | null {
     const { nodes } = this.#order;
-    const { transactions, writeOffset } = this.#events;
     for (; this.#position < nodes.length; this.#position++) {
       const node = nodes[this.#position]!;
       this.#counts[this.#position] = this.#overwritten.length;
-      const mismatch =
-        (node < transactions ? this.#read(node) : null) ??
-        (node >= writeOffset && node < writeOffset + transactions ? this.#write(node - writeOffset) : null);
+      const mismatch = this.#execute(node);
       if (mismatch !== null) {
         return mismatch;
       }
@@ -264,11 +285,26 @@ export class Replay {
     }
   }
 
+  /**
+   * Executes a node: the reads of a transaction, its writes, both (under `serial`), or nothing (a
+   * helper node).
+   */
+  #execute(node: number): ReplayMismatch | null {
+    const { transactions, writeOffset } = this.#events;
+    const wrongRead = node < transactions ? this.#read(node) : null;
+    if (wrongRead !== null) {
+      return wrongRead;
+    }
+    const writer = node - writeOffset;
+    return writer >= 0 && writer < transactions ? this.#write(writer) : null;
+  }
+
   #read(reader: number): ReplayMismatch | null {
     const { readStarts, reads, keys } = this.#events.accesses;
     for (let i = readStarts[reader]!; i < readStarts[reader + 1]!; i++) {
       const state = reads[i]!;
-      const other = this.#current[keys[state]!]!;
+      const key = keys[state]!;
+      const other = this.#current[key]!;
       if (other !== state) {
         return { reader, state, other };
       }
@@ -278,12 +314,12 @@ export class Replay {
 
   #write(writer: number): ReplayMismatch | null {
     const { rule, writeOffset, accesses } = this.#events;
-    const { writeStarts, writes, writers, keys, keyCount } = accesses;
+    const { writeStarts, writes, writers, keys } = accesses;
     for (let i = writeStarts[writer]!; i < writeStarts[writer + 1]!; i++) {
       const state = writes[i]!;
       const key = keys[state]!;
       const other = this.#current[key]!;
-      if (rule === 'snapshot' && other < writers.length - keyCount) {
+      if (rule === 'snapshot' && writers[other] !== none) {
         const hadEnded = this.#order.isBefore(writers[other]! + writeOffset, writer);
         if (!hadEnded) {
           return { reader: none, state, other };

@@ -1,3 +1,18 @@
+// Infers the order of writes that monotonic atomic view and read atomic require. The caller adds
+// these orders to the dependency graph, and the model holds if they close no cycle.
+//
+// For example, this is a fractured read:
+//
+//   A writes x = 1 and y = 1
+//   B writes x = 2 and y = 2
+//   R reads  x = 1, then y = 2
+//
+// R saw A's x, so it must see A's y or something newer: y = 1 precedes y = 2, and A precedes B.
+// Read atomic also applies this backwards. R saw B's y, so x = 2 precedes x = 1, and B precedes A:
+// a cycle. Monotonic atomic view allows the history, because R read x before it had seen B.
+//
+// A *state* is a written value (a version) or the initial value of a key; see `Accesses`.
+
 import { binarySearch } from '../../../base/binary-search.ts';
 import { IntList } from '../../int-list.ts';
 import { none } from '../versions.ts';
@@ -37,80 +52,129 @@ export class WriteOrders {
  * for n operations.
  */
 export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrders {
-  const { readStarts, reads, writeStarts, writes, writers, keys, keyCount } = accesses;
-  const orders = new WriteOrders();
-  /**
-   * The current reader's reads, as one linked list per key. `lastRead` holds the last read of each
-   * key, or `none`, and `previous` links each read to the preceding read of the same key.
-   */
-  const lastRead = new Int32Array(keyCount).fill(none);
-  const previous = new Int32Array(reads.length).fill(none);
-  const lastReaderOf = new Int32Array(readStarts.length).fill(none);
-  for (let reader = 0; reader + 1 < readStarts.length; reader++) {
-    const start = readStarts[reader]!;
-    const end = readStarts[reader + 1]!;
-    if (end - start < 2) {
-      continue;
-    }
-    for (let i = start; i < end; i++) {
-      const key = keys[reads[i]!]!;
-      previous[i] = lastRead[key]!;
-      lastRead[key] = i;
-    }
-    /**
-     * The reader has read from the transaction that wrote `version`. If it read a different value
-     * of that version's key, record that `version` precedes that value. Under `monotonic`, this
-     * applies only from read `since` onward, which is the reader's first read from that
-     * transaction.
-     */
-    const compare = (version: number, since: number): void => {
-      for (let i = lastRead[keys[version]!]!; i !== none; i = previous[i]!) {
-        const state = reads[i]!;
-        if (state === version || (axiom === 'monotonic' && i < since)) {
-          continue;
-        }
-        orders.add(version, state, reader);
-      }
-    };
-    for (let since = start; since < end; since++) {
-      const writer = writers[reads[since]!]!;
-      if (writer === none || lastReaderOf[writer] === reader) {
-        continue;
-      }
-      lastReaderOf[writer] = reader;
-      const first = writeStarts[writer]!;
-      const last = writeStarts[writer + 1]!;
-      if (last - first <= 2 * (end - start)) {
-        for (let i = first; i < last; i++) {
-          compare(writes[i]!, since);
-        }
-        continue;
-      }
-      for (let i = start; i < end; i++) {
-        const key = keys[reads[i]!]!;
-        // `compare` visits all reads of a key, so call it only once per key.
-        if (previous[i] !== none) {
-          continue;
-        }
-        const version = versionOf(accesses, first, last, key);
-        if (version !== none) {
-          compare(version, since);
-        }
-      }
-    }
-    for (let i = start; i < end; i++) {
-      lastRead[keys[reads[i]!]!] = none;
-    }
+  const inference = new DirectInference(axiom, accesses);
+  for (let reader = 0; reader < accesses.transactionCount; reader++) {
+    inference.addReader(reader);
   }
-  return orders;
+  return inference.orders;
 }
 
 /**
- * Returns the version that a transaction wrote to a key, or `none`. The transaction's writes occupy
- * the range [first, last).
+ * A writer's writes are scanned if it has at most this many for each read of the reader. Otherwise
+ * the reader's keys are looked up among them. Going through the smaller side gives the O(n^1.5)
+ * bound.
  */
-function versionOf({ writes, keys }: Accesses, first: number, last: number, key: number): number {
-  const position = binarySearch(first, last, (i) => keys[writes[i]!]! >= key);
-  const version = position < last ? writes[position]! : none;
-  return version !== none && keys[version] === key ? version : none;
+const maxScannedWritesPerRead = 2;
+
+/**
+ * Examines one reading transaction after another. A *read* here is an index into `accesses.reads`.
+ */
+class DirectInference {
+  readonly orders = new WriteOrders();
+  readonly #axiom: DirectAxiom;
+  readonly #accesses: Accesses;
+  /** For each key, the current reader's last read of it, or `none`. */
+  readonly #lastRead: Int32Array;
+  /** For each read, its transaction's previous read of the same key, or `none`. */
+  readonly #previousRead: Int32Array;
+  /**
+   * For each writer, the last reader that was compared with it, so that no pair is compared twice.
+   */
+  readonly #lastReader: Int32Array;
+
+  constructor(axiom: DirectAxiom, accesses: Accesses) {
+    this.#axiom = axiom;
+    this.#accesses = accesses;
+    this.#lastRead = new Int32Array(accesses.keyCount).fill(none);
+    this.#previousRead = new Int32Array(accesses.reads.length).fill(none);
+    this.#lastReader = new Int32Array(accesses.transactionCount).fill(none);
+  }
+
+  addReader(reader: number): void {
+    const { readStarts, reads, writers } = this.#accesses;
+    const start = readStarts[reader]!;
+    const end = readStarts[reader + 1]!;
+    // It takes one read to know a writer, and another to miss one of its writes.
+    if (end - start < 2) {
+      return;
+    }
+
+    // Index the reads by key.
+    for (let read = start; read < end; read++) {
+      const key = this.#keyOf(read);
+      this.#previousRead[read] = this.#lastRead[key]!;
+      this.#lastRead[key] = read;
+    }
+
+    // Compare them with the writes of each transaction that the reader read from.
+    for (let read = start; read < end; read++) {
+      const state = reads[read]!;
+      const writer = writers[state]!;
+      if (writer !== none && this.#lastReader[writer] !== reader) {
+        this.#lastReader[writer] = reader;
+        const knownSince = this.#axiom === 'monotonic' ? read : start;
+        this.#compareWithWriter(reader, writer, knownSince);
+      }
+    }
+
+    // Clear the index for the next reader.
+    for (let read = start; read < end; read++) {
+      this.#lastRead[this.#keyOf(read)] = none;
+    }
+  }
+
+  /**
+   * Adds the orders for all keys that `writer` wrote and `reader` read. The reader knows the writer
+   * from the read `knownSince` on.
+   */
+  #compareWithWriter(reader: number, writer: number, knownSince: number): void {
+    const { readStarts, writeStarts, writes } = this.#accesses;
+    const readCount = readStarts[reader + 1]! - readStarts[reader]!;
+    const writeCount = writeStarts[writer + 1]! - writeStarts[writer]!;
+
+    if (writeCount <= maxScannedWritesPerRead * readCount) {
+      for (let write = writeStarts[writer]!; write < writeStarts[writer + 1]!; write++) {
+        this.#orderBeforeReads(writes[write]!, reader, knownSince);
+      }
+      return;
+    }
+
+    for (let read = readStarts[reader]!; read < readStarts[reader + 1]!; read++) {
+      const isFirstOfKey = this.#previousRead[read] === none;
+      const version = isFirstOfKey ? versionWritten(this.#accesses, writer, this.#keyOf(read)) : none;
+      if (version !== none) {
+        this.#orderBeforeReads(version, reader, knownSince);
+      }
+    }
+  }
+
+  /**
+   * Records that `version` precedes every other state of its key that the reader read while it knew
+   * the version.
+   */
+  #orderBeforeReads(version: number, reader: number, knownSince: number): void {
+    const { reads, keys } = this.#accesses;
+    const key = keys[version]!;
+    for (let read = this.#lastRead[key]!; read !== none; read = this.#previousRead[read]!) {
+      const state = reads[read]!;
+      if (state !== version && read >= knownSince) {
+        this.orders.add(version, state, reader);
+      }
+    }
+  }
+
+  #keyOf(read: number): number {
+    const state = this.#accesses.reads[read]!;
+    return this.#accesses.keys[state]!;
+  }
+}
+
+/**
+ * Returns the version that a transaction wrote to a key, or `none`. Its writes are sorted by key.
+ */
+function versionWritten({ writeStarts, writes, keys }: Accesses, writer: number, key: number): number {
+  const keyOf = (write: number): number => keys[writes[write]!]!;
+  const end = writeStarts[writer + 1]!;
+  const found = binarySearch(writeStarts[writer]!, end, (write) => keyOf(write) >= key);
+  return found < end && keyOf(found) === key ? writes[found]! : none;
 }

@@ -1,7 +1,11 @@
+// The anomalies of register histories that show without knowing the order of writes. The README has
+// a table of their names, and `transactions.ts` explains micro-operations (*mops*) and versions.
+
 import { isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector } from '../lost-updates.ts';
-import type { Transactions } from '../transactions.ts';
+import { linkMopsByKey, type Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
+import { stateOf } from './accesses.ts';
 
 /**
  * Reports anomalies within a single read (G1a, garbage-read, G1b) or a single transaction
@@ -14,97 +18,150 @@ export function reportRegisterAnomalies(
   isAmbiguous: (key: number) => boolean,
   report: ReportAnomaly,
 ): void {
-  const { count, starts, owners, writes, keys, operands, versions } = transactions;
-  const formatOperand = (mop: number): string => (operands[mop] === none ? 'nothing' : versions.format(operands[mop]!));
-  const reportRead = (kind: string, mop: number, involved: readonly number[], detail: () => string): void =>
-    report(kind, owners[mop]!, () => {
+  const scan = new RegisterScan(transactions, isAmbiguous, report);
+  scan.checkReads(intermediate);
+  scan.checkTransactions();
+}
+
+class RegisterScan {
+  readonly #transactions: Transactions;
+  readonly #isAmbiguous: (key: number) => boolean;
+  readonly #report: ReportAnomaly;
+  /** For each micro-operation, its transaction's previous one on the same key, or `none`. */
+  readonly #previous: Int32Array;
+
+  constructor(transactions: Transactions, isAmbiguous: (key: number) => boolean, report: ReportAnomaly) {
+    this.#transactions = transactions;
+    this.#isAmbiguous = isAmbiguous;
+    this.#report = report;
+    this.#previous = linkMopsByKey(transactions);
+  }
+
+  /**
+   * Checks where each value that was read came from. `intermediate` marks the writes that their own
+   * transaction overwrote.
+   */
+  checkReads(intermediate: Uint8Array): void {
+    const transactions = this.#transactions;
+    const { owners, writes, keys, operands, versions } = transactions;
+    for (let mop = 0; mop < owners.length; mop++) {
+      const version = operands[mop]!;
+      if (writes[mop] === 1 || version === none || this.#isAmbiguous(keys[mop]!)) {
+        continue;
+      }
+
+      const reader = owners[mop]!;
+      const write = versions.writers.at(version);
+      if (versions.isGarbage(version)) {
+        const detail = () => `which no transaction wrote${versions.originHint(version, '--initial or --partial')}`;
+        this.#reportRead('garbage-read', mop, [reader], detail);
+      } else if (versions.isAborted(version)) {
+        const failed = owners[versions.failedWriters.at(version)]!;
+        this.#reportRead(
+          'G1a',
+          mop,
+          [failed, reader],
+          () => `written by ${txnName(transactions, failed)}, which failed`,
+        );
+      } else if (intermediate[write] === 1 && owners[write] !== reader) {
+        const other = owners[write]!;
+        this.#reportRead(
+          'G1b',
+          mop,
+          [other, reader],
+          () => `which ${txnName(transactions, other)} wrote and later overwrote`,
+        );
+      }
+    }
+  }
+
+  /** Checks each committed transaction by itself, and then reports the lost updates among them. */
+  checkTransactions(): void {
+    const transactions = this.#transactions;
+    const { count, owners, keys, operands, versions } = transactions;
+    const stateReadBy = (read: number): number => stateOf(transactions, keys[read]!, operands[read]!);
+    const updates = new LostUpdateDetector(transactions, versions.count + versions.keyCount, stateReadBy);
+    for (let transaction = 0; transaction < count; transaction++) {
+      if (isCommitted(transactions, transaction)) {
+        this.#checkTransaction(transaction, updates);
+      }
+    }
+
+    for (const lost of updates.lost) {
+      const { read } = lost[0]!;
+      const lastWriter = owners[lost.at(-1)!.write]!;
+      this.#report('lost-update', lastWriter, () =>
+        describeLostUpdate(transactions, lost, this.#formatOperand(read), 'wrote it'),
+      );
+    }
+  }
+
+  /**
+   * Compares each operation with the transaction's previous one on its key: a read must return the
+   * same value.
+   */
+  #checkTransaction(transaction: number, updates: LostUpdateDetector): void {
+    const { starts, writes, keys, operands } = this.#transactions;
+    const reportedKinds = new Set<string>();
+    for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
+      const before = this.#previous[mop]!;
+      if (before === none || this.#isAmbiguous(keys[mop]!)) {
+        continue;
+      }
+
+      if (writes[mop] === 1) {
+        updates.addWrite(mop, this.#previous);
+        this.#checkFutureRead(mop);
+      } else if (operands[mop] !== operands[before]) {
+        const expected = operands[before]!;
+        const isOwnWrite = expected !== none && writerOf(this.#transactions, expected) === transaction;
+        const kind = isOwnWrite ? 'missed-own-write' : 'internal';
+        if (reportedKinds.has(kind)) {
+          continue;
+        }
+        reportedKinds.add(kind);
+        const verb = isOwnWrite ? 'written' : 'read';
+        this.#reportRead(
+          kind,
+          mop,
+          [transaction],
+          () => `although it had ${verb} ${this.#formatOperand(before)} itself`,
+        );
+      }
+    }
+  }
+
+  /** Reports future-read if the transaction read a value that it only wrote later. */
+  #checkFutureRead(write: number): void {
+    const { owners, writes, operands } = this.#transactions;
+    for (let before = this.#previous[write]!; before !== none; before = this.#previous[before]!) {
+      if (writes[before] === 0 && operands[before] === operands[write]) {
+        this.#reportRead('future-read', before, [owners[write]!], () => 'which it only wrote later');
+        return;
+      }
+    }
+  }
+
+  /**
+   * Reports an anomaly in the read `mop`, which cites the `involved` transactions. `detail` ends
+   * the sentence.
+   */
+  #reportRead(kind: string, mop: number, involved: readonly number[], detail: () => string): void {
+    const transactions = this.#transactions;
+    const { owners, keys, versions } = transactions;
+    this.#report(kind, owners[mop]!, () => {
       const key = versions.formatKey(keys[mop]!);
       const reader = txnName(transactions, owners[mop]!);
       return {
-        sentence: `${reader} read ${key} = ${formatOperand(mop)}, ${detail()}.`,
+        sentence: `${reader} read ${key} = ${this.#formatOperand(mop)}, ${detail()}.`,
         operations: operationIndices(transactions, involved),
-        details: { key, value: formatOperand(mop) },
+        details: { key, value: this.#formatOperand(mop) },
       };
     });
-
-  for (let mop = 0; mop < owners.length; mop++) {
-    const version = operands[mop]!;
-    if (writes[mop] === 1 || version === none || isAmbiguous(keys[mop]!)) {
-      continue;
-    }
-    const reader = owners[mop]!;
-    const writer = versions.writers.at(version);
-    if (versions.isGarbage(version)) {
-      const detail = () => `which no transaction wrote${versions.originHint(version, '--initial or --partial')}`;
-      reportRead('garbage-read', mop, [reader], detail);
-    } else if (versions.isAborted(version)) {
-      const failed = owners[versions.failedWriters.at(version)]!;
-      reportRead('G1a', mop, [failed, reader], () => `written by ${txnName(transactions, failed)}, which failed`);
-    } else if (intermediate[writer] === 1 && owners[writer] !== reader) {
-      const other = owners[writer]!;
-      reportRead('G1b', mop, [other, reader], () => `which ${txnName(transactions, other)} wrote and later overwrote`);
-    }
   }
 
-  const slotOf = (read: number): number => {
-    const key = keys[read]!;
-    const version = operands[read]!;
-    return version === none ? versions.count + key : version;
-  };
-  const updates = new LostUpdateDetector(transactions, versions.count + versions.keyCount, slotOf);
-  const latest = new Int32Array(versions.keyCount).fill(none);
-  const previous = new Int32Array(writes.length).fill(none);
-  /** Reports future-read if the transaction read a value that it only wrote later. */
-  const checkFutureRead = (write: number): void => {
-    for (let before = previous[write]!; before !== none; before = previous[before]!) {
-      if (writes[before] === 1 || operands[before] !== operands[write]) {
-        continue;
-      }
-      reportRead('future-read', before, [owners[write]!], () => 'which it only wrote later');
-      return;
-    }
-  };
-  for (let transaction = 0; transaction < count; transaction++) {
-    if (!isCommitted(transactions, transaction)) {
-      continue;
-    }
-    const start = starts[transaction]!;
-    const end = starts[transaction + 1]!;
-    const reported = new Set<string>();
-    for (let mop = start; mop < end; mop++) {
-      const key = keys[mop]!;
-      if (isAmbiguous(key)) {
-        continue;
-      }
-      const before = latest[key]!;
-      previous[mop] = before;
-      latest[key] = mop;
-      if (before === none) {
-        continue;
-      }
-      if (writes[mop] === 1) {
-        updates.addWrite(mop, previous);
-        checkFutureRead(mop);
-      } else if (operands[mop] !== operands[before]) {
-        const expected = operands[before]!;
-        const isOwnWrite = expected !== none && writerOf(transactions, expected) === transaction;
-        const kind = isOwnWrite ? 'missed-own-write' : 'internal';
-        if (reported.has(kind)) {
-          continue;
-        }
-        reported.add(kind);
-        const verb = isOwnWrite ? 'written' : 'read';
-        reportRead(kind, mop, [transaction], () => `although it had ${verb} ${formatOperand(before)} itself`);
-      }
-    }
-    for (let mop = start; mop < end; mop++) {
-      latest[keys[mop]!] = none;
-    }
-  }
-  for (const lost of updates.lost) {
-    const { read } = lost[0]!;
-    report('lost-update', owners[lost.at(-1)!.write]!, () =>
-      describeLostUpdate(transactions, lost, formatOperand(read), 'wrote it'),
-    );
+  #formatOperand(mop: number): string {
+    const version = this.#transactions.operands[mop]!;
+    return version === none ? 'nothing' : this.#transactions.versions.format(version);
   }
 }

@@ -1,5 +1,8 @@
+// Translates between the names that users request (models and anomalies) and the few isolation
+// levels that `levels.ts` can decide for registers.
+
 import { sessionAnomalies } from '../anomalies.ts';
-import { withScope } from '../cycles/cycle-classes.ts';
+import { type Scope, withScope } from '../cycles/cycle-classes.ts';
 import type { IsolationLevel } from './levels.ts';
 
 /**
@@ -85,16 +88,26 @@ export function levelBoundsFor(name: string): LevelBounds | null {
   if (bounds !== undefined) {
     return bounds;
   }
-  const [, prefix = '', base = name, suffix = ''] =
-    /^(strong-session-|strong-)?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
-  const scope =
-    prefix === 'strong-session-' || suffix === '-process' ? 'process' : prefix + suffix === '' ? 'data' : 'realtime';
+
+  const { base, scope } = splitScope(name);
   const rule = rules[base];
   if (rule === undefined || rule === 'known') {
     return null;
   }
   const [holdsIf, failsIf] = typeof rule === 'string' ? [rule, rule] : rule;
   return { holdsIf: { rule: holdsIf, scope }, failsIf: failsIf === null ? null : { rule: failsIf, scope } };
+}
+
+/**
+ * Splits a name such as `strong-serializable` or `G1c-process` into its plain name and its scope.
+ */
+function splitScope(name: string): { readonly base: string; readonly scope: Scope } {
+  const [, prefix, base = name, suffix] = /^(strong-session-|strong-)?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
+  if (prefix === 'strong-session-' || suffix === '-process') {
+    return { base, scope: 'process' };
+  }
+  const isRealtime = prefix === 'strong-' || suffix === '-realtime';
+  return { base, scope: isRealtime ? 'realtime' : 'data' };
 }
 
 /**
@@ -112,6 +125,8 @@ const weakestAnomalies: Readonly<Record<Rule, string>> = {
   snapshot: 'G-nonadjacent',
   serial: 'G2-item',
 };
+
+/** The rules whose anomalies have no `-process` or `-realtime` variant. */
 const unscopedRules: readonly Rule[] = ['cursor', 'monotonic', 'atomic', 'prefix'];
 
 export function weakestAnomalyOf({ rule, scope }: IsolationLevel): string {

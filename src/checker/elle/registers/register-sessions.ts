@@ -34,63 +34,74 @@ export function reportRegisterSessions(
     if (!isCommitted(transactions, transaction)) {
       continue;
     }
+
     // The transaction's first access to each key. Later accesses to the same key are ignored.
-    const first = new Map<number, number>();
-    const written = new Map<number, number>();
+    const firstAccesses = new Map<number, number>();
+    const lastWrites = new Map<number, number>();
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       const key = keys[mop]!;
       if (isAmbiguous(key)) {
         continue;
       }
-      if (!first.has(key)) {
-        first.set(key, mop);
+      if (!firstAccesses.has(key)) {
+        firstAccesses.set(key, mop);
       }
       if (writes[mop] === 1) {
-        written.set(key, mop);
+        lastWrites.set(key, mop);
       }
     }
-    for (const [key, mop] of first) {
+
+    for (const [key, mop] of firstAccesses) {
       const sessionKey = processes[transaction]! * versions.keyCount + key;
       const session = getOrCreate(sessions, sessionKey, () => ({ read: none, written: none, superseded: new Map() }));
       if (writes[mop] === 0) {
         checkRead(transactions, session, mop, report);
       }
-      session.written = written.get(key) ?? session.written;
+      session.written = lastWrites.get(key) ?? session.written;
     }
   }
 }
 
+/**
+ * Compares the read `mop` with the process's earlier accesses to the key, and records it in
+ * `session`.
+ */
 function checkRead(transactions: Transactions, session: Session, mop: number, report: ReportAnomaly): void {
-  const { operands, keys, writes, versions } = transactions;
+  const { operands, versions } = transactions;
   const version = operands[mop]!;
   // Skip a read of a value that was never written or was written only by a failed transaction. It
   // is reported as a different anomaly.
   if (version !== none && versions.writers.at(version) === none) {
     return;
   }
-  const { read: last, written, superseded } = session;
-  const key = versions.formatKey(keys[mop]!);
-  const describeOp = (op: number): string => {
-    const operand = operands[op]!;
-    if (operand === none) {
-      return `read the initial value of ${key}`;
-    }
-    const value = versions.format(operand);
-    return writes[op] === 1 ? `wrote ${value} to ${key}` : `read ${key} = ${value}`;
-  };
+
+  const { read: lastRead, written, superseded } = session;
+  const describeOp = (access: number): string => describeAccess(transactions, access);
   const reportViolation = (kind: string, mops: readonly number[]): void =>
     report(kind, transactions.owners[mop]!, () => describeSession(transactions, mops, describeOp));
+
   if (version === none && written !== none) {
     reportViolation('missing-your-writes', [written, mop]);
   }
-  if (last !== none && operands[last] !== version) {
+
+  if (lastRead !== none && operands[lastRead] !== version) {
     const earlier = superseded.get(version);
     if (earlier !== undefined) {
-      reportViolation('non-monotonic-reads', [earlier, last, mop]);
+      reportViolation('non-monotonic-reads', [earlier, lastRead, mop]);
     } else if (version === none) {
-      reportViolation('non-monotonic-reads', [last, mop]);
+      reportViolation('non-monotonic-reads', [lastRead, mop]);
     }
-    superseded.set(operands[last]!, last);
+    superseded.set(operands[lastRead]!, lastRead);
   }
   session.read = mop;
+}
+
+function describeAccess({ operands, keys, writes, versions }: Transactions, mop: number): string {
+  const key = versions.formatKey(keys[mop]!);
+  const operand = operands[mop]!;
+  if (operand === none) {
+    return `read the initial value of ${key}`;
+  }
+  const value = versions.format(operand);
+  return writes[mop] === 1 ? `wrote ${value} to ${key}` : `read ${key} = ${value}`;
 }

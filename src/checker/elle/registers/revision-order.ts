@@ -1,3 +1,7 @@
+// Orders the writes of each register by the revisions that the database reported, such as etcd's
+// `mod_revision`. If x = a has revision 17 and x = b has 12, then b was written before a. Every
+// order known in this way is one less for the search to guess.
+
 import { addToList } from '../../../base/multimap.ts';
 import type { Anomaly } from '../../verdict.ts';
 import { operationIndices, txnName } from '../analysis.ts';
@@ -31,6 +35,8 @@ export interface RevisionOrder {
 export function revisionOrder(transactions: Transactions): RevisionOrder {
   const { operands, versions } = transactions;
   const mismatches: Mismatch[] = [];
+
+  // All reports about one value must agree.
   const byVersion = new Map<number, RevisionReport>();
   for (const second of collectReports(transactions)) {
     const version = operands[second.mop]!;
@@ -41,28 +47,29 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
       mismatches.push({ first, second });
     }
   }
+
   const byKey = new Map<number, RevisionReport[]>();
   for (const [version, report] of byVersion) {
     addToList(byKey, versions.keys.at(version), report);
   }
+
+  // Different values of a key must have different revisions, which then give their order.
   const edges = new Map<number, VersionEdge[]>();
   for (const [key, reports] of byKey) {
     reports.sort((a, b) => compareRevisions(a.revision, b.revision));
-    reports.forEach((second, i) => {
-      const first = reports[i - 1];
-      if (first === undefined) {
-        return;
-      }
+    for (let i = 1; i < reports.length; i++) {
+      const first = reports[i - 1]!;
+      const second = reports[i]!;
       if (compareRevisions(first.revision, second.revision) === 0) {
         mismatches.push({ first, second });
-        return;
+        continue;
       }
       addToList(edges, key, {
         from: operands[first.mop]!,
         to: operands[second.mop]!,
         revisions: [first.revision.text, second.revision.text],
       });
-    });
+    }
   }
   return { edges, mismatches };
 }
@@ -74,7 +81,7 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
  */
 function collectReports({ revisions, starts, writes, keys, operands }: Transactions): RevisionReport[] {
   const reports: RevisionReport[] = [];
-  for (const [transaction, version] of revisions.byTransaction) {
+  for (const [transaction, revision] of revisions.byTransaction) {
     const written = new Set<number>();
     for (let mop = starts[transaction + 1]! - 1; mop >= starts[transaction]!; mop--) {
       const key = keys[mop]!;
@@ -83,19 +90,18 @@ function collectReports({ revisions, starts, writes, keys, operands }: Transacti
       }
       written.add(key);
       if (!revisions.byMop.has(mop)) {
-        reports.push({ mop, revision: version });
+        reports.push({ mop, revision });
       }
     }
   }
-  const perOp = [...revisions.byMop].filter(([mop]) => operands[mop] !== none);
-  for (const isWrite of [1, 0]) {
-    for (const [mop, version] of perOp) {
-      if (writes[mop] === isWrite) {
-        reports.push({ mop, revision: version });
-      }
-    }
-  }
-  return reports;
+
+  // A read of the initial value has no write to order.
+  const mopReports = Array.from(revisions.byMop, ([mop, revision]) => ({ mop, revision })).filter(
+    ({ mop }) => operands[mop] !== none,
+  );
+  const writeReports = mopReports.filter(({ mop }) => writes[mop] === 1);
+  const readReports = mopReports.filter(({ mop }) => writes[mop] === 0);
+  return [...reports, ...writeReports, ...readReports];
 }
 
 export function describeMismatch(transactions: Transactions, { first, second }: Mismatch): Omit<Anomaly, 'kind'> {

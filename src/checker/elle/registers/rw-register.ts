@@ -1,15 +1,30 @@
+// The `Analysis` of histories of read-write registers. Its dependency graph has only the edges that
+// are certain, so a cycle proves an anomaly, but having none proves little. The verdict `true`
+// comes from `searchOrder`.
+//
+// A transaction *installs* a version if that is its last write to the key; its earlier writes are
+// *intermediate*. The version `none` stands for a key's initial value.
+
 import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { initialAt } from '../../linearizability/model.ts';
-import { type Analysis, type OrderVerdict, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
+import {
+  type Analysis,
+  describeAmbiguities,
+  type OrderVerdict,
+  type ReportAnomaly,
+  type SearchEffort,
+  txnName,
+  writerOf,
+} from '../analysis.ts';
+import type { CycleStep } from '../cycles/cycle-search.ts';
 import { describeCycle } from '../cycles/cycles.ts';
 import { edgeKinds, type GraphBuilder } from '../cycles/graph.ts';
 import type { UnreadWriters } from '../cycles/unread-order.ts';
-import { describeAmbiguities } from '../lists/list-append.ts';
 import type { ResolvedOptions } from '../request.ts';
 import { intermediateWrites, type OperandParser, readTransactions, type Transactions } from '../transactions.ts';
 import { none, toValue, type Value, type Versions } from '../versions.ts';
-import { extractAccesses } from './accesses.ts';
+import { extractAccesses, stateOf } from './accesses.ts';
 import type { CycleEdge } from './cycle-edges.ts';
 import { explainInference } from './inferred-reasons.ts';
 import { decideLevels } from './level-verdicts.ts';
@@ -93,6 +108,7 @@ const maxSteps = 5e8;
 class RegisterAnalysis implements Analysis {
   readonly transactions: Transactions;
   readonly toOperationGraph = null;
+  /** The order that the database's revisions give. Empty if it reports none. */
   readonly #order: VersionOrder;
   readonly #mismatches: readonly Mismatch[];
   readonly #intermediate: Uint8Array;
@@ -120,6 +136,7 @@ class RegisterAnalysis implements Analysis {
     this.#order = edges;
     this.#mismatches = mismatches;
     this.#intermediate = intermediateWrites(transactions);
+
     const { versions } = transactions;
     if (initial.length > 0) {
       for (const [version, value] of versions.values.entries()) {
@@ -129,6 +146,7 @@ class RegisterAnalysis implements Analysis {
         }
       }
     }
+
     this.#ambiguous = new Uint8Array(versions.keyCount);
     for (const key of [...versions.ambiguous.keys(), ...this.#rewritten.keys()]) {
       this.#ambiguous[key] = 1;
@@ -172,21 +190,28 @@ class RegisterAnalysis implements Analysis {
   describeRead(read: number): string {
     const { keys, operands, versions } = this.transactions;
     const version = operands[read]!;
-    return `${versions.formatKey(keys[read]!)} ${version === none ? 'with its initial value' : `= ${versions.format(version)}`}`;
+    const key = versions.formatKey(keys[read]!);
+    return version === none ? `${key} with its initial value` : `${key} = ${versions.format(version)}`;
   }
 
   addDependencies(graph: GraphBuilder): void {
-    const { owners, writes, operands, keys, versions } = this.transactions;
+    const readers = this.#addReadEdges(graph);
+    for (let key = 0; key < this.transactions.versions.keyCount; key++) {
+      if (!this.#isAmbiguous(key)) {
+        this.#addOverwriteEdges(graph, key, readers);
+      }
+    }
+  }
+
+  /** Adds the wr edges. Returns the readers of each state (see `stateOf`), for the rw edges. */
+  #addReadEdges(graph: GraphBuilder): Map<number, Set<number>> {
+    const { owners, writes, operands, keys } = this.transactions;
     const readers = new Map<number, Set<number>>();
-    /**
-     * Returns a unique number for what a read returned: the version itself or, for the initial
-     * value (`none`), a per-key number above all versions.
-     */
-    const slotOf = (version: number, key: number): number => (version === none ? versions.count + key : version);
     for (let mop = 0; mop < owners.length; mop++) {
       if (writes[mop] === 1) {
         continue;
       }
+
       const reader = owners[mop]!;
       const version = operands[mop]!;
       const key = keys[mop]!;
@@ -197,28 +222,34 @@ class RegisterAnalysis implements Analysis {
       if (writer !== none) {
         graph.add(writer, reader, edgeKinds.wr);
       }
+
       // Collect only reads that can be the source of an rw edge: reads of the initial state, and
       // reads of keys with a known version order.
-      if (version !== none && !this.#order.has(key)) {
-        continue;
+      if (version === none || this.#order.has(key)) {
+        addToSet(readers, stateOf(this.transactions, key, version), reader);
       }
-      addToSet(readers, slotOf(version, key), reader);
     }
-    for (let key = 0; key < versions.keyCount; key++) {
-      if (this.#isAmbiguous(key)) {
-        continue;
-      }
-      const successors = this.#successorsOf(key);
-      for (const [version, next] of successors) {
-        const writers = [...new Set(next.map((item) => this.#installerOf(item)).filter((item) => item !== none))];
-        const writer = version === none ? none : this.#installerOf(version);
-        for (const other of writers) {
-          if (writer !== none && other !== writer) {
-            graph.add(writer, other, edgeKinds.ww);
-          }
+    return readers;
+  }
+
+  /**
+   * Adds edges to the transactions that overwrote each version of a key: ww from its writer, and rw
+   * from its readers.
+   */
+  #addOverwriteEdges(graph: GraphBuilder, key: number, readers: ReadonlyMap<number, ReadonlySet<number>>): void {
+    for (const [version, successors] of this.#successorsOf(key)) {
+      const overwriters = new Set(successors.map((successor) => this.#installerOf(successor)));
+      overwriters.delete(none);
+
+      const writer = version === none ? none : this.#installerOf(version);
+      for (const overwriter of overwriters) {
+        if (writer !== none && overwriter !== writer) {
+          graph.add(writer, overwriter, edgeKinds.ww);
         }
-        graph.addAntiDependencies([...(readers.get(slotOf(version, key)) ?? [])], writers);
       }
+
+      const versionReaders = readers.get(stateOf(this.transactions, key, version)) ?? [];
+      graph.addAntiDependencies([...versionReaders], [...overwriters]);
     }
   }
 
@@ -226,13 +257,13 @@ class RegisterAnalysis implements Analysis {
    * Decides the requested models by searching for a transaction order. A key is excluded if several
    * transactions may have written the same value to it.
    */
-  searchOrder({ names, budget }: ResolvedOptions, isQuickSearch: boolean): OrderVerdict {
+  searchOrder({ names, budget }: ResolvedOptions, effort: SearchEffort): OrderVerdict {
     this.#levels ??= new IsolationChecker(
       this.transactions,
       extractAccesses(this.transactions, this.#intermediate, this.#isAmbiguous),
       [...this.#order.values()].flat(),
     );
-    const steps = isQuickSearch ? quickStepsPerOp * this.transactions.owners.length : maxSteps;
+    const steps = effort === 'quick' ? quickStepsPerOp * this.transactions.owners.length : maxSteps;
     const limits = { steps, deadlineReached: () => budget.deadlineReached() };
     return decideLevels(names, this.#levels, limits, ({ kind, cycle }) => {
       this.#cycle = cycle;
@@ -242,30 +273,36 @@ class RegisterAnalysis implements Analysis {
   }
 
   explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
-    const link = this.#cycle.find((item) => item.from === from && item.to === to && item.kind === kind);
+    const link = this.#cycle.find((edge) => edge.from === from && edge.to === to && edge.kind === kind);
     if (link?.inferred) {
       const explainWr = (writer: number, reader: number): string | null => this.#explainDataEdge(writer, reader, 'wr');
-      return explainInference(this.transactions, from, to, link.inferred, explainWr);
+      return explainInference(this.transactions, link, link.inferred, explainWr);
     }
     return this.#explainDataEdge(from, to, kind);
   }
 
+  /** Looks for a micro-operation in each of the two transactions that together cause the edge. */
   #explainDataEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
     const { starts, writes, keys, operands } = this.transactions;
+    // The two letters of the kind say whether each of them is a write or a read.
+    const firstIsWrite = kind === 'rw' ? 0 : 1;
+    const secondIsWrite = kind === 'wr' ? 0 : 1;
+
     for (let first = starts[from]!; first < starts[from + 1]!; first++) {
-      if ((writes[first] === 1) !== (kind !== 'rw') || this.#isAmbiguous(keys[first]!)) {
+      if (writes[first] !== firstIsWrite || this.#isAmbiguous(keys[first]!)) {
         continue;
       }
       for (let second = starts[to]!; second < starts[to + 1]!; second++) {
-        if (keys[second] !== keys[first] || (writes[second] === 1) !== (kind !== 'wr')) {
+        if (keys[second] !== keys[first] || writes[second] !== secondIsWrite) {
           continue;
         }
+
         const version = operands[first]!;
         const other = operands[second]!;
         const reason =
           kind === 'wr'
             ? this.#explainWr(from, to, version, other)
-            : this.#explainOverwrite(from, to, keys[first]!, version, other, kind);
+            : this.#explainOverwrite({ from, to, kind }, version, other);
         if (reason !== null) {
           return reason;
         }
@@ -284,8 +321,8 @@ class RegisterAnalysis implements Analysis {
 
   get stats(): Readonly<Record<string, unknown>> {
     let edges = 0;
-    for (const item of this.#order.values()) {
-      edges += item.length;
+    for (const keyEdges of this.#order.values()) {
+      edges += keyEdges.length;
     }
     return { versionOrderEdges: edges };
   }
@@ -326,29 +363,32 @@ class RegisterAnalysis implements Analysis {
     return `${txnName(this.transactions, to)} read ${key} = ${value}, which ${txnName(this.transactions, from)} wrote`;
   }
 
-  #explainOverwrite(
-    from: number,
-    to: number,
-    key: number,
-    version: number,
-    next: number,
-    kind: 'ww' | 'rw',
-  ): string | null {
+  /**
+   * Explains that `to` installed `next` over the `version` that `from` wrote (ww) or read (rw).
+   * Null if that is not known.
+   */
+  #explainOverwrite({ from, to, kind }: CycleStep, version: number, next: number): string | null {
     const first = txnName(this.transactions, from);
     const second = txnName(this.transactions, to);
     if (this.#installerOf(next) !== to) {
       return null;
     }
+
     const { key: name, value } = this.transactions.versions.labels(next);
     if (version === none) {
       return kind === 'ww'
         ? null
         : `${first} read the initial value of ${name} and so did not see ${second}'s write of ${value}`;
     }
-    if (kind === 'ww' ? this.#installerOf(version) !== from : this.#installerOf(version) === from) {
+
+    // A ww edge starts at the version's installer, and an rw edge at any other reader.
+    const expectedKind = this.#installerOf(version) === from ? 'ww' : 'rw';
+    if (kind !== expectedKind) {
       return null;
     }
-    const edge = this.#order.get(key)?.find((item) => item.from === version && item.to === next);
+
+    const key = this.transactions.versions.keys.at(next);
+    const edge = this.#order.get(key)?.find((known) => known.from === version && known.to === next);
     if (edge === undefined) {
       return null;
     }

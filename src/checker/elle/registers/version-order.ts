@@ -1,3 +1,7 @@
+// Partial orders of the versions of one register. They tell a lost write from an overwritten one:
+// if a transaction read x = 1 and wrote x = 2, then 2 follows 1, and a final read of 1 shows that 2
+// is lost.
+
 import { addToList, getOrCreate } from '../../../base/multimap.ts';
 import { findComponents } from '../cycles/components.ts';
 import { buildGraph, type Edge, edgeKinds, packEdge, shortestPath } from '../cycles/graph.ts';
@@ -41,20 +45,24 @@ function updateEdges({ outcomes: results, starts, writes, keys, operands }: Tran
     if (results[transaction] === outcomes.fail) {
       continue;
     }
-    const first = new Map<number, number | null>();
+
+    // For each key, the version that the first access read. It is `none` for a write, and for the
+    // initial value, which precedes all versions anyway.
+    const firstRead = new Map<number, number>();
     const lastWritten = new Map<number, number>();
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       const key = keys[mop]!;
       const version = operands[mop]!;
-      if (!first.has(key)) {
-        first.set(key, writes[mop] === 1 ? null : version);
+      if (!firstRead.has(key)) {
+        firstRead.set(key, writes[mop] === 1 ? none : version);
       }
       if (writes[mop] === 1) {
         lastWritten.set(key, version);
       }
     }
+
     for (const [key, to] of lastWritten) {
-      const from = first.get(key) ?? none;
+      const from = firstRead.get(key)!;
       if (from !== none) {
         addToList(edges, key, { from, to });
       }
@@ -76,6 +84,7 @@ export function followsAll<Version>(
   for (const { from, to } of edges) {
     addToList(next, from, to);
   }
+
   const descendants = [...versions]
     .filter((version) => version !== initial)
     .map((version) => {
@@ -103,11 +112,15 @@ export function findVersionCycles<Step extends { readonly from: unknown; readonl
   if (backEdge !== undefined) {
     return [[backEdge]];
   }
+
+  // Number the versions, to use them as the nodes of a graph.
   const numbers = new Map<unknown, number>();
   const numberOf = (version: unknown): number => getOrCreate(numbers, version, () => numbers.size);
   const sources = Int32Array.from(edges, ({ from }) => numberOf(from));
   const targets = Int32Array.from(edges, ({ to }) => packEdge(numberOf(to), edgeKinds.ww));
   const graph = buildGraph(numbers.size, sources, targets);
+
+  // An edge within a component lies on a cycle. Take the first of each component.
   const components = findComponents(graph);
   const firstEdges = new Map<number | undefined, Step>();
   for (const edge of edges) {
@@ -116,10 +129,12 @@ export function findVersionCycles<Step extends { readonly from: unknown; readonl
       getOrCreate(firstEdges, component, () => edge);
     }
   }
+
+  // Close each of them with the shortest way back.
+  const stepOf = (edge: Edge): Step =>
+    edges.find(({ from, to }) => numberOf(from) === edge.from && numberOf(to) === edge.to)!;
   return Array.from(firstEdges.values(), (first) => {
     const rest = shortestPath(graph, numberOf(first.to), numberOf(first.from)) ?? [];
-    const stepOf = (edge: Edge): Step[] =>
-      edges.filter(({ from, to }) => numberOf(from) === edge.from && numberOf(to) === edge.to).slice(0, 1);
-    return [first, ...rest.flatMap(stepOf)];
+    return [first, ...rest.map(stepOf)];
   });
 }
