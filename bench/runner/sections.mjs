@@ -45,7 +45,7 @@ const linearizability = {
 compare-and-set one register. **Cold** is the first check in a new process, which for us includes JIT compilation; **warm** is the best of four.
 Process startup and parsing are not timed.
 
-Porcupine is a general search, written in Go, and checks keys in parallel. Ours uses one thread here, and has
+Porcupine is a general search, written in Go, and checks keys in parallel. Ours uses one thread, and has
 [fast paths](../src/checker/linearizability/README.md) for unique writes and for queues, so those rows compare algorithms. We chose the histories and
 wrote Porcupine's models.`,
   measure() {

@@ -1,3 +1,6 @@
+// Turns a history into the problems that the checker decides: it pairs each invocation with its
+// completion, lets the model translate the pair into a call, and groups the calls by object.
+
 import { UsageError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { type Operation, type Pair, pairOperations, RejectedOperationError } from '../../history/operation.ts';
@@ -34,6 +37,7 @@ export interface Partitions {
   readonly required: number;
 }
 
+/** The number of operations between two checks of the budget. */
 const budgetCheckInterval = 4096;
 
 /**
@@ -51,6 +55,7 @@ export function partitionHistory(
   const byKey = new Map<string | number | undefined, Group>();
   let operations = 0;
   let required = 0;
+
   for (const pair of model.preprocess?.(pairs) ?? pairs) {
     const { process, key } = pair.invocation;
     if (process === 'nemesis') {
@@ -59,14 +64,16 @@ export function partitionHistory(
     if (operations++ % budgetCheckInterval === 0) {
       checkBudget();
     }
+
     const group = getOrCreate(byKey, key, () => ({ pairs: [], calls: [], failed: [] }));
     const action = toAction(pair, model, semantics);
-    if (action === null && pair.completion?.type === 'fail') {
-      group.failed.push(pair);
-    }
     if (action === null) {
+      if (pair.completion?.type === 'fail') {
+        group.failed.push(pair);
+      }
       continue;
     }
+
     const call = toCall(pair, action, model);
     if (call.required) {
       required++;
@@ -74,6 +81,7 @@ export function partitionHistory(
     group.pairs.push(pair);
     group.calls.push(call);
   }
+
   const parts = [...byKey].flatMap(([key, keyGroup]) => {
     const initial = initialState(model, { ...semantics, initial: initialAt(semantics.initial, key) });
     return partitionGroup(keyGroup, model).map(({ pairs, calls, failed }) => ({
@@ -102,6 +110,7 @@ function partitionGroup(keyGroup: Group, model: SequentialModel): readonly Group
   if (partitionKey === null || keyGroup.pairs.length === 0) {
     return [keyGroup];
   }
+
   const byName = new Map<string, Group>();
   for (const [index, pair] of keyGroup.pairs.entries()) {
     const name = partitionKey(pair);

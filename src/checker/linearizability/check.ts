@@ -1,3 +1,9 @@
+// The entry point of the linearizability checker, and the list of built-in models.
+//
+// A check splits the history into independent *parts*, usually one per key (`calls.ts`), and
+// decides each (`decide.ts`). A part that is not linearizable is reduced to a few calls
+// (`witness.ts`), which are then put into words (`explain.ts`).
+
 import { unknownNameError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -7,7 +13,7 @@ import { type ObjectCalls, partitionHistory } from './calls.ts';
 import { decide } from './decide.ts';
 import { findDoubleAcquire } from './double-acquire.ts';
 import { describeProgress, describeViolation, formatKeySuffix, violationKind } from './explain.ts';
-import { defaultSemantics, type Semantics, type SequentialModel } from './model.ts';
+import { defaultSemantics, type Problem, type Semantics, type SequentialModel } from './model.ts';
 import { fifoQueue } from './models/containers.ts';
 import { counter } from './models/counter.ts';
 import { keyValue } from './models/key-value.ts';
@@ -19,6 +25,7 @@ import { casRegister, register } from './models/register.ts';
 import { set } from './models/set.ts';
 import { withRecordedOrder } from './recorded-order.ts';
 import { operationIndex } from './reported-order.ts';
+import type { LinearizationResult } from './search/search.ts';
 import { verifyLinearization } from './verify.ts';
 import { findUnplaced, findWitness, type Refutation, type Witness } from './witness.ts';
 
@@ -67,27 +74,20 @@ function check(
   const checkBudget = withDeadline(budget, () => {});
   const { parts, operations, required } = partitionHistory(history, model, semantics, checkBudget);
   const verdicts = checkParts(parts, budget);
+
   const keys = new Set(parts.map(({ key }) => key)).size;
   const noun = keys === parts.length ? 'key' : 'part';
   const invalid = verdicts.flatMap((verdict) => (verdict.kind === 'invalid' ? [verdict] : []));
   const undecided = verdicts.flatMap((verdict) => (verdict.kind === 'undecided' ? [verdict] : []));
   const stats = { model: model.name, operations, checked: required, keys, undecided: undecided.length };
+
   if (invalid.length > 0) {
     const subject = parts.length === 1 ? 'the history is' : `${invalid.length} of ${plural(parts.length, noun)} are`;
-    const found = new AnomalyCollector();
-    for (const { anomaly } of invalid) {
-      if (anomaly !== undefined) {
-        found.add(anomaly.kind, Number(anomaly.details?.['unplaced']), () => anomaly);
-      }
-    }
-    for (const { unlisted } of invalid) {
-      if (unlisted !== undefined) {
-        found.add(unlisted.kind, unlisted.mark);
-      }
-    }
+    const found = collectAnomalies(invalid);
     const suffix = undecided.length === 0 ? '' : `; the search stopped early for ${plural(undecided.length, noun)}`;
     return { valid: false, reason: `${subject} not linearizable${suffix}`, ...found.result(), stats };
   }
+
   const [first] = undecided;
   if (first !== undefined) {
     const prefix = `${undecided.length} of ${plural(parts.length, noun)} could not be checked; for the first, `;
@@ -97,24 +97,42 @@ function check(
   if (required === 0) {
     return { valid: 'unknown', reason: 'no operation succeeded with a result to check', anomalies: [], stats };
   }
+
   const keySuffix = keys === 1 ? formatKeySuffix(parts[0]!) : ` on ${plural(keys, 'key')}`;
   const subject = operations === 1 ? 'the one operation' : `all ${plural(operations, 'operation')}`;
   const reason = `${subject}${keySuffix} ${operations === 1 ? 'is' : 'are'} linearizable`;
   return { valid: true, reason, anomalies: [], stats };
 }
 
+function collectAnomalies(invalid: readonly InvalidPart[]): AnomalyCollector {
+  const found = new AnomalyCollector();
+  for (const { anomaly } of invalid) {
+    if (anomaly !== undefined) {
+      found.add(anomaly.kind, Number(anomaly.details?.['unplaced']), () => anomaly);
+    }
+  }
+  for (const { unlisted } of invalid) {
+    if (unlisted !== undefined) {
+      found.add(unlisted.kind, unlisted.mark);
+    }
+  }
+  return found;
+}
+
+/**
+ * Calls that are not linearizable. The first few such parts are explained in an `anomaly`. The
+ * others are `unlisted`: they have only a kind, and the index of the operation to mark.
+ */
+interface InvalidPart {
+  readonly kind: 'invalid';
+  readonly anomaly?: Anomaly;
+  readonly unlisted?: { readonly kind: string; readonly mark: number };
+}
+
 /** The verdict for the calls on one key. */
 type PartVerdict =
   | { readonly kind: 'linearizable' }
-  /**
-   * The calls are not linearizable. Only the first few such keys are explained; the rest are only
-   * located.
-   */
-  | {
-      readonly kind: 'invalid';
-      readonly anomaly?: Anomaly;
-      readonly unlisted?: { readonly kind: string; readonly mark: number };
-    }
+  | InvalidPart
   | { readonly kind: 'undecided'; readonly reason: () => string };
 
 /**
@@ -131,23 +149,61 @@ const roundWorkLimits = [40, 2000, Number.POSITIVE_INFINITY];
  */
 function checkParts(parts: readonly ObjectCalls[], budget: Budget): readonly PartVerdict[] {
   const verdicts: PartVerdict[] = [];
-  let listedCount = 0;
-  // Checks one part of the history. A violation is explained immediately, before searches on other
-  // parts can exhaust the time budget.
-  const checkPart = (part: ObjectCalls, workLimit: number, problem = part.problem): PartVerdict => {
-    const result = decide(problem, withPollLimit(budget, workLimit));
-    switch (result.kind) {
-      case 'linearizable': {
-        const recorded = withRecordedOrder(part);
-        const respectsOrder = recorded === null || verifyLinearization(recorded, result.order, budget) === null;
-        return respectsOrder ? result : checkPart(part, workLimit, recorded);
+  const checker = new PartChecker(budget);
+  let remaining = [...parts.entries()];
+  for (const roundLimit of roundWorkLimits) {
+    // A single part has no others to take turns with.
+    const workLimit = remaining.length < 2 ? Number.POSITIVE_INFINITY : roundLimit;
+    for (const [index, part] of remaining) {
+      verdicts[index] = checker.check(part, workLimit);
+    }
+
+    remaining = remaining.filter(([index]) => verdicts[index]?.kind === 'undecided');
+    const isDecided = budget.timeMs === undefined && verdicts.some(({ kind }) => kind === 'invalid');
+    if (remaining.length === 0 || isDecided || workLimit === Number.POSITIVE_INFINITY) {
+      break;
+    }
+  }
+  return verdicts;
+}
+
+/**
+ * Checks one part at a time. A violation is explained immediately, before searches on other parts
+ * can exhaust the time budget.
+ */
+class PartChecker {
+  readonly #budget: Budget;
+  #violationCount = 0;
+
+  constructor(budget: Budget) {
+    this.#budget = budget;
+  }
+
+  check(part: ObjectCalls, workLimit: number): PartVerdict {
+    const budget = this.#budget;
+    const result = decide(part.problem, withPollLimit(budget, workLimit));
+
+    // After an allowance for clock skew, the order found may swap two calls that one clock recorded
+    // in sequence. Only then is the slower problem decided, which forbids that.
+    if (result.kind === 'linearizable') {
+      const recorded = withRecordedOrder(part);
+      if (recorded !== null && verifyLinearization(recorded, result.order, budget) !== null) {
+        return this.#toVerdict(part, recorded, decide(recorded, withPollLimit(budget, workLimit)));
       }
+    }
+    return this.#toVerdict(part, part.problem, result);
+  }
+
+  #toVerdict(part: ObjectCalls, problem: Problem, result: LinearizationResult): PartVerdict {
+    const budget = this.#budget;
+    switch (result.kind) {
+      case 'linearizable':
+        return result;
       case 'not-linearizable': {
-        if (listedCount++ < maxListed) {
-          return {
-            kind: 'invalid',
-            anomaly: describeViolation(part, buildWitness({ ...part, problem }, result, budget)),
-          };
+        this.#violationCount++;
+        if (this.#violationCount <= maxListed) {
+          const witness = buildWitness({ ...part, problem }, result, budget);
+          return { kind: 'invalid', anomaly: describeViolation(part, witness) };
         }
         const unplaced = findUnplaced(problem, result, budget);
         const mark = operationIndex(part.pairs[unplaced]!);
@@ -158,20 +214,7 @@ function checkParts(parts: readonly ObjectCalls[], budget: Budget): readonly Par
         return { kind: 'undecided', reason: () => `${exhausted}: ${describeProgress(part, result.explained)}` };
       }
     }
-  };
-  let remaining = [...parts.entries()];
-  for (const roundLimit of roundWorkLimits) {
-    const workLimit = remaining.length < 2 ? Number.POSITIVE_INFINITY : roundLimit;
-    for (const [index, part] of remaining) {
-      verdicts[index] = checkPart(part, workLimit);
-    }
-    remaining = remaining.filter(([index]) => verdicts[index]?.kind === 'undecided');
-    const isDecided = budget.timeMs === undefined && verdicts.some(({ kind }) => kind === 'invalid');
-    if (remaining.length === 0 || isDecided || workLimit === Number.POSITIVE_INFINITY) {
-      break;
-    }
   }
-  return verdicts;
 }
 
 function buildWitness(part: ObjectCalls, refutation: Refutation, budget: Budget): Witness {

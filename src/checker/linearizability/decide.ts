@@ -38,12 +38,14 @@ function tryFastPath(problem: Problem, budget: Budget): LinearizationResult | nu
   checkBudget();
   const decision = problem.model.decide?.(problem, checkBudget) ?? null;
   checkBudget();
+
   if (decision?.kind === 'linearizable' && verifyLinearization(problem, decision.order, budget) === null) {
     return decision;
   }
   if (decision?.kind !== 'contradiction') {
     return null;
   }
+
   const { items } = decision;
   const result = search(toProblem(problem.model, problem.initial, items), withPollLimit(budget, confirmWorkLimit));
   return result.kind === 'not-linearizable' ? { kind: 'not-linearizable', explained: 0, contradiction: items } : null;

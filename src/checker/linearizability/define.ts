@@ -51,11 +51,12 @@ export function defineModel<State>(definition: ModelDefinition<State>): Sequenti
   if (!Array.isArray(functions) || typeof definition.step !== 'function') {
     throw modelError(name, '"functions" or "step" is missing', 'Add both fields to the model.');
   }
-  const stateKey = definition.stateKey ?? stringify;
   const unknownRead = reads.find((f) => !functions.includes(f));
   if (unknownRead !== undefined) {
     throw modelError(name, `${JSON.stringify(unknownRead)} is in "reads" but not in "functions"`, 'Add it there.');
   }
+
+  const stateKey = definition.stateKey ?? stringify;
   const step = checkedStep(definition, stateKey, new Set(reads));
   return {
     name,
@@ -117,6 +118,8 @@ function checkedStep<State>(
         );
       }
     };
+
+    // Run the step twice, to compare the results.
     const next = runStep();
     const repeated = runStep();
     if (stateKey(state) !== before) {
@@ -125,8 +128,10 @@ function checkedStep<State>(
     if (typeof recordOf(next)['then'] === 'function') {
       throw stepError('returned a promise', 'Make step synchronous.');
     }
+
     const after = next === undefined ? undefined : stateKey(next);
-    if (after !== (repeated === undefined ? undefined : stateKey(repeated))) {
+    const afterRepeat = repeated === undefined ? undefined : stateKey(repeated);
+    if (after !== afterRepeat) {
       throw stepError('is not deterministic', 'Make it depend only on its arguments.');
     }
     if (after !== undefined && after !== before && reads.has(operation.f)) {

@@ -1,3 +1,7 @@
+// A clearer explanation for a lock that is not linearizable. The mutex model knows no owners, so
+// its counterexample may be any set of acquires and releases. Users want to read that two owners
+// held the lock at once. This file looks for such a pair; it has no part in the verdict.
+
 import { nodeOf, type Pair } from '../../history/operation.ts';
 import type { ObjectCalls } from './calls.ts';
 import type { CallRef } from './model.ts';
@@ -5,26 +9,51 @@ import { mutex } from './models/mutex.ts';
 import { stringify } from './values.ts';
 import type { Witness } from './witness.ts';
 
+/** One owner's hold on the lock, from its acquire until it invoked the release. */
+interface Hold {
+  readonly acquire: CallRef;
+  releasedAt: number;
+}
+
 /**
  * Returns the first pair of acquires that show two owners holding a lock at the same time. The
  * owner is the operation's value, or its process if it has no value. Returns undefined if there is
  * no such pair, or if one owner releases a lock that another acquired.
  */
-export function findDoubleAcquire({ problem, pairs }: ObjectCalls): readonly CallRef[] | undefined {
-  if (problem.model.name !== mutex.name) {
+export function findDoubleAcquire(part: ObjectCalls): readonly CallRef[] | undefined {
+  const holds = part.problem.model.name === mutex.name ? findHolds(part) : undefined;
+  if (holds === undefined) {
     return undefined;
   }
-  const holds: { readonly item: CallRef; releasedAt: number }[] = [];
-  const open = new Map<unknown, (typeof holds)[number]>();
+
+  holds.sort((a, b) => a.acquire.call.completed - b.acquire.call.completed);
+  for (let i = 1; i < holds.length; i++) {
+    const previous = holds[i - 1]!;
+    const { acquire } = holds[i]!;
+    if (acquire.call.completed < previous.releasedAt) {
+      return [previous.acquire, acquire];
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Returns the holds whose acquire succeeded, or undefined if some owner does not acquire and
+ * release in turn.
+ */
+function findHolds({ problem, pairs }: ObjectCalls): Hold[] | undefined {
+  const holds: Hold[] = [];
+  const open = new Map<unknown, Hold>();
   for (const [id, call] of problem.calls.entries()) {
     const { value, process } = pairs[id]!.invocation;
     const owner = value ?? process;
     const hold = open.get(owner);
+
     if (call.action === 'acquire') {
-      if (hold?.item.call.required) {
+      if (hold?.acquire.call.required) {
         return undefined;
       }
-      const next = { item: { id, call }, releasedAt: Number.POSITIVE_INFINITY };
+      const next = { acquire: { id, call }, releasedAt: Number.POSITIVE_INFINITY };
       open.set(owner, next);
       if (call.required) {
         holds.push(next);
@@ -37,9 +66,7 @@ export function findDoubleAcquire({ problem, pairs }: ObjectCalls): readonly Cal
       open.delete(owner);
     }
   }
-  holds.sort((a, b) => a.item.call.completed - b.item.call.completed);
-  const second = holds.findIndex(({ item }, index) => item.call.completed < (holds[index - 1]?.releasedAt ?? 0));
-  return second < 0 ? undefined : holds.slice(second - 1, second + 1).map(({ item }) => item);
+  return holds;
 }
 
 /**
@@ -52,15 +79,18 @@ export function describeDoubleAcquire(
   { problem: { model, calls }, ids, unplaced }: Witness,
 ): string | null {
   const areBothAcquires = calls.length === 2 && calls.every(({ action, required }) => action === 'acquire' && required);
-  const [first, second] = [1 - unplaced, unplaced].map((index) => pairs[ids[index] ?? -1]);
-  if (model.name !== mutex.name || !areBothAcquires || first === undefined || second === undefined) {
+  if (model.name !== mutex.name || !areBothAcquires || unplaced < 0) {
     return null;
   }
+
+  const first = pairs[ids[1 - unplaced]!]!;
+  const second = pairs[ids[unplaced]!]!;
   const holder = formatOwner(first);
   const next = formatOwner(second);
   if (holder === next) {
     return null;
   }
+
   const node = nodeOf(second);
   const grant =
     node === undefined ? `${key ?? 'The lock'} went to ${next}` : `${node} granted ${key ?? 'the lock'} to ${next}`;
@@ -69,6 +99,7 @@ export function describeDoubleAcquire(
   if (heldSince === undefined || acquiredAt === undefined) {
     return `${grant}, while ${holder} held it.`;
   }
+
   // The times get enough digits to tell them apart.
   const digits = [1, 3, 6].find((count) => acquiredAt - heldSince >= Number(`1e${9 - count}`)) ?? 9;
   const seconds = (ns: number): string => `${(ns / 1e9).toFixed(digits)} s`;

@@ -1,3 +1,10 @@
+// Puts the result of a check into words: why some calls are not linearizable, or how far an
+// unfinished search got.
+//
+// A call has three numbers here. Its *index* is its position in the witness, and its *id* that
+// among all calls on the object (`witness.ids[index]`). Users see only its *operation index*, the
+// position in the history.
+
 import { plural } from '../../base/format.ts';
 import {
   indicesOf,
@@ -19,17 +26,20 @@ import type { Witness } from './witness.ts';
 /** Explains why part of a history is not linearizable, citing the operations that prove it. */
 export function describeViolation(part: ObjectCalls, witness: Witness): Anomaly {
   const { model, calls, initial } = witness.problem;
-  const pairOf = (index: number): Pair => part.pairs[witness.ids[index]!]!;
+  const pairOf = (index: number): Pair => witnessPair(part, witness, index);
   const required = [...calls.keys()].filter((index) => calls[index]?.required);
   const operations = required.flatMap((index) => indicesOf(pairOf(index))).sort((a, b) => a - b);
   const optionalCalls = [...calls.keys()].filter((index) => !calls[index]?.required).map((index) => pairOf(index));
+
+  const unplacedId = witness.ids[witness.unplaced]!;
   const node = nodeOf(pairOf(witness.unplaced));
   const failed = findFailedWrite(part, pairOf(witness.unplaced));
-  const origin = findSource(part, witness.ids[witness.unplaced]!);
+  const origin = findSource(part, unplacedId);
   const sentence = `${summarize(part, witness, required, origin)}${witness.isTruncated ? truncationNote : ''}`;
   const sources = [failed, origin?.pair].flatMap((pair) => (pair == null ? [] : indicesOf(pair)));
+
   return {
-    kind: violationKind(part, witness.ids[witness.unplaced]!),
+    kind: violationKind(part, unplacedId),
     sentence: failed === undefined ? sentence : `${sentence} ${describeFailedWrite(failed)}`,
     operations: [...new Set([...operations, ...sources])].sort((a, b) => a - b),
     ...(node === undefined ? {} : { nodes: [node] }),
@@ -47,7 +57,12 @@ export function describeViolation(part: ObjectCalls, witness: Witness): Anomaly 
   };
 }
 
-/** Returns the kind of a violation, given the index of the call that cannot be explained. */
+function witnessPair(part: ObjectCalls, witness: Witness, index: number): Pair {
+  const id = witness.ids[index]!;
+  return part.pairs[id]!;
+}
+
+/** Returns the kind of a violation, given the id of the call that cannot be explained. */
 export function violationKind(part: ObjectCalls, unplaced: number): string {
   const origin = findSource(part, unplaced);
   if (origin === null) {
@@ -68,6 +83,8 @@ function findFailedWrite(part: ObjectCalls, call: Pair): Pair | undefined {
   if (value === undefined || failed.length === 0) {
     return undefined;
   }
+
+  // A read of a collection returns each of its elements, too.
   const returnedValues = new Set((Array.isArray(value) ? [value, ...value] : [value]).map(stringify));
   for (const [index, other] of pairs.entries()) {
     const action = problem.calls[index]?.action;
@@ -76,6 +93,7 @@ function findFailedWrite(part: ObjectCalls, call: Pair): Pair | undefined {
       returnedValues.delete(stringify(writtenValue(other.invocation)));
     }
   }
+
   return failed.find(({ invocation }) => {
     const written = writtenValue(invocation) ?? null;
     return written !== null && returnedValues.has(stringify(written));
@@ -94,6 +112,12 @@ function describeFailedWrite(pair: Pair): string {
 const maxListed = 6;
 
 /**
+ * The same limit for the indeterminate operations of an unfinished search, and for possible states.
+ */
+const maxListedPending = 3;
+const maxListedStates = 5;
+
+/**
  * Formats an object's key for use in a message, such as ` on "x"`. Returns an empty string if there
  * is no key.
  */
@@ -109,10 +133,11 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
     .sort();
   const describeAt = (index: number): string => describeCall(part, part.problem, index, index);
   const time = ends[explained];
-  const first = `the first ${plural(explained, 'operation')}${formatKeySuffix(part)} of ${ends.length} are linearizable`;
+  const progress = `the first ${plural(explained, 'operation')}${formatKeySuffix(part)} of ${ends.length} are linearizable`;
   if (time === undefined) {
-    return first;
+    return progress;
   }
+
   const next = calls.findIndex(({ completed }) => completed === time);
   const pending = calls.flatMap(({ invoked, completed }, index) =>
     completed === Number.POSITIVE_INFINITY && invoked < time ? [index] : [],
@@ -120,11 +145,12 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
   const blocked =
     explained === 0
       ? `none of ${plural(ends.length, 'operation')}${formatKeySuffix(part)} was linearized yet; the first to complete is ${describeAt(next)}`
-      : `${first}, ${describeAt(next)} could not be linearized yet`;
+      : `${progress}, ${describeAt(next)} could not be linearized yet`;
   if (pending.length === 0) {
     return blocked;
   }
-  const listed = pending.slice(-3).map(describeAt);
+
+  const listed = pending.slice(-maxListedPending).map(describeAt);
   const more = pending.length > listed.length ? [`${pending.length - listed.length} more`] : [];
   return `${blocked}; indeterminate operations: ${formatList([...listed, ...more])}`;
 }
@@ -157,6 +183,10 @@ function findSource(part: ObjectCalls, reader: number): Provenance | null {
   return { isKnown: pair !== null || model.stateKey(initial) === observedState, pair, isUnique: writers.length === 1 };
 }
 
+/**
+ * Returns the sentence of a violation: what the unplaced call did, and why it cannot have.
+ * `required` holds the indices of the witness's required calls.
+ */
 function summarize(
   part: ObjectCalls,
   witness: Witness,
@@ -167,6 +197,7 @@ function summarize(
   if (twoHolders !== null) {
     return twoHolders;
   }
+
   const { unplaced, problem, ids } = witness;
   const { calls, model } = problem;
   const call = calls[unplaced];
@@ -174,42 +205,58 @@ function summarize(
   if (call === undefined || pair === undefined) {
     return '';
   }
+
   const { name, outcome } = model.describe(call.action);
   const keySuffix = part.key === undefined ? '' : ` of ${stringify(part.key)}`;
   const read = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${clientOf(pair)} ${outcome} (operation #${operationIndex(pair)})`;
   if (origin?.isKnown === false) {
     return `${read}, but that value was never written.`;
   }
-  const subject = `${read}${describeSource(origin, pair)}`;
-  const pairOf = (index: number): Pair => part.pairs[ids[index]!]!;
   const others = required.filter((index) => index !== unplaced);
-  others.sort((a, b) => operationIndex(pairOf(a)) - operationIndex(pairOf(b)));
-  const descriptions = others.map((index) => describeCall(part, problem, index, ids[index]!));
-  const [other] = others;
-  const earlier = others.length === 1 && other !== undefined ? pairOf(other) : null;
-  if (earlier !== null && other !== undefined && isBefore(earlier, pair)) {
-    const { brief } = model.describe(calls[other]!.action);
-    const [end, begin] = formatInOrder(earlier.completion, pair.invocation);
-    return `${subject}, but ${brief} by ${clientOf(earlier)} (operation #${operationIndex(earlier)}) had completed${end && `${end},`} before it began${begin}.`;
+  return `${read}${describeSource(origin, pair)}, ${describeConflict(part, witness, others, origin)}.`;
+}
+
+/** Returns the clause that says how the calls at `otherIndices` contradict the unplaced call. */
+function describeConflict(
+  part: ObjectCalls,
+  witness: Witness,
+  otherIndices: readonly number[],
+  origin: Provenance | null,
+): string {
+  const { problem, ids } = witness;
+  const pairOf = (index: number): Pair => witnessPair(part, witness, index);
+  const unplaced = pairOf(witness.unplaced);
+  const others = otherIndices.toSorted((a, b) => operationIndex(pairOf(a)) - operationIndex(pairOf(b)));
+
+  // The simplest case, as for a stale read: one other call, which was over before this one began.
+  const onlyOther = others.length === 1 ? others[0] : undefined;
+  if (onlyOther !== undefined && isBefore(pairOf(onlyOther), unplaced)) {
+    const earlier = pairOf(onlyOther);
+    const { brief } = problem.model.describe(problem.calls[onlyOther]!.action);
+    const [end, begin] = formatInOrder(earlier.completion, unplaced.invocation);
+    return `but ${brief} by ${clientOf(earlier)} (operation #${operationIndex(earlier)}) had completed${end && `${end},`} before it began${begin}`;
   }
   if (others.length === 0 && witness.states === null) {
-    return `${subject}, which no other operation explains.`;
+    return 'which no other operation explains';
   }
+
+  const descriptions = others.map((index) => describeCall(part, problem, index, ids[index]!));
   const indices = others.map((index) => operationIndex(pairOf(index)));
   const context =
     descriptions.length <= maxListed
       ? formatList(descriptions)
       : `the ${descriptions.length} related operations (from #${indices[0]} to #${indices.at(-1)})`;
+
   // The reported call is legal at some point in the order, but placing it there makes another call
   // impossible. The message therefore blames the calls together.
   if (witness.isLegalAlone) {
-    return `${subject}, ${origin === null ? 'which no order explains' : 'but no order explains that'} together with ${context}.`;
+    return `${origin === null ? 'which no order explains' : 'but no order explains that'} together with ${context}`;
   }
   const possibleStates = describeStates(witness);
   if (others.length === 0) {
-    return `${subject}, but only ${possibleStates} was possible then.`;
+    return `but only ${possibleStates} was possible then`;
   }
-  return `${subject}, but given ${context}, only ${possibleStates} was possible then.`;
+  return `but given ${context}, only ${possibleStates} was possible then`;
 }
 
 /**
@@ -251,7 +298,7 @@ function describeStates({ states, problem }: Witness): string {
   if (states === null) {
     return 'something else';
   }
-  const labels = states.slice(0, 5).map((state) => problem.model.describeState(state));
+  const labels = states.slice(0, maxListedStates).map((state) => problem.model.describeState(state));
   const all = states.length > labels.length ? [...labels, 'others'] : labels;
   return all.length < 2 ? (all[0] ?? 'nothing') : `${all.slice(0, -1).join(', ')} or ${all.at(-1)}`;
 }

@@ -1,3 +1,13 @@
+// The terms of the linearizability checker, and the helpers that its models share.
+//
+// - A *model* specifies an object, such as a register, as if it had a single client.
+// - An *action* is an operation with its result, such as "read returned 3".
+// - A *call* is an action with the interval in which it took effect. It is *required* if it
+//   certainly did, and *optional* if it may not have, as after a timeout.
+// - A *problem* asks whether the calls on one object have an order that the model allows.
+//
+// Time is the position in the history, so no two events are simultaneous.
+
 import { isRecord } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { stringify } from './values.ts';
@@ -110,6 +120,7 @@ export interface SequentialModel<State = unknown, Action = unknown> {
  */
 export type ActionEffect = 'observe' | 'update' | 'blind' | 'overwrite';
 
+/** Throws BudgetExceeded if the time is up. */
 export type BudgetCheck = () => void;
 
 /**

@@ -1,3 +1,7 @@
+// Enumerates all legal orders of a witness's few calls, so that a report can show how far they get
+// and which states were possible. The search that decides the verdict cannot tell: it skips most
+// orders, and stops at the first that works.
+
 import { type Budget, withDeadline, withinBudget } from '../budget.ts';
 import type { Call, Problem } from './model.ts';
 
@@ -65,10 +69,11 @@ export function longestOrders(problem: Problem, budget: Budget): readonly LegalP
   if (!isComplete) {
     return null;
   }
+
   const orders = new Map<string, LegalPrefix>();
   for (const { remaining, state, path } of longest.sort((a, b) => a.length - b.length)) {
     const firstEnd = earliestCompletion(calls, remaining);
-    const blocked = remaining.filter((index) => calls[index]?.required && (calls[index]?.invoked ?? 0) < firstEnd);
+    const blocked = remaining.filter((index) => calls[index]!.required && calls[index]!.invoked < firstEnd);
     const key = `${blocked.join(' ')} ${model.stateKey(state)}`;
     if (!orders.has(key)) {
       orders.set(key, { steps: pathToSteps(path), blocked });
@@ -108,11 +113,14 @@ function explore(
   if (indices.length > maxCalls) {
     return false;
   }
+
   const step = withDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
   const seen = new Set<string>();
   const stack: Configuration[] = [{ remaining: indices, state: initial, path: null, length: 0, required: 0 }];
   const exploreAll = (): boolean => {
-    for (let config = stack.pop(); config !== undefined; config = stack.pop()) {
+    while (stack.length > 0) {
+      const config = stack.pop()!;
+      // One character for each remaining call makes a short key.
       const key = `${String.fromCharCode(...config.remaining)} ${model.stateKey(config.state)}`;
       if (seen.has(key)) {
         continue;
@@ -121,29 +129,38 @@ function explore(
       if (seen.size > maxConfigurations) {
         return false;
       }
+
       visit(config);
-      const firstEnd = earliestCompletion(calls, config.remaining);
-      for (const index of config.remaining) {
-        const { action, invoked, required } = calls[index]!;
-        if (firstEnd < invoked) {
-          continue;
-        }
-        const nextStates = step(config.state, action);
-        if (nextStates.length === 0) {
-          continue;
-        }
-        // The calls that can still take effect. An optional call that completed before the chosen
-        // call began has missed its chance, so it is dropped.
-        const remaining = config.remaining.filter((other) => other !== index && calls[other]!.completed > invoked);
-        const counts = { length: config.length + 1, required: config.required + (required ? 1 : 0) };
-        for (const state of nextStates) {
-          stack.push({ remaining, state, path: { index, state, previous: config.path }, ...counts });
-        }
-      }
+      stack.push(...successorsOf(config, calls, step));
     }
     return true;
   };
   return withinBudget(exploreAll, () => false);
+}
+
+/** Returns the configurations after each call that both real time and the model allow next. */
+function successorsOf(config: Configuration, calls: readonly Call[], step: Problem['model']['step']): Configuration[] {
+  const successors: Configuration[] = [];
+  const firstEnd = earliestCompletion(calls, config.remaining);
+  for (const index of config.remaining) {
+    const { action, invoked, required } = calls[index]!;
+    if (firstEnd < invoked) {
+      continue;
+    }
+    const nextStates = step(config.state, action);
+    if (nextStates.length === 0) {
+      continue;
+    }
+
+    // The calls that can still take effect. An optional call that completed before the chosen
+    // call began has missed its chance, so it is dropped.
+    const remaining = config.remaining.filter((other) => other !== index && calls[other]!.completed > invoked);
+    const counts = { length: config.length + 1, required: config.required + (required ? 1 : 0) };
+    for (const state of nextStates) {
+      successors.push({ remaining, state, path: { index, state, previous: config.path }, ...counts });
+    }
+  }
+  return successors;
 }
 
 function pathToSteps(last: Path | null): OrderStep[] {

@@ -1,3 +1,7 @@
+// Keeps an allowance for clock skew from hiding violations. The allowance widens every call, so a
+// client's write and its own later read may come to overlap, and a stale read would pass. Intervals
+// cannot say that these two calls are still ordered, so the model's state enforces it.
+
 import type { ObjectCalls } from './calls.ts';
 import type { Problem, SequentialModel } from './model.ts';
 
@@ -33,13 +37,15 @@ export function withRecordedOrder({ pairs, problem: { model, initial, calls } }:
   if (pairs[0]?.invocation.recorded === undefined) {
     return null;
   }
+
   const recorded = calls.map((call, i) => {
     const { invocation, completion } = pairs[i]!;
     const { position: begin = 0, process, node } = invocation.recorded ?? {};
     const end = Number.isFinite(call.completed) ? completion?.recorded?.position : undefined;
-    const clocks = [`process ${process}`, ...(node === undefined ? [] : [`node ${node}`])];
+    const clocks = node === undefined ? [`process ${process}`] : [`process ${process}`, `node ${node}`];
     return { ...call, action: { action: call.action, begin, end: end ?? Number.POSITIVE_INFINITY, clocks } };
   });
+
   return {
     model: enforceRecordedOrder(model) as SequentialModel,
     initial: { state: initial, latest: new Map() },
@@ -59,11 +65,13 @@ function enforceRecordedOrder(model: SequentialModel): SequentialModel<RecordedS
     summary,
     functions,
     initial: (semantics) => ({ state: model.initial(semantics), latest: new Map() }),
+    // The calls have their actions already, so the wrapper never parses an operation.
     action: () => null,
     step: ({ state, latest }, { action, begin, end, clocks }) => {
       if (clocks.some((clock) => end < (latest.get(clock) ?? 0))) {
         return [];
       }
+
       const next = new Map(latest);
       for (const clock of clocks) {
         next.set(clock, Math.max(begin, latest.get(clock) ?? 0));
@@ -72,6 +80,7 @@ function enforceRecordedOrder(model: SequentialModel): SequentialModel<RecordedS
     },
     stateKey: ({ state, latest }) => `${JSON.stringify([...latest].sort())} ${model.stateKey(state)}`,
     actionKey: ({ action, begin }) => `${begin} ${model.actionKey(action)}`,
+    // Even a read changes `latest`.
     effect: () => 'update',
     withoutResult: (recorded) => {
       const action = model.withoutResult(recorded.action);

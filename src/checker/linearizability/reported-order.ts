@@ -1,3 +1,7 @@
+// The order that a report shows for a violation: the longest legal order of the witness's calls,
+// and the calls that cannot follow it. For a stale read, that is "write of 1, write of 2", with
+// "read of 1" stuck.
+
 import type { Pair } from '../../history/operation.ts';
 import type { ObjectCalls } from './calls.ts';
 import type { Call, SequentialModel } from './model.ts';
@@ -38,22 +42,29 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
   if (orders === null || order === undefined) {
     return null;
   }
+
   const { model, initial } = problem;
   const { pairs, problem: full } = part;
   const steps = order.steps.map(({ index, state }) => ({ call: ids[index]!, state }));
+
+  // If a read is stuck, find the write that it saw, and the write that produced the state it should
+  // have seen.
   const [blocked = none] = order.blocked;
   const source = findWriters(part, ids[blocked] ?? none).at(-1) ?? none;
   const finalState = model.describeState(steps.at(-1)?.state ?? initial);
   const lastWriter = steps.find(({ state }) => model.describeState(state) === finalState)?.call ?? none;
   const newer = source === none ? none : (findWriters(part, lastWriter).at(-1) ?? lastWriter);
+
   // The order may start mid-history from an unknown state, and so omit the writes that make the
   // read stale. In that case, prepend them: the write of the value that was read, and the write
   // that replaced it.
   const isNew = (call: number): boolean => call !== none && !steps.some((step) => step.call === call);
   const before = initial === model.anyState ? [source, newer].filter(isNew) : [];
   if (respectsRealTime(full.calls, [...before, ...steps.map(({ call }) => call)])) {
-    steps.unshift(...before.map((call) => ({ call, state: model.transition?.(full.calls[call]!.action).to })));
+    const writtenState = (call: number): unknown => model.transition?.(full.calls[call]!.action).to;
+    steps.unshift(...before.map((call) => ({ call, state: writtenState(call) })));
   }
+
   const operationOf = (call: number): number | null => (call === none ? null : operationIndex(pairs[call]!));
   return {
     earlier: Math.max(0, steps.length - maxSteps),
@@ -62,7 +73,7 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
       description: full.model.describe(full.calls[call]!.action).brief,
       state: model.describeState(state),
     })),
-    stuck: order.blocked.map((index) => operationIndex(pairs[ids[index]!]!)),
+    stuck: order.blocked.map((index) => ids[index]!).map((call) => operationIndex(pairs[call]!)),
     source: operationOf(source),
     newer: operationOf(newer),
     others: orders.length - 1,

@@ -9,6 +9,7 @@ export function stringify(value: unknown): string {
   if (typeof value === 'bigint') {
     return value.toString();
   }
+
   if (Array.isArray(value)) {
     return `[${value.map(stringify).join(',')}]`;
   }
@@ -21,6 +22,7 @@ export function stringify(value: unknown): string {
   if (ArrayBuffer.isView(value)) {
     return `${value.constructor.name}[${new Uint8Array(value.buffer, value.byteOffset, value.byteLength)}]`;
   }
+
   if (typeof value === 'object' && value !== null) {
     // Honor `toJSON`, as `JSON.stringify` does. A Date, for example, has no fields that hold its
     // value.

@@ -16,6 +16,7 @@ export function verifyLinearization(
   const seen = new Uint8Array(calls.length);
   let states: readonly unknown[] = [initial];
   let latestInvocation = Number.NEGATIVE_INFINITY;
+
   for (let index = 0; index < order.length; index++) {
     const id = order[index]!;
     const call = calls[id];
@@ -26,15 +27,19 @@ export function verifyLinearization(
       return `call ${id} takes effect twice`;
     }
     seen[id] = 1;
+
     if (call.completed < latestInvocation) {
       return `call ${id} completed before a preceding call was invoked`;
     }
     latestInvocation = Math.max(latestInvocation, call.invoked);
+
+    // A model may allow several next states, and the order is legal as long as one of them is left.
     states = states.length === 1 ? step(states[0], call.action) : states.flatMap((state) => step(state, call.action));
     if (states.length === 0) {
       return `call ${id} is illegal at its position in the order`;
     }
   }
+
   const missing = calls.findIndex((call, id) => call.required && seen[id] === 0);
   return missing < 0 ? null : `call ${missing} took effect, but is not in the order`;
 }

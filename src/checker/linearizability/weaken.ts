@@ -1,21 +1,22 @@
+// Ways to make a set of calls easier to linearize: cut it off in time, or make calls optional. None
+// adds a constraint. So if the weakened calls have no legal order, neither does the history, and
+// `witness.ts` can show the few calls instead.
+
 import type { CallRef, Problem, SequentialModel } from './model.ts';
 
 export function toProblem(model: SequentialModel, initial: unknown, items: readonly CallRef[]): Problem {
   return { model, initial, calls: items.map(({ call }) => call) };
 }
 
-/**
- * Returns the calls invoked up to time `end`. Calls that had not completed by then become optional.
- */
-export function prefixUpTo({ model, calls }: Problem, end: number): CallRef[] {
-  const items = calls.map((call, id) => ({ id, call }));
-  return problemUpTo(model, items, end);
+/** Returns all calls of a problem, each with its number. */
+export function numberedCalls({ calls }: Problem): CallRef[] {
+  return calls.map((call, id) => ({ id, call }));
 }
 
 /**
  * Selects the calls invoked up to time `end`. Calls that had not completed by then become optional.
  */
-export function problemUpTo(model: SequentialModel, items: readonly CallRef[], end: number): CallRef[] {
+export function prefixUpTo(model: SequentialModel, items: readonly CallRef[], end: number): CallRef[] {
   return items.flatMap((item) => {
     if (item.call.invoked > end) {
       return [];
@@ -82,26 +83,37 @@ export function shrinkWitness(
   oracle: ShrinkOracle,
 ): readonly CallRef[] {
   let items = prune(model, original, initial);
-  for (let size = Math.ceil(items.length / 2); ; size = Math.min(Math.ceil(size / 2), items.length)) {
+  let chunkSize = Math.ceil(items.length / 2);
+
+  while (true) {
+    // Try to weaken one chunk at a time. Start at the end, so that dropped calls do not shift the
+    // remaining chunks.
     let shrank = false;
-    for (let start = items.length; start > 0 && !oracle.isExhausted(); start -= size) {
-      const from = Math.max(0, start - size);
-      const weaker = items.flatMap((item, index) => {
-        const isChosen = index >= from && index < start && item.call.required;
-        return isChosen ? makeOptional(model, item, item.call.completed) : [item];
-      });
-      const isWeaker = weaker.length < items.length || weaker.some(({ call }, index) => call !== items[index]?.call);
-      if (!isWeaker || !oracle.isContradiction(weaker)) {
-        continue;
+    for (let end = items.length; end > 0 && !oracle.isExhausted(); end -= chunkSize) {
+      const weaker = weakenRange(model, items, Math.max(0, end - chunkSize), end);
+      if (weaker !== null && oracle.isContradiction(weaker)) {
+        items = weaker;
+        shrank = true;
       }
-      items = weaker;
-      shrank = true;
     }
+
     items = prune(model, items, initial);
-    if (size <= 1 && !shrank) {
+    if (chunkSize <= 1 && !shrank) {
       return items;
     }
+    chunkSize = Math.min(Math.ceil(chunkSize / 2), items.length);
   }
+}
+
+/** Makes the calls in the range [start, end) optional. Returns null if they all are already. */
+function weakenRange(model: SequentialModel, items: readonly CallRef[], start: number, end: number): CallRef[] | null {
+  const isChosen = ({ call }: CallRef, index: number): boolean => index >= start && index < end && call.required;
+  if (!items.some(isChosen)) {
+    return null;
+  }
+  return items.flatMap((item, index) =>
+    isChosen(item, index) ? makeOptional(model, item, item.call.completed) : [item],
+  );
 }
 
 /**

@@ -1,11 +1,20 @@
+// Shrinks a history that is not linearizable to a counterexample of a few calls.
+//
+// For example, among thousands of calls on a register, a read returns 1 after a write of 2 has
+// completed. The history is cut off after that read, and then before that write. The reads in
+// between are dropped. What remains, "write 2, read 1", is impossible from any state.
+//
+// Every cut is tried with a short search, and kept only if the calls still have no order. So
+// running out of budget makes a witness longer, but never wrong.
+
 import { present } from '../../base/assert.ts';
 import { binarySearch } from '../../base/binary-search.ts';
 import type { Budget } from '../budget.ts';
 import { decide } from './decide.ts';
-import type { Call, CallRef, Problem, SequentialModel } from './model.ts';
+import type { CallRef, Problem, SequentialModel } from './model.ts';
 import { type LegalPrefix, longestOrders, type OrderStep, statesDuring } from './orders.ts';
 import type { LinearizationResult } from './search/search.ts';
-import { isolateLastCall, prefixUpTo, problemUpTo, shrinkWitness, toProblem, windowFrom } from './weaken.ts';
+import { isolateLastCall, numberedCalls, prefixUpTo, shrinkWitness, toProblem, windowFrom } from './weaken.ts';
 
 /** A small set of calls that no order explains, regardless of the other calls in the history. */
 export interface Witness {
@@ -75,11 +84,12 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
   const searcher = new BoundedSearch(budget);
   const earliestFound = contradiction && findEarliest(problem, contradiction, searcher);
   if (earliestFound === undefined || earliestFound === null) {
-    const all = problem.calls.map((call, id) => ({ id, call }));
-    return minimize(problem, all, explained, searcher);
+    return minimize(problem, numberedCalls(problem), explained, searcher);
   }
+
   const { items, isFirst } = earliestFound;
   const witness = minimize(problem, items, 0, searcher);
+
   // This witness was built from only a few of the history's calls, and the omitted calls could have
   // produced other states. Its list of possible states is therefore discarded, unless the witness
   // assumes nothing about the starting state.
@@ -90,6 +100,7 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
   return { ...witness, explained: before, ...overrides };
 }
 
+/** What is known about a problem that has been found not to be linearizable. */
 export type Refutation = Omit<Extract<LinearizationResult, { kind: 'not-linearizable' }>, 'kind'>;
 
 /**
@@ -108,7 +119,7 @@ function findEarliest(
   for (;;) {
     const ends = items.map(({ call }) => call.completed).filter(Number.isFinite);
     const last = ends.reduce((latest, end) => Math.max(latest, end), 0);
-    const prefix = prefixUpTo(problem, last - 1);
+    const prefix = prefixUpTo(problem.model, numberedCalls(problem), last - 1);
     const result = searcher.run(toProblem(problem.model, problem.initial, prefix), attemptWorkLimit);
     if (result.kind !== 'not-linearizable') {
       return { items, isFirst: result.kind === 'linearizable' };
@@ -129,7 +140,7 @@ function idAt(items: readonly CallRef[], index: number): number {
  * finds the calls that prove it.
  */
 export function findUnplaced(problem: Problem, { explained, contradiction }: Refutation, budget: Budget): number {
-  const all = contradiction ?? problem.calls.map((call, id) => ({ id, call }));
+  const all = contradiction ?? numberedCalls(problem);
   const { time } = firstUnexplained(problem, all, contradiction ? 0 : explained, new BoundedSearch(budget));
   return all.find(({ call }) => call.completed === time)?.id ?? 0;
 }
@@ -147,9 +158,11 @@ function firstUnexplained(
   const ends = all.map(({ call }) => call.completed).filter(Number.isFinite);
   ends.sort((a, b) => a - b);
   const timeOf = (end: number): number => present(ends[end], 'a completion');
+
   let validPrefix = explained;
   const lastEnd = gallopingSearch(explained, ends.length - 1, (end) => {
-    const result = searcher.run(toProblem(model, initial, problemUpTo(model, all, timeOf(end))), prefixWorkLimit).kind;
+    const prefix = prefixUpTo(model, all, timeOf(end));
+    const result = searcher.run(toProblem(model, initial, prefix), prefixWorkLimit).kind;
     if (result === 'linearizable') {
       validPrefix = Math.max(validPrefix, end + 1);
     }
@@ -159,17 +172,23 @@ function firstUnexplained(
 }
 
 function minimize(problem: Problem, all: readonly CallRef[], explained: number, searcher: BoundedSearch): Witness {
-  const { model, initial: first } = problem;
-  const { time, validPrefix } = firstUnexplained(problem, all, explained, searcher);
+  const { model } = problem;
   const isContradiction = (items: readonly CallRef[], initial: unknown): boolean =>
     searcher.run(toProblem(model, initial, items), attemptWorkLimit).kind === 'not-linearizable';
-  const prefix = problemUpTo(model, all, time);
+
+  // Cut off the end, and if possible the beginning.
+  const { time, validPrefix } = firstUnexplained(problem, all, explained, searcher);
+  const prefix = prefixUpTo(model, all, time);
   const window = searcher.isExhausted ? null : findWindow(model, prefix, time, isContradiction);
-  const initial = window === null ? first : model.anyState;
+  const initial = window === null ? problem.initial : model.anyState;
+
+  // Weaken or drop the calls in between.
   const items = shrinkWitness(model, window ?? prefix, initial, {
     isContradiction: (smaller) => isContradiction(smaller, initial),
     isExhausted: () => searcher.isExhausted,
   });
+
+  // Find out what the remaining calls allow, for the explanation.
   const small = toProblem(model, initial, items);
   const unplaced = items.findIndex(({ call }) => call.completed === time);
   const ids = items.map(({ id }) => id);
@@ -185,7 +204,7 @@ function exploreOrders(
   budget: Budget,
 ): Pick<Witness, 'states' | 'isLegalAlone' | 'orders'> {
   const { model, calls } = problem;
-  const { action } = present(calls[unplaced], 'the call that cannot be linearized') as Call;
+  const { action } = present(calls[unplaced], 'the call that cannot be linearized');
   const orders = longestOrders(problem, budget);
   const states = statesDuring(problem, unplaced, budget);
   const allows = (state: unknown): boolean => budget.deadlineReached() || model.step(state, action).length > 0;
@@ -203,6 +222,8 @@ function orderOfOthers(problem: Problem, unplaced: number, searcher: BoundedSear
   if (result.kind !== 'linearizable') {
     return null;
   }
+
+  // Replay the order to get its states. Give up if a step has no single next state.
   const steps: OrderStep[] = [];
   let state = initial;
   for (const index of Array.from(result.order, (id) => idAt(others, id))) {
@@ -227,6 +248,7 @@ function findWindow(
   if (anyState === undefined) {
     return null;
   }
+
   const alwaysFails = (items: readonly CallRef[]): boolean => isContradiction(items, anyState);
   // A contradiction is easier to understand if no call overlaps the last one, so first try making
   // all overlapping calls optional.
@@ -257,6 +279,7 @@ class BoundedSearch {
     if (this.isExhausted) {
       return { kind: 'gave-up', reason: 'time', explained: 0 };
     }
+
     let remaining = workLimit;
     const workLimitReached = (): boolean => {
       this.#workLeft--;
@@ -294,13 +317,19 @@ function latestWindow(
   model: SequentialModel,
   isContradiction: (items: readonly CallRef[]) => boolean,
 ): readonly CallRef[] | null {
-  const last = (count: number): readonly CallRef[] => {
+  const lastCalls = (count: number): readonly CallRef[] => {
     const start = present(prefix[prefix.length - count], 'the first call of a window').call.invoked;
     return windowFrom(model, prefix, start);
   };
+
+  // Double the window until it is a contradiction, then find the shortest one beyond the previous
+  // size.
   for (let count = 1; ; count = Math.min(2 * count, prefix.length)) {
-    if (isContradiction(last(count))) {
-      return last(gallopingSearch(Math.floor(count / 2) + 1, count, (smaller) => isContradiction(last(smaller))));
+    if (isContradiction(lastCalls(count))) {
+      const shortest = gallopingSearch(Math.floor(count / 2) + 1, count, (smaller) =>
+        isContradiction(lastCalls(smaller)),
+      );
+      return lastCalls(shortest);
     }
     if (count === prefix.length) {
       return null;

@@ -21,7 +21,7 @@ export const fastPathMutants: readonly Mutant[] = [
   {
     fault: 'overlapping zones are ignored',
     file: 'unique/register.js',
-    from: 'this.#begin[previous] > this.#end[next]',
+    from: 'this.#lastBegin[previous] > this.#firstEnd[next]',
     to: 'previous === next',
     kind: 'register',
   },

@@ -23,15 +23,15 @@ const mutants: readonly Mutant[] = [
   {
     fault: 'the call that completes next can wait',
     file: 'search/candidates.js',
-    from: '&& call !== first && !(overwrites && isFirstRequired)',
-    to: '&& !(overwrites && isFirstRequired)',
+    from: '&& call !== completing && !(overwrites && completingNeedsHiding)',
+    to: '&& !(overwrites && completingNeedsHiding)',
     kind: 'cas-register',
   },
   {
     fault: 'an overwrite is deferred although it must hide the next write to complete',
     file: 'search/candidates.js',
-    from: 'call !== first && !(overwrites && isFirstRequired)',
-    to: 'call !== first',
+    from: 'call !== completing && !(overwrites && completingNeedsHiding)',
+    to: 'call !== completing',
     kind: 'cas-register',
   },
   {
@@ -72,8 +72,8 @@ const mutants: readonly Mutant[] = [
   {
     fault: 'an unobserved write is dropped although a failed cas may need it',
     file: 'models/register.js',
-    from: 'for (let settled = hasFailedCas || !hasOptional; !settled;)',
-    to: 'for (let settled = !hasOptional; !settled;)',
+    from: 'while (!hasFailedCas && ',
+    to: 'while (',
     kind: 'cas-register',
   },
   {

@@ -6,7 +6,7 @@ import { describeViolation } from '../../../src/checker/linearizability/explain.
 import { defaultSemantics, type Problem } from '../../../src/checker/linearizability/model.ts';
 import { casRegister } from '../../../src/checker/linearizability/models/register.ts';
 import { search } from '../../../src/checker/linearizability/search/search.ts';
-import { prefixUpTo, toProblem } from '../../../src/checker/linearizability/weaken.ts';
+import { numberedCalls, prefixUpTo, toProblem } from '../../../src/checker/linearizability/weaken.ts';
 import { findWitness } from '../../../src/checker/linearizability/witness.ts';
 import { scaled } from '../../support/scale.ts';
 import { eventsOfProblem, linearizableByBruteForce, linearizableByPlainSearch } from './brute-force.ts';
@@ -79,7 +79,7 @@ describe.each([
       const ends = part.problem.calls.map(({ completed }) => completed).filter(Number.isFinite);
       ends.sort((a, b) => a - b);
       expect([seed, ends[explained]]).toEqual([seed, problem.calls[unplaced]?.completed]);
-      const before = prefixUpTo(part.problem, ends[explained - 1] ?? -1);
+      const before = prefixUpTo(part.problem.model, numberedCalls(part.problem), ends[explained - 1] ?? -1);
       expect([seed, explainable(toProblem(model, part.problem.initial, before))]).toEqual([seed, true]);
     }
     process.stderr.write(`${name}: ${output} witnesses of ${(calls / output).toFixed(1)} operations on average\n`);

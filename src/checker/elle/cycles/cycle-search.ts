@@ -163,7 +163,7 @@ export class CycleSearch {
     this.#steps = 0;
     for (const [head, tails] of anchors) {
       // Only a shorter cycle is of interest, and none has fewer than two edges.
-      const maxLength = best === null ? Number.POSITIVE_INFINITY : best.length - 1;
+      const maxLength: number = best === null ? Number.POSITIVE_INFINITY : best.length - 1;
       if (maxLength < 2) {
         break;
       }

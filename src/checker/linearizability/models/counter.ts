@@ -56,11 +56,13 @@ function counterAction(pair: Pair, semantics: Semantics): CounterAction | null {
   if (completion?.type === 'fail') {
     return null;
   }
+
   if (invocation.f !== 'read') {
     const amount = toInteger(invocation.value ?? 1, `the value of ${invocation.f}`);
     const sum = returnsSum(pair) ? toInteger(completion?.value, `the result of ${invocation.f}`) : null;
     return { f: 'add', amount: invocation.f === 'decrement' ? -amount : amount, sum };
   }
+
   const result = readResult(pair, semantics);
   if (result === undefined) {
     return null;

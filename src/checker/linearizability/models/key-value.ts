@@ -31,18 +31,29 @@ export const keyValue: SequentialModel<string, RegisterAction> = {
   initial: (semantics) => casRegister.initial({ ...semantics, initial: emptyToNull(semantics.initial) }),
   action,
   hasKnownResult: (invocation, completion) =>
-    !(opNames.write as readonly string[]).includes(invocation.f) || !isAmbiguousWrite(invocation, completion),
+    !isKind(invocation.f, 'write') || !isAmbiguousWrite(invocation, completion),
   describe,
 };
 
+function isKind(f: string, kind: keyof typeof opNames): boolean {
+  const names: readonly string[] = opNames[kind];
+  return names.includes(f);
+}
+
+/** Returns the register's operation for one of the store's. A delete is a write of null. */
+function registerFunction(f: string): 'read' | 'write' | 'cas' {
+  if (isKind(f, 'read')) {
+    return 'read';
+  }
+  return isKind(f, 'cas') ? 'cas' : 'write';
+}
+
 function action({ invocation, completion }: Pair, semantics: Semantics): RegisterAction | null {
   const { f } = invocation;
-  const isKind = (kind: keyof typeof opNames): boolean => (opNames[kind] as readonly string[]).includes(f);
-  const register = isKind('read') ? 'read' : isKind('cas') ? 'cas' : 'write';
-  const value = isKind('delete') ? null : emptyToNull(invocation.value);
+  const value = isKind(f, 'delete') ? null : emptyToNull(invocation.value);
   return casRegister.action(
     {
-      invocation: { ...invocation, f: register, value },
+      invocation: { ...invocation, f: registerFunction(f), value },
       completion: completion && { ...completion, value: emptyToNull(completion.value) },
     },
     semantics,

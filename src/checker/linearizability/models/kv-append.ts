@@ -32,8 +32,13 @@ export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
   // returns.
   canReach: (state, { f, text }) => f !== 'get' || !state.startsWith('=') || text.startsWith(state.slice(1)),
   anyState: '~',
-  describeState: (state) =>
-    state === '~' ? 'any value' : `${state.startsWith('=') ? '' : 'something that ends in '}${quote(state.slice(1))}`,
+  describeState: (state) => {
+    if (state === '~') {
+      return 'any value';
+    }
+    const text = quote(state.slice(1));
+    return state.startsWith('=') ? text : `something that ends in ${text}`;
+  },
   describe: (action) => {
     const text = quote(action.text);
     if (!isCas(action)) {
@@ -67,12 +72,14 @@ function keyValueAction(pair: Pair, semantics: Semantics): KeyValueAction | null
     const f = classifyCas(pair, semantics);
     return f === null ? null : { f, from, text };
   }
+
   if (completion?.type === 'fail') {
     return null;
   }
   if (invocation.f === 'put' || invocation.f === 'append') {
     return { f: invocation.f, text: requireString(invocation.value, `the value of ${invocation.f}`) };
   }
+
   const result = readResult(pair, semantics);
   if (result === undefined) {
     return null;

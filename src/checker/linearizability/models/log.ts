@@ -23,8 +23,10 @@ export const log: SequentialModel<LogState, LogAction> = {
   aliases: ['append-only-log'],
   summary: 'an append-only log per key: append, read (the whole list); initially empty',
   functions: ['append', 'read'],
-  initial: ({ initial = [] }: Semantics) =>
-    `=${createLogRead(requireArray(initial ?? [], 'the initial value').map(stringify), 0).text}`,
+  initial: ({ initial }: Semantics) => {
+    const values = requireArray(initial ?? [], 'the initial value').map(stringify);
+    return `=${createLogRead(values, values.length).text}`;
+  },
   action: logAction,
   accepts: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || value === null || Array.isArray(value),
   step,
@@ -37,8 +39,10 @@ export const log: SequentialModel<LogState, LogAction> = {
   canReach: (state, action) => action.f !== 'read' || !state.startsWith('=') || action.text.startsWith(state.slice(1)),
   anyState: '~',
   decide: decideLog,
-  describeState: (state) =>
-    `${state.startsWith('=') ? '' : 'something that ends in '}${truncateMiddle(`[${state.slice(2)}]`)}`,
+  describeState: (state) => {
+    const list = truncateMiddle(`[${state.slice('=,'.length)}]`);
+    return state.startsWith('=') ? list : `something that ends in ${list}`;
+  },
   describe: (action) => {
     if (action.f === 'append') {
       const value = truncateMiddle(action.value);
@@ -58,6 +62,7 @@ function logAction(pair: Pair, semantics: Semantics): LogAction | null {
   if (pair.invocation.f === 'append') {
     return { f: 'append', value: requireValue(pair.invocation) };
   }
+
   const result = readResult(pair, semantics);
   if (result === undefined) {
     return null;

@@ -72,16 +72,17 @@ function multiRegisterAction({ invocation, completion }: Pair, semantics: Semant
   if (outcome === 'fail') {
     return null;
   }
-  const action = parseMops(outcome === 'ok' ? completion?.value : invocation.value).flatMap(
-    ([name, register, value]) => {
-      const f = parseFunction(name);
-      const isNil = value === undefined || value === null;
-      if (f === 'read' && (outcome !== 'ok' || (isNil && semantics.nilRead === 'unknown'))) {
-        return [];
-      }
-      return [{ f, register: stringify(register), value: stringify(value) }];
-    },
-  );
+
+  const mops = parseMops(outcome === 'ok' ? completion?.value : invocation.value);
+  const action = mops.flatMap(([name, register, value]) => {
+    const f = parseFunction(name);
+    const isNil = value === undefined || value === null;
+    const isResultUnknown = outcome !== 'ok' || (isNil && semantics.nilRead === 'unknown');
+    if (f === 'read' && isResultUnknown) {
+      return [];
+    }
+    return [{ f, register: stringify(register), value: stringify(value) }];
+  });
   return action.length === 0 ? null : action;
 }
 
@@ -105,6 +106,7 @@ function parseFunction(name: unknown): 'read' | 'write' {
 
 function step(state: MultiRegisterState, action: MultiRegisterAction): readonly MultiRegisterState[] {
   const { defaultValue } = state;
+  // The registers are copied on the first change.
   let known: Map<string, string> | null = null;
   for (const { f, register, value } of action) {
     const stored = (known ?? state.known).get(register) ?? defaultValue;
@@ -114,6 +116,9 @@ function step(state: MultiRegisterState, action: MultiRegisterAction): readonly 
     if (f === 'read' && stored !== null) {
       return [];
     }
+
+    // This is a write, or a read that reveals an unknown value. Defaults are not stored, so that
+    // equal states have equal keys.
     known ??= new Map(state.known);
     if (value === defaultValue) {
       known.delete(register);

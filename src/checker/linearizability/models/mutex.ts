@@ -52,25 +52,8 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
  */
 function classifyRefusals(pairs: readonly Pair[]): readonly Pair[] {
   const nilMeansRefused = pairs.some(returnsStatus);
-  const acquires = new Map<Operation['key'], Pair[]>();
-  for (const pair of pairs) {
-    if (pair.invocation.f === 'acquire') {
-      addToList(acquires, pair.invocation.key, pair);
-    }
-  }
-  const contended = new Set<Pair>();
-  for (const keyAcquires of acquires.values()) {
-    let lastEnd = -1;
-    for (const [index, pair] of keyAcquires.entries()) {
-      const { invocation, completion } = pair;
-      const end = completion === null || completion.type === 'info' ? Number.POSITIVE_INFINITY : completion.index;
-      const next = keyAcquires[index + 1]?.invocation.index ?? Number.POSITIVE_INFINITY;
-      if (lastEnd > invocation.index || next < end) {
-        contended.add(pair);
-      }
-      lastEnd = Math.max(lastEnd, end);
-    }
-  }
+  const contended = findContendedAcquires(pairs);
+
   return pairs.map((pair) => {
     const { invocation, completion } = pair;
     if (invocation.f !== 'acquire' || completion === null) {
@@ -83,6 +66,31 @@ function classifyRefusals(pairs: readonly Pair[]): readonly Pair[] {
     const code = contended.has(pair) ? 'contended' : 'held';
     return { invocation, completion: { ...completion, type: 'fail', error: { code, message: code } } };
   });
+}
+
+/** Returns the acquires that overlap another acquire of the same key. */
+function findContendedAcquires(pairs: readonly Pair[]): Set<Pair> {
+  const acquires = new Map<Operation['key'], Pair[]>();
+  for (const pair of pairs) {
+    if (pair.invocation.f === 'acquire') {
+      addToList(acquires, pair.invocation.key, pair);
+    }
+  }
+
+  const contended = new Set<Pair>();
+  for (const keyAcquires of acquires.values()) {
+    let lastEnd = -1;
+    for (const [index, pair] of keyAcquires.entries()) {
+      const { invocation, completion } = pair;
+      const end = completion === null || completion.type === 'info' ? Number.POSITIVE_INFINITY : completion.index;
+      const nextStart = keyAcquires[index + 1]?.invocation.index ?? Number.POSITIVE_INFINITY;
+      if (lastEnd > invocation.index || nextStart < end) {
+        contended.add(pair);
+      }
+      lastEnd = Math.max(lastEnd, end);
+    }
+  }
+  return contended;
 }
 
 function returnsStatus({ invocation, completion }: Pair): boolean {

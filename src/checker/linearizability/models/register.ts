@@ -125,48 +125,42 @@ function transition(action: RegisterAction): { readonly from: string | null; rea
  * could be what explains the mismatch.
  */
 function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduction<string, RegisterAction> | null {
-  const actions: (RegisterAction | null)[] = [];
-  let hasFailedCas = false;
-  let hasOptional = false;
-  for (const { action, required } of calls) {
-    if (action.f === 'differs') {
-      hasFailedCas = true;
-    }
-    if (!required) {
-      hasOptional = true;
-    }
-    actions.push(!required && effect(action) === 'observe' ? null : action);
-  }
+  // An optional call that changes nothing can always be left out.
+  const actions = calls.map(({ action, required }) => (!required && effect(action) === 'observe' ? null : action));
+
+  // Dropping a cas may leave the value that it expected unobserved, so repeat until nothing is
+  // dropped.
+  const hasFailedCas = calls.some(({ action }) => action.f === 'differs');
   let observed = observedValues(actions);
-  for (let settled = hasFailedCas || !hasOptional; !settled; ) {
-    settled = true;
-    for (let index = 0; index < actions.length; index++) {
-      const action = actions[index];
-      if (action === null || action === undefined || calls[index]?.required !== false) {
-        continue;
-      }
-      if (storedValue(action) === anyState || observed.has(storedValue(action))) {
-        continue;
-      }
-      actions[index] = null;
-      settled = false;
-    }
-    if (!settled) {
-      observed = observedValues(actions);
-    }
+  while (!hasFailedCas && dropUnobservedWrites(calls, actions, observed)) {
+    observed = observedValues(actions);
   }
+
   const canonicalize = (value: string): string => (value === anyState || observed.has(value) ? value : unobserved);
-  let changed = canonicalize(initial) !== initial;
+  const merged = actions.map((action) => (action === null ? null : mergeValues(action, canonicalize)));
+  const isChanged =
+    canonicalize(initial) !== initial || merged.some((action, index) => action !== calls[index]!.action);
+  return isChanged ? { initial: canonicalize(initial), actions: merged } : null;
+}
+
+/**
+ * Sets the action of each optional call to null if it stores a value that is not `observed`.
+ * Returns whether there was one.
+ */
+function dropUnobservedWrites(
+  calls: readonly Call<RegisterAction>[],
+  actions: (RegisterAction | null)[],
+  observed: ReadonlySet<string>,
+): boolean {
+  let hasDropped = false;
   for (let index = 0; index < actions.length; index++) {
     const action = actions[index];
-    if (action) {
-      actions[index] = mergeValues(action, canonicalize);
-    }
-    if (actions[index] !== calls[index]?.action) {
-      changed = true;
+    if (action && !calls[index]!.required && !observed.has(storedValue(action))) {
+      actions[index] = null;
+      hasDropped = true;
     }
   }
-  return changed ? { initial: canonicalize(initial), actions } : null;
+  return hasDropped;
 }
 
 function observedValues(actions: readonly (RegisterAction | null)[]): ReadonlySet<string> {

@@ -54,12 +54,14 @@ function setAction(pair: Pair, semantics: Semantics): SetAction | null {
   if (completion?.type === 'fail') {
     return null;
   }
+
   const { f } = invocation;
   if (f === 'add' || f === 'remove') {
     const result = completion?.type === 'ok' ? completion.value : null;
     const changed = typeof result === 'boolean' && result !== invocation.value ? result : null;
     return { f, element: requireValue(invocation), changed };
   }
+
   const result = readResult(pair, semantics);
   if (result === undefined) {
     return null;
@@ -100,7 +102,8 @@ function step(state: SetState, action: SetAction): readonly SetState[] {
     case 'remove': {
       const isMember = membership(state, action.element);
       const after = action.f === 'add';
-      if (action.changed !== null && isMember !== null && (isMember !== after) !== action.changed) {
+      const wouldChange = isMember !== after;
+      if (action.changed !== null && isMember !== null && action.changed !== wouldChange) {
         return [];
       }
       return [isMember === after ? state : withElement(state, action.element, after)];
@@ -113,6 +116,10 @@ function membership({ others, known }: SetState, element: string): boolean | nul
   return known.get(element) ?? (others === 'absent' ? false : null);
 }
 
+/**
+ * Whether a read may return these sorted elements: no duplicates, none that is absent, and all
+ * known members.
+ */
 function matchesRead({ others, known }: SetState, elements: readonly string[]): boolean {
   let matched = 0;
   for (const [index, element] of elements.entries()) {
@@ -127,6 +134,7 @@ function matchesRead({ others, known }: SetState, elements: readonly string[]): 
       matched++;
     }
   }
+
   let memberCount = 0;
   for (const isMember of known.values()) {
     if (isMember) {
@@ -168,14 +176,17 @@ function describe(action: SetAction): ActionText {
     const result = action.elements.length < action.total ? `${part} among ${action.total} elements` : part;
     return { name: 'read', outcome: `returned ${result}`, brief: `read of ${result}` };
   }
+
   const { f, element } = action;
   const label = truncateMiddle(element);
   if (f === 'contains') {
     const result = action.found ? 'found' : 'did not find';
     return { name: f, outcome: `${result} ${label}`, brief: `contains that ${result} ${label}` };
   }
+
   const verb = f === 'add' ? 'added' : 'removed';
-  const suffix = action.changed === null ? '' : action.changed ? ', which changed the set' : ', which changed nothing';
+  const change = action.changed ? ', which changed the set' : ', which changed nothing';
+  const suffix = action.changed === null ? '' : change;
   return { name: f, outcome: `${verb} ${label}${suffix}`, brief: `${f} of ${label}${suffix}` };
 }
 

@@ -1,7 +1,7 @@
 import { IntList } from '../../int-list.ts';
 import type { SearchConfiguration } from './configuration.ts';
 import type { Lookahead } from './lookahead.ts';
-import { lowestSetBit } from './slots.ts';
+import { lowestSlot, withoutLowestBit } from './slots.ts';
 import { none } from './transitions.ts';
 
 /**
@@ -41,13 +41,11 @@ export class Candidates {
   readonly #open: Int32Array;
   #openCount = 0;
   /**
-   * Used to skip calls with identical actions while collecting candidates. Both arrays are indexed
-   * by action. `#seenInRound` holds the number of the last collection round that saw the action.
-   * `#seenAs` is 2 if that round saw it in a required call, and 1 if it saw it only in optional
-   * calls.
+   * For each action, the last round (call of `push`) that saw it in any call, and in a required
+   * call. They serve to skip interchangeable calls.
    */
   readonly #seenInRound: Int32Array;
-  readonly #seenAs: Int32Array;
+  readonly #seenRequiredInRound: Int32Array;
   #round = 0;
 
   constructor(config: SearchConfiguration, lookahead: Lookahead) {
@@ -57,27 +55,29 @@ export class Candidates {
     const actions = config.transitions.actions.length;
     this.#open = new Int32Array(slots);
     this.#seenInRound = new Int32Array(actions);
-    this.#seenAs = new Int32Array(actions);
+    this.#seenRequiredInRound = new Int32Array(actions);
   }
 
   /**
    * Pushes the calls that could be linearized next onto the stack, with the first one to try on
-   * top.
+   * top. Overwrites that were invoked before the time `unseenSince` are left out (the last rule
+   * above).
    */
   push(unseenSince: number): void {
     const config = this.#config;
     const start = this.stack.length;
     this.#round++;
     this.#collectOpen();
-    const hasLookahead = this.#lookahead.isEnabled;
-    if (hasLookahead) {
+    if (this.#lookahead.isEnabled) {
       this.#lookahead.update(this.#open, this.#openCount);
     }
-    const first = config.timeline.returns[config.position]!;
-    const isFirstRequired = config.isRequired(first) && config.isBlind[first] === 1;
+
+    const completing = config.timeline.returns[config.position]!;
+    const completingNeedsHiding = config.isRequired(completing) && config.isBlind[completing] === 1;
     if (config.canSkip) {
       this.#add(skipCall, config.state);
     }
+
     for (let index = 0; index < this.#openCount; index++) {
       const call = this.#open[index]!;
       const isRequired = config.isRequired(call);
@@ -88,23 +88,27 @@ export class Candidates {
       if (overwrites && config.invoked(call) < unseenSince) {
         continue;
       }
-      const canWait = (overwrites || !isRequired) && call !== first && !(overwrites && isFirstRequired);
+
+      const canWait = (overwrites || !isRequired) && call !== completing && !(overwrites && completingNeedsHiding);
       const next = config.transitions.step(config.state, config.action[call]!);
       if (next >= 0) {
-        this.#consider(call, next, isRequired || overwrites, canWait);
+        this.#consider(call, next, canWait);
       } else if (next < none) {
+        // The model allows several next states.
         for (const nextState of config.transitions.statesFor(next)) {
-          this.#consider(call, nextState, isRequired || overwrites, canWait);
+          this.#consider(call, nextState, canWait);
         }
       }
     }
+
     // Reverse the new candidates, because the stack is last in, first out.
     this.stack.view().subarray(start).reverse();
   }
 
-  #consider(call: number, next: number, isSignificant: boolean, canWait: boolean): void {
+  /** Adds a call that leads to the state `next`, unless that is pointless or hopeless. */
+  #consider(call: number, next: number, canWait: boolean): void {
     const config = this.#config;
-    if (next === config.state && !isSignificant) {
+    if (next === config.state && !config.isRequired(call) && config.overwrites[call] === 0) {
       return;
     }
     if (config.isDeadEnd(call, next)) {
@@ -124,13 +128,19 @@ export class Candidates {
     this.stack.push(state);
   }
 
+  /**
+   * Records an action, and returns whether no earlier call of this round can stand in for it. An
+   * optional call cannot stand in for a required one.
+   */
   #isNew(action: number, isRequired: boolean): boolean {
-    const seenAs = this.#seenInRound[action] === this.#round ? this.#seenAs[action]! : 0;
-    if (seenAs === 2 || (seenAs === 1 && !isRequired)) {
+    const seenInRound = isRequired ? this.#seenRequiredInRound : this.#seenInRound;
+    if (seenInRound[action] === this.#round) {
       return false;
     }
     this.#seenInRound[action] = this.#round;
-    this.#seenAs[action] = isRequired ? 2 : 1;
+    if (isRequired) {
+      this.#seenRequiredInRound[action] = this.#round;
+    }
     return true;
   }
 
@@ -138,13 +148,16 @@ export class Candidates {
     const { required, optional } = this.#config;
     this.#openCount = 0;
     for (let word = 0; word < required.length; word++) {
-      let bits = required[word]! | optional[word]!;
-      for (; bits !== 0; bits &= bits - 1) {
-        this.#insertOpen(this.#config.callInSlot(word * 32 + lowestSetBit(bits)));
+      for (let bits = required[word]! | optional[word]!; bits !== 0; bits = withoutLowestBit(bits)) {
+        this.#insertOpen(this.#config.callInSlot(lowestSlot(word, bits)));
       }
     }
   }
 
+  /**
+   * One step of an insertion sort by completion. Calls that never complete are sorted by
+   * invocation.
+   */
   #insertOpen(call: number): void {
     const { deadline } = this.#config.timeline;
     const due = deadline[call]!;

@@ -1,6 +1,6 @@
 import type { Budget } from '../../budget.ts';
 import type { Call, Problem } from '../model.ts';
-import { addSlot, hasSlot, lowestSetBit, removeSlot } from './slots.ts';
+import { addSlot, hasSlot, lowestSlot, removeSlot, withoutLowestBit } from './slots.ts';
 import { countStateDemand, type StateDemand } from './state-demand.ts';
 import { buildCallTimeline, type CallTimeline } from './timeline.ts';
 import { advanced, callOf, entryKindOf, madeOptional, skipped, Trail, usedOptional, usedRequired } from './trail.ts';
@@ -34,10 +34,13 @@ export class SearchConfiguration {
   readonly isBlind: Int32Array;
   readonly #stateDemand: StateDemand | null;
 
+  /** The open calls, as two disjoint sets of slots (see `slots.ts`). */
   readonly required: Int32Array;
   readonly optional: Int32Array;
   readonly #callInSlot: Int32Array;
+  /** The number of completions passed so far. */
   position = 0;
+  /** The object's state, as numbered by `transitions`. */
   state: number;
   readonly #trail = new Trail();
 
@@ -47,32 +50,31 @@ export class SearchConfiguration {
     this.transitions = new Transitions(model, budget);
     this.timeline = buildCallTimeline(calls);
     this.state = this.transitions.stateNumber(initial);
+
     const wordCount = Math.max(1, Math.ceil(this.timeline.slots / 32));
-    this.action = new Int32Array(calls.length);
-    this.#isRequired = new Int32Array(calls.length);
-    this.observes = new Int32Array(calls.length);
-    this.overwrites = new Int32Array(calls.length);
-    this.isBlind = new Int32Array(calls.length);
     this.required = new Int32Array(wordCount);
     this.optional = new Int32Array(wordCount);
     this.#callInSlot = new Int32Array(32 * wordCount).fill(-1);
+
+    this.action = new Int32Array(calls.length);
+    this.#isRequired = new Int32Array(calls.length);
     for (let call = 0; call < calls.length; call++) {
       const { action, required } = calls[call]!;
       this.action[call] = this.transitions.actionNumber(action);
       this.#isRequired[call] = required ? 1 : 0;
     }
+
+    this.observes = new Int32Array(calls.length);
+    this.overwrites = new Int32Array(calls.length);
+    this.isBlind = new Int32Array(calls.length);
     const effects = this.transitions.actions.map((action) => model.effect(action));
     for (let call = 0; call < calls.length; call++) {
       const effect = effects[this.action[call]!];
-      if (effect === 'observe') {
-        this.observes[call] = 1;
-      } else if (effect !== 'update') {
-        this.isBlind[call] = 1;
-      }
-      if (effect === 'overwrite') {
-        this.overwrites[call] = 1;
-      }
+      this.observes[call] = effect === 'observe' ? 1 : 0;
+      this.overwrites[call] = effect === 'overwrite' ? 1 : 0;
+      this.isBlind[call] = effect === 'blind' || effect === 'overwrite' ? 1 : 0;
     }
+
     this.#stateDemand = countStateDemand(problem, this.transitions);
   }
 
@@ -124,8 +126,9 @@ export class SearchConfiguration {
    */
   get awaitsOverwrite(): boolean {
     for (let word = 0; word < this.required.length; word++) {
-      for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
-        if (this.isBlind[this.callInSlot(word * 32 + lowestSetBit(bits))] === 1) {
+      for (let bits = this.required[word]!; bits !== 0; bits = withoutLowestBit(bits)) {
+        const call = this.callInSlot(lowestSlot(word, bits));
+        if (this.isBlind[call] === 1) {
           return true;
         }
       }
@@ -144,6 +147,7 @@ export class SearchConfiguration {
     return this.#stateDemand.isDeadEnd(call, this.isRequired(call), this.state);
   }
 
+  /** Places an open call next in the order. `next` is the state that it produces. */
   apply(call: number, next: number): void {
     this.#markApplied(call);
     if (this.overwrites[call] === 1) {
@@ -158,10 +162,11 @@ export class SearchConfiguration {
    * whether any read was applied.
    */
   applyReads(): boolean {
-    let observed = this.#observe();
+    let observed = this.#applyOpenReads();
     const { returns, slot } = this.timeline;
     while (!this.atEnd) {
-      const slotIndex = slot[returns[this.position]!]!;
+      const completing = returns[this.position]!;
+      const slotIndex = slot[completing]!;
       if (hasSlot(this.required, slotIndex) || hasSlot(this.optional, slotIndex)) {
         break;
       }
@@ -228,10 +233,11 @@ export class SearchConfiguration {
     this.#trail.record(call, isOptional ? usedOptional : usedRequired);
   }
 
+  /** Makes the open blind calls optional, after an overwrite that may have hidden them. */
   #relaxBlindWrites(): void {
     for (let word = 0; word < this.required.length; word++) {
-      for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
-        const slot = word * 32 + lowestSetBit(bits);
+      for (let bits = this.required[word]!; bits !== 0; bits = withoutLowestBit(bits)) {
+        const slot = lowestSlot(word, bits);
         const call = this.callInSlot(slot);
         if (this.isBlind[call] !== 1) {
           continue;
@@ -243,12 +249,12 @@ export class SearchConfiguration {
     }
   }
 
-  #observe(): boolean {
+  #applyOpenReads(): boolean {
     let observed = false;
     for (let word = 0; word < this.required.length; word++) {
-      for (let bits = this.required[word]!; bits !== 0; bits &= bits - 1) {
-        const call = this.callInSlot(word * 32 + lowestSetBit(bits));
-        if (!this.#observesNow(call)) {
+      for (let bits = this.required[word]!; bits !== 0; bits = withoutLowestBit(bits)) {
+        const call = this.callInSlot(lowestSlot(word, bits));
+        if (!this.#isLegalRead(call)) {
           continue;
         }
         this.#markApplied(call);
@@ -258,7 +264,7 @@ export class SearchConfiguration {
     return observed;
   }
 
-  #observesNow(call: number): boolean {
+  #isLegalRead(call: number): boolean {
     if (this.observes[call] !== 1) {
       return false;
     }
@@ -277,9 +283,10 @@ export class SearchConfiguration {
       addSlot(this.#isRequired[call] === 1 ? this.required : this.optional, slotIndex);
       this.#callInSlot[slotIndex] = call;
     }
+
     let observed = false;
     for (let call = first; call < end; call++) {
-      if (!this.isRequired(call) || !this.#observesNow(call)) {
+      if (!this.isRequired(call) || !this.#isLegalRead(call)) {
         continue;
       }
       this.#markApplied(call);
@@ -288,6 +295,10 @@ export class SearchConfiguration {
     return observed;
   }
 
+  /**
+   * Passes the next completion, and opens the calls invoked before the one after it. Returns
+   * whether any read was applied.
+   */
   #advance(): boolean {
     this.#trail.recordAdvance();
     this.position++;
@@ -307,6 +318,7 @@ export class SearchConfiguration {
     this.position--;
   }
 
+  /** Undoes an entry of the trail: puts the call back into the set that it came from. */
   #restore(call: number, kind: number): void {
     const slotIndex = this.timeline.slot[call]!;
     if (kind === madeOptional) {

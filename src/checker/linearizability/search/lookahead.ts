@@ -18,7 +18,7 @@ export class Lookahead {
   readonly #nextOverwriting: Int32Array;
   readonly #nextObserving: Int32Array;
   /**
-   * The pending call that may remove data from the object, if there is exactly one such call;
+   * The open call that may remove data from the object, if there is exactly one such call;
    * otherwise -1.
    */
   #soleShrinkingCall = -1;
@@ -28,6 +28,7 @@ export class Lookahead {
   constructor(config: SearchConfiguration, canReach: ((state: unknown, action: unknown) => boolean) | undefined) {
     this.#config = config;
     this.#canReach = canReach;
+
     const count = canReach === undefined ? 0 : config.calls.length;
     this.#nextOverwriting = new Int32Array(count + 1).fill(count);
     this.#nextObserving = new Int32Array(count + 1).fill(count);
@@ -54,12 +55,15 @@ export class Lookahead {
     const config = this.#config;
     this.#soleShrinkingCall = -1;
     this.#upcomingReads.length = 0;
+
     for (let index = 0; index < count; index++) {
       const call = open[index]!;
       if (!mayShrink(config, call)) {
         continue;
       }
       if (this.#soleShrinkingCall !== -1) {
+        // Whichever call is applied next, another may still shrink the state, so no read rules it
+        // out.
         this.#soleShrinkingCall = -1;
         return;
       }
@@ -73,6 +77,7 @@ export class Lookahead {
    * impossible.
    */
   isDeadEnd(call: number, next: number): boolean {
+    // The reads say nothing about this state if an open call may still shrink it.
     if (this.#soleShrinkingCall !== -1 && this.#soleShrinkingCall !== call) {
       return false;
     }
@@ -89,6 +94,7 @@ export class Lookahead {
     const opened = config.timeline.opened[config.position]!;
     const overwriting = this.#nextOverwriting[opened]!;
     const overwrittenFrom = config.calls[overwriting]?.invoked ?? Number.POSITIVE_INFINITY;
+
     for (let index = 0; index < count; index++) {
       const call = open[index]!;
       if (config.observes[call] === 1 && config.isRequired(call)) {

@@ -1,6 +1,14 @@
 import { mixBits } from '../../../base/mix-bits.ts';
 
+/** Entries are stored in chunks of this many, so that growing never copies them. */
 const chunkEntries = 1 << 8;
+
+// An entry is a run of 32-bit words: these three, then the set of required calls, then the set of
+// optional calls.
+const positionWord = 0;
+const stateWord = 1;
+/** The next entry in the same bucket, plus 1, or 0 at the end of the list. */
+const nextWord = 2;
 const headWords = 3;
 
 /**
@@ -21,9 +29,10 @@ export class Memo {
    * 1, or 0 if it is empty.
    */
   #table = new Int32Array(1 << 8);
-  #entries = 0;
-  #heads = 0;
+  #entryCount = 0;
+  #usedBuckets = 0;
 
+  /** `setWords` is the number of words in a set of calls. */
   constructor(setWords: number) {
     this.#setWords = setWords;
     this.#entryWords = headWords + 2 * setWords;
@@ -31,7 +40,10 @@ export class Memo {
 
   /** Memory usage in bytes, including the extra space needed while the table is resized. */
   get bytes(): number {
-    return this.#chunks.length * chunkEntries * this.#entryWords * 4 + this.#table.length * 12;
+    const entryWords = this.#chunks.length * chunkEntries * this.#entryWords;
+    // While the table grows, it exists beside one of twice its size.
+    const tableWords = 3 * this.#table.length;
+    return (entryWords + tableWords) * Int32Array.BYTES_PER_ELEMENT;
   }
 
   /**
@@ -41,12 +53,15 @@ export class Memo {
   add(position: number, state: number, required: Int32Array, optional: Int32Array): boolean {
     const mask = this.#table.length - 1;
     let bucket = hashOf(position, state, required) & mask;
+
+    // Probe linearly, up to an empty bucket or the one with the same position, state and required
+    // calls.
     for (;;) {
       const head = this.#table[bucket]!;
       if (head === 0) {
         this.#table[bucket] = this.#append(position, state, required, optional, 0) + 1;
-        this.#heads++;
-        if (this.#heads * 2 > this.#table.length) {
+        this.#usedBuckets++;
+        if (this.#usedBuckets * 2 > this.#table.length) {
           this.#grow();
         }
         return true;
@@ -62,10 +77,19 @@ export class Memo {
     }
   }
 
+  #chunkOf(entry: number): Int32Array {
+    return this.#chunks[Math.floor(entry / chunkEntries)]!;
+  }
+
+  /** Returns the index of an entry's first word in its chunk. */
+  #startOf(entry: number): number {
+    return (entry % chunkEntries) * this.#entryWords;
+  }
+
   #sameKey(entry: number, position: number, state: number, required: Int32Array): boolean {
-    const chunk = this.#chunks[Math.floor(entry / chunkEntries)]!;
-    const start = (entry % chunkEntries) * this.#entryWords;
-    if (chunk[start] !== position || chunk[start + 1] !== state) {
+    const chunk = this.#chunkOf(entry);
+    const start = this.#startOf(entry);
+    if (chunk[start + positionWord] !== position || chunk[start + stateWord] !== state) {
       return false;
     }
     for (let word = 0; word < this.#setWords; word++) {
@@ -76,12 +100,14 @@ export class Memo {
     return true;
   }
 
+  /** Whether some entry in a bucket's list has all of these optional calls. */
   #chainCovers(head: number, optional: Int32Array): boolean {
-    for (let next = head; next !== 0; ) {
-      const entry = next - 1;
-      const chunk = this.#chunks[Math.floor(entry / chunkEntries)]!;
-      const start = (entry % chunkEntries) * this.#entryWords;
+    let next = head;
+    while (next !== 0) {
+      const chunk = this.#chunkOf(next - 1);
+      const start = this.#startOf(next - 1);
       const setOffset = start + headWords + this.#setWords;
+
       let word = 0;
       while (word < this.#setWords && (optional[word]! & ~chunk[setOffset + word]!) === 0) {
         word++;
@@ -89,22 +115,22 @@ export class Memo {
       if (word === this.#setWords) {
         return true;
       }
-      next = chunk[start + 2]!;
+      next = chunk[start + nextWord]!;
     }
     return false;
   }
 
   #append(position: number, state: number, required: Int32Array, optional: Int32Array, next: number): number {
-    const entry = this.#entries++;
-    const offset = entry % chunkEntries;
-    if (offset === 0) {
+    const entry = this.#entryCount++;
+    const start = this.#startOf(entry);
+    if (start === 0) {
       this.#chunks.push(new Int32Array(chunkEntries * this.#entryWords));
     }
-    const chunk = this.#chunks[this.#chunks.length - 1]!;
-    const start = offset * this.#entryWords;
-    chunk[start] = position;
-    chunk[start + 1] = state;
-    chunk[start + 2] = next;
+
+    const chunk = this.#chunkOf(entry);
+    chunk[start + positionWord] = position;
+    chunk[start + stateWord] = state;
+    chunk[start + nextWord] = next;
     chunk.set(required, start + headWords);
     chunk.set(optional, start + headWords + this.#setWords);
     return entry;
@@ -118,10 +144,11 @@ export class Memo {
       if (head === 0) {
         continue;
       }
-      const chunk = this.#chunks[Math.floor((head - 1) / chunkEntries)]!;
-      const start = ((head - 1) % chunkEntries) * this.#entryWords;
+
+      const chunk = this.#chunkOf(head - 1);
+      const start = this.#startOf(head - 1);
       const required = chunk.subarray(start + headWords, start + headWords + this.#setWords);
-      let bucket = hashOf(chunk[start]!, chunk[start + 1]!, required) & mask;
+      let bucket = hashOf(chunk[start + positionWord]!, chunk[start + stateWord]!, required) & mask;
       while (this.#table[bucket] !== 0) {
         bucket = (bucket + 1) & mask;
       }

@@ -1,3 +1,15 @@
+// The general search for a linearization. It works for every model, and may take exponential time.
+//
+// The search walks through the completions in history order. To pass one, it must have applied the
+// completing call; before that, it may apply any other open call. For example, on a queue:
+//
+//   A   |--- enqueue 1 ---|
+//   B      |--- enqueue 2 ---|
+//   C                           |- dequeue returns 2 -|
+//
+// It applies A, which completes first, and then B. C is illegal in the state [1, 2], so it
+// backtracks, and applies B before A. In the state [2, 1], C is legal: the order is B, A, C.
+
 import { type Budget, BudgetExceeded, type BudgetLimit, isBudgetExhausted, withinBudget } from '../../budget.ts';
 import type { Call, CallRef, Problem } from '../model.ts';
 import { Candidates, skipCall } from './candidates.ts';
@@ -22,6 +34,7 @@ export type LinearizationResult =
     }
   | { readonly kind: 'gave-up'; readonly reason: BudgetLimit; readonly explained: number };
 
+/** The number of search steps between two checks of the budget. */
 const budgetCheckInterval = 512;
 
 /**
@@ -33,6 +46,7 @@ export function search(problem: Problem, budget: Budget): LinearizationResult {
   if (budget.deadlineReached()) {
     return { kind: 'gave-up', reason: 'time', explained: 0 };
   }
+
   const { reduced, ids } = reduce(problem);
   const searcher = new Search(reduced, budget);
   const result = searcher.run();
@@ -55,6 +69,7 @@ function reduce(problem: Problem) {
   if (simplified === null) {
     return { reduced: problem, ids: null };
   }
+
   const ids: number[] = [];
   const remainingCalls: Call[] = [];
   for (let id = 0; id < calls.length; id++) {
@@ -108,25 +123,31 @@ class Search {
     const config = this.#config;
     const frames = this.#frames;
     const { stack } = this.#candidates;
+
     config.start();
     config.applyReads();
     if (config.atEnd) {
       return { kind: 'linearizable', order: config.order() };
     }
+
     this.#enter(0);
     for (;;) {
       const frame = frames.at(-1);
       if (frame === undefined) {
         return { kind: 'not-linearizable', explained: this.#explained };
       }
+
+      // Return to the frame's configuration. If it has no candidate left, backtrack further.
       config.undoTo(frame.trailLength);
       config.state = frame.state;
       if (stack.length === frame.candidatesFrom) {
         frames.pop();
         continue;
       }
+
       const call = stack.pop();
-      this.#tryCall(call, stack.pop(), frame.unseenSince);
+      const nextState = stack.pop();
+      this.#tryCall(call, nextState, frame.unseenSince);
       if (config.atEnd) {
         return { kind: 'linearizable', order: config.order() };
       }
@@ -134,6 +155,10 @@ class Search {
     }
   }
 
+  /**
+   * Takes one step: applies a candidate and all reads that it allows, and enters the resulting
+   * configuration.
+   */
   #tryCall(call: number, next: number, unseenSince: number): void {
     const config = this.#config;
     if (call === skipCall) {
@@ -143,12 +168,14 @@ class Search {
       }
       return;
     }
+
     const completing = config.timeline.returns[config.position]!;
     config.apply(call, next);
     const observed = config.applyReads();
     if (config.atEnd) {
       return;
     }
+
     const unseen = config.overwrites[call] === 1 && !observed;
     this.#enter(unseen ? config.completed(completing) : 0);
   }
@@ -167,6 +194,7 @@ class Search {
     if (!this.#memo.add(config.position, config.state, config.required, config.optional)) {
       return;
     }
+
     const { trailLength, state } = config;
     this.#frames.push({ trailLength, state, unseenSince, candidatesFrom: this.#candidates.stack.length });
     this.#candidates.push(unseenSince);

@@ -1,3 +1,11 @@
+// A shortcut for histories in which few calls overlap. For example, on a register:
+//
+//   |- write 1 -|         |- read 1 -|
+//       |- write 2 -|
+//
+// The two writes form a segment, whose two orders end in the states 2 and 1. The read is the next
+// segment, and only the order that ended in 1 can be extended by it.
+
 import { type Budget, isBudgetExhausted, withDeadline, withinBudget } from '../../budget.ts';
 import type { Call, Problem, SequentialModel } from '../model.ts';
 import type { LinearizationResult } from './search.ts';
@@ -37,12 +45,14 @@ interface Path {
  * calls overlap.
  */
 export function decideBySegments(problem: Problem, budget: Budget): LinearizationResult | null {
+  // The first call of the current segment. All earlier calls have a legal order.
   let from = 0;
   const run = (): LinearizationResult | null => {
     const { calls, initial, model } = problem;
     const step = withDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
     let prefixes: readonly Prefix[] = [{ state: initial, applied: 0, path: null }];
     let nextBudgetCheck = budgetCheckInterval;
+
     while (from < calls.length) {
       if (from >= nextBudgetCheck) {
         nextBudgetCheck = from + budgetCheckInterval;
@@ -50,10 +60,13 @@ export function decideBySegments(problem: Problem, budget: Budget): Linearizatio
           return { kind: 'gave-up', reason: 'time', explained: from };
         }
       }
+
       const end = findSegmentEnd(calls, from);
       if (end < 0) {
         return null;
       }
+
+      // Each round makes every order one call longer.
       for (let remaining = end - from; remaining > 0; remaining--) {
         prefixes = extendAll({ calls, model, step }, prefixes, from, end);
         if (prefixes.length > maxPrefixes) {
@@ -111,7 +124,8 @@ function extendAll(context: Context, prefixes: readonly Prefix[], from: number, 
     const prefix = prefixes[index]!;
     for (let id = from; id < end; id++) {
       const applied = prefix.applied | (1 << (id - from));
-      if (applied === prefix.applied || (fullMask > 1 && !mayComeNext(context.calls, id, prefix.applied, from, end))) {
+      const isAlreadyApplied = applied === prefix.applied;
+      if (isAlreadyApplied || (fullMask > 1 && !mayComeNext(context.calls, id, prefix.applied, from, end))) {
         continue;
       }
       extendWith(context, prefix, id, applied === fullMask ? 0 : applied, next);
@@ -151,7 +165,8 @@ function isNew(model: SequentialModel, next: readonly Prefix[], state: unknown, 
 function mayComeNext(calls: readonly Call[], id: number, applied: number, from: number, end: number): boolean {
   const { invoked } = calls[id]!;
   for (let other = from; other < end; other++) {
-    if ((applied & (1 << (other - from))) === 0 && calls[other]!.completed < invoked) {
+    const isApplied = (applied & (1 << (other - from))) !== 0;
+    if (!isApplied && calls[other]!.completed < invoked) {
       return false;
     }
   }

@@ -13,6 +13,7 @@ export class StateDemand {
    */
   readonly #from: Int32Array;
   readonly #to: Int32Array;
+  /** For each state, the number of remaining calls that need it, and that produce it. */
   readonly #consumers: Int32Array;
   readonly #producers: Int32Array;
 
@@ -70,14 +71,15 @@ export class StateDemand {
  */
 export function countStateDemand({ model, initial, calls }: Problem, transitions: Transitions): StateDemand | null {
   const { anyState } = model;
-  // The counts are useless if the initial state is unknown (`anyState`), because every action is
-  // legal in that state.
   if (model.transition === undefined) {
     return null;
   }
+  // The counts are useless if the initial state is unknown (`anyState`), because every action is
+  // legal in that state.
   if (anyState !== undefined && model.stateKey(initial) === model.stateKey(anyState)) {
     return null;
   }
+
   const from = new Int32Array(calls.length).fill(none);
   const to = new Int32Array(calls.length).fill(none);
   let stateCount = 0;

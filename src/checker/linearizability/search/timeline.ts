@@ -10,6 +10,10 @@ import type { Call } from '../model.ts';
  * Each call is assigned a slot, a small integer that is unique among the calls open at the same
  * time. A set of open calls therefore fits in a bitset of a few words, regardless of the history's
  * length. Calls that never complete never release their slots.
+ *
+ * For example, call 0 begins, 1 begins, 1 completes, 2 begins, 0 completes, and 2 completes. Then
+ * `returns` is [1, 0, 2], `opened` is [2, 3, 3], and `slot` is [0, 1, 1]: call 2 reuses the slot of
+ * call 1.
  */
 export interface CallTimeline {
   /** The numbers of the calls that complete, in completion order. */
@@ -18,12 +22,11 @@ export interface CallTimeline {
   readonly deadline: Int32Array;
   /** For each position `p`, the number of calls invoked before completion `p`. */
   readonly opened: Int32Array;
+  /** Each call's slot. */
   readonly slot: Int32Array;
-  /**
-   * For each call, the previous call that used the same bit in the bitset of pending calls, or -1
-   * if there is none.
-   */
+  /** For each call, the previous call that had its slot, or -1. Backtracking restores it. */
   readonly previousInSlot: Int32Array;
+  /** The number of slots. */
   readonly slots: number;
 }
 
@@ -36,23 +39,16 @@ const maxCalls = 0x1_000_000;
 /** Builds the timeline for these calls, which must be sorted by invocation time. */
 export function buildCallTimeline(calls: readonly Call[]): CallTimeline {
   assert(calls.length < maxCalls, 'too many calls for one search');
-  const ends = new Float64Array(calls.length);
-  let returning = 0;
-  for (let id = 0; id < calls.length; id++) {
-    const { completed } = calls[id]!;
-    if (completed !== Number.POSITIVE_INFINITY) {
-      ends[returning++] = completed * maxCalls + id;
-    }
+  const returns = completionOrder(calls);
+  const deadline = new Int32Array(calls.length).fill(returns.length);
+  for (let position = 0; position < returns.length; position++) {
+    const call = returns[position]!;
+    deadline[call] = position;
   }
-  const sorted = ends.subarray(0, returning).sort();
-  const returns = new Int32Array(returning);
-  const deadline = new Int32Array(calls.length).fill(returning);
-  for (let index = 0; index < returning; index++) {
-    const id = sorted[index]! % maxCalls;
-    returns[index] = id;
-    deadline[id] = index;
-  }
-  const opened = new Int32Array(returning);
+
+  // Before each completion, hand out slots to the calls invoked by then. After it, its call's slot
+  // is free again.
+  const opened = new Int32Array(returns.length);
   const slot = new Int32Array(calls.length);
   const previousInSlot = new Int32Array(calls.length);
   const occupants: number[] = [];
@@ -71,4 +67,25 @@ export function buildCallTimeline(calls: readonly Call[]): CallTimeline {
     freeSlots.push(slot[returning]!);
   }
   return { returns, deadline, opened, slot, previousInSlot, slots: occupants.length };
+}
+
+/** Returns the numbers of the calls that complete, in completion order. */
+function completionOrder(calls: readonly Call[]): Int32Array {
+  // Time and call are packed into one number, because a typed array sorts much faster without a
+  // comparator.
+  const ends = new Float64Array(calls.length);
+  let count = 0;
+  for (let id = 0; id < calls.length; id++) {
+    const { completed } = calls[id]!;
+    if (completed !== Number.POSITIVE_INFINITY) {
+      ends[count++] = completed * maxCalls + id;
+    }
+  }
+
+  const sorted = ends.subarray(0, count).sort();
+  const returns = new Int32Array(count);
+  for (let index = 0; index < count; index++) {
+    returns[index] = sorted[index]! % maxCalls;
+  }
+  return returns;
 }

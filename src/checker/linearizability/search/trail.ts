@@ -12,6 +12,7 @@ export const usedRequired = 0;
 export const usedOptional = 1;
 export const madeOptional = 2;
 export const skipped = 3;
+
 /**
  * The undo log entry recorded when the search moves past a completion in the history. It is not
  * associated with a call.
@@ -51,21 +52,23 @@ export class Trail {
    * Returns the call numbers in the order in which the calls took effect. A call that was
    * immediately overwritten is placed just before the call that overwrote it.
    */
-  order(calls: number): Int32Array {
-    const isApplied = new Uint8Array(calls);
+  order(callCount: number): Int32Array {
+    const isApplied = new Uint8Array(callCount);
     for (let index = 0; index < this.#entries.length; index++) {
       const entry = this.#entries.at(index);
       if (isApplyEntry(entry)) {
         isApplied[callOf(entry)] = 1;
       }
     }
-    const order = new Int32Array(calls);
+
+    const order = new Int32Array(callCount);
     let length = 0;
     for (let index = 0; index < this.#entries.length; index++) {
       const entry = this.#entries.at(index);
       if (!isApplyEntry(entry)) {
         continue;
       }
+
       // The entries directly after an overwrite list the open writes that it may have hidden. Any
       // of them that the search never applied goes just before the overwrite, where its effect is
       // invisible.

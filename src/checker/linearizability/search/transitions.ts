@@ -6,7 +6,13 @@ import type { SequentialModel } from '../model.ts';
 /** A sentinel for "no state". */
 export const none = -1;
 
+/** Handles of lists of states count down from here, below all state numbers and `none`. */
 const firstHandle = -2;
+
+/** Estimates of what the JavaScript heap needs. */
+const bytesPerCharacter = 2;
+const bytesPerState = 200;
+const bytesPerStateList = 100;
 
 /**
  * Computes and memoizes a model's transitions, representing states and actions as numbers. A new
@@ -25,7 +31,9 @@ export class Transitions {
    * because 0 means "not computed yet".
    */
   readonly #steps = new PairTable(1 << 7);
+  /** The lists of states that the handles stand for. */
   readonly #multiStates: (readonly number[])[] = [];
+  /** The total length of all state keys. */
   #textLength = 0;
 
   constructor(model: SequentialModel, budget: Budget) {
@@ -35,7 +43,8 @@ export class Transitions {
 
   /** Estimated memory usage in bytes. */
   get bytes(): number {
-    return 2 * this.#textLength + 200 * this.#states.length + this.#steps.bytes + 100 * this.#multiStates.length;
+    const stateBytes = bytesPerCharacter * this.#textLength + bytesPerState * this.#states.length;
+    return stateBytes + this.#steps.bytes + bytesPerStateList * this.#multiStates.length;
   }
 
   state(id: number): unknown {
@@ -76,8 +85,8 @@ export class Transitions {
    * Returns the numbers of the possible next states, given the negative handle that `step` returns
    * when there is more than one.
    */
-  statesFor(id: number): readonly number[] {
-    return this.#multiStates[firstHandle - id] ?? [];
+  statesFor(handle: number): readonly number[] {
+    return this.#multiStates[firstHandle - handle] ?? [];
   }
 
   #compute(state: number, action: number): number {
@@ -88,10 +97,12 @@ export class Transitions {
     if (this.bytes > heapBytes) {
       throw new BudgetExceeded('memory');
     }
+
     const nextStates = this.#model.step(this.state(state), this.#actions[action]);
     let to = nextStates.length === 0 ? none : this.stateNumber(nextStates[0]);
     if (nextStates.length > 1) {
-      to = firstHandle - (this.#multiStates.push(nextStates.map((next) => this.stateNumber(next))) - 1);
+      to = firstHandle - this.#multiStates.length;
+      this.#multiStates.push(nextStates.map((next) => this.stateNumber(next)));
     }
     this.#steps.add(state, action, to < 0 ? to : to + 1);
     return to;

@@ -1,3 +1,7 @@
+// The first step of the fast path for queues (`queue.ts`): it matches each removal with its
+// insertion. The two make an *element*, and elements are numbered in the order in which their
+// insertions were invoked.
+
 import { addToList } from '../../../base/multimap.ts';
 import type { Call, CallRef, ContainerAction, ContainerProblem, Decision } from '../model.ts';
 import { areCompletedCallsRequired, selectCalls } from './common.ts';
@@ -13,6 +17,7 @@ import { matchByQueueOrder, matchByTime } from './pairing.ts';
  */
 export interface ElementIntervals {
   readonly kind: 'intervals';
+  /** Each element's value. */
   readonly values: readonly string[];
   /**
    * For each element, the numbers of the calls that inserted and removed it. `removal` is -1 if the
@@ -52,6 +57,34 @@ export function computeIntervals(problem: ContainerProblem): ElementIntervals | 
   if (!areCompletedCallsRequired(calls) || model.step(initial, { f: 'empty' }).length === 0) {
     return null;
   }
+
+  const emptyRemovals: number[] = [];
+  const pendingRemovals: number[] = [];
+  for (let call = 0; call < calls.length; call++) {
+    const { action } = calls[call]!;
+    if (action.f === 'empty') {
+      emptyRemovals.push(call);
+    } else if (action.f === 'take') {
+      pendingRemovals.push(call);
+    }
+  }
+
+  const valueless = { emptyRemovals, pendingRemovals };
+  return intervalsOfUniqueValues(problem, valueless) ?? intervalsWithDuplicates(problem, valueless);
+}
+
+/** The removals that returned no value, and so match no particular insertion. */
+type ValuelessRemovals = Pick<ElementIntervals, 'emptyRemovals' | 'pendingRemovals'>;
+
+/**
+ * Matches each removal with the only insertion of its value. Returns null if a value was inserted
+ * twice, or a call is unsupported.
+ */
+function intervalsOfUniqueValues(
+  problem: ContainerProblem,
+  valueless: ValuelessRemovals,
+): ElementIntervals | Decision<ContainerAction> | null {
+  const { calls } = problem;
   const byValue = new Map<string, number>();
   const inserted: number[] = [];
   for (let call = 0; call < calls.length; call++) {
@@ -60,78 +93,86 @@ export function computeIntervals(problem: ContainerProblem): ElementIntervals | 
       continue;
     }
     if (byValue.has(action.value)) {
-      return intervalsWithDuplicates(problem);
+      return null;
     }
     byValue.set(action.value, inserted.length);
     inserted.push(call);
   }
+
   const removed = new Int32Array(inserted.length).fill(-1);
-  const emptyRemovals: number[] = [];
-  const pendingRemovals: number[] = [];
   for (let call = 0; call < calls.length; call++) {
-    const { action, invoked, completed } = calls[call]!;
-    if (action.f === 'empty') {
-      emptyRemovals.push(call);
-    } else if (action.f === 'take') {
-      if (completed !== Number.POSITIVE_INFINITY) {
-        return null;
-      }
-      pendingRemovals.push(call);
-    } else if (action.f === 'remove') {
-      const value = byValue.get(action.value);
-      if (value === undefined) {
-        return contradiction(problem, [call]);
-      }
-      const insertion = inserted[value]!;
-      const earlierRemoval = removed[value]!;
-      if (earlierRemoval >= 0) {
-        return contradiction(problem, [call, insertion, earlierRemoval]);
-      }
-      if (completed < (calls[insertion]?.invoked ?? invoked)) {
-        return contradiction(problem, [call, insertion]);
-      }
-      removed[value] = call;
+    const { action, completed } = calls[call]!;
+    if (isUnsupported(calls[call]!)) {
+      return null;
     }
+    if (action.f !== 'remove') {
+      continue;
+    }
+    const element = byValue.get(action.value);
+    if (element === undefined) {
+      return contradiction(problem, [call]);
+    }
+
+    const insertion = inserted[element]!;
+    const earlierRemoval = removed[element]!;
+    if (earlierRemoval >= 0) {
+      return contradiction(problem, [call, insertion, earlierRemoval]);
+    }
+    if (completed < calls[insertion]!.invoked) {
+      return contradiction(problem, [call, insertion]);
+    }
+    removed[element] = call;
   }
-  return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isHeuristic: false });
+  return buildIntervals(calls, inserted, removed, { ...valueless, isHeuristic: false });
 }
 
-/** Like `computeIntervals`, but for histories that insert duplicate values. */
-function intervalsWithDuplicates(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
+/** Guesses which insertion of its value each removal matches. */
+function intervalsWithDuplicates(
+  problem: ContainerProblem,
+  valueless: ValuelessRemovals,
+): ElementIntervals | Decision<ContainerAction> | null {
   const { calls } = problem;
-  const emptyRemovals: number[] = [];
-  const pendingRemovals: number[] = [];
+  if (calls.some(isUnsupported)) {
+    return null;
+  }
+
   const inserts = new Map<string, number[]>();
   const removals = new Map<string, number[]>();
   for (let call = 0; call < calls.length; call++) {
-    const { action, completed } = calls[call]!;
-    if (action.f === 'empty') {
-      emptyRemovals.push(call);
-    } else if (action.f === 'take') {
-      if (completed !== Number.POSITIVE_INFINITY) {
-        return null;
-      }
-      pendingRemovals.push(call);
-    } else {
+    const { action } = calls[call]!;
+    if (action.f === 'insert' || action.f === 'remove') {
       const byValue = action.f === 'insert' ? inserts : removals;
       addToList(byValue, action.value, call);
     }
   }
-  const containerCalls = { calls, inserts, removals, emptyRemovals, pendingRemovals };
+
+  const containerCalls = { calls, inserts, removals, ...valueless };
   const byTime = matchByTime(containerCalls);
   if (byTime.kind === 'too-many-removals') {
     return contradiction(problem, [...(inserts.get(byTime.value) ?? []), ...(removals.get(byTime.value) ?? [])]);
   }
+
   const removedBy = matchByQueueOrder(containerCalls) ?? byTime.removedBy;
   const inserted = [...inserts.values()].flat().sort((a, b) => a - b);
   const removed = Int32Array.from(inserted, (call) => removedBy[call]!);
-  return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isHeuristic: true });
+  return buildIntervals(calls, inserted, removed, { ...valueless, isHeuristic: true });
+}
+
+/**
+ * Whether a call is a removal that completed without saying what it took. Only the search can place
+ * it.
+ */
+function isUnsupported({ action, completed }: Call<ContainerAction>): boolean {
+  return action.f === 'take' && completed !== Number.POSITIVE_INFINITY;
 }
 
 function contradiction(problem: ContainerProblem, ids: readonly number[]): Decision<ContainerAction> {
   return { kind: 'contradiction', items: selectCalls(problem, ids) };
 }
 
+/**
+ * `inserted[i]` is the call of an insertion, and `removed[i]` that of the matching removal, or -1.
+ */
 function buildIntervals(
   calls: readonly Call<ContainerAction>[],
   inserted: readonly number[],
@@ -140,11 +181,13 @@ function buildIntervals(
 ): ElementIntervals {
   // An optional insertion whose element was never removed is treated as if it had not happened.
   const effective: number[] = [];
-  for (let value = 0; value < inserted.length; value++) {
-    if (calls[inserted[value]!]?.required || removed[value]! >= 0) {
-      effective.push(value);
+  for (let i = 0; i < inserted.length; i++) {
+    const insert = calls[inserted[i]!]!;
+    if (insert.required || removed[i]! >= 0) {
+      effective.push(i);
     }
   }
+
   const insertion = new Int32Array(effective.length);
   const removal = new Int32Array(effective.length);
   const infinity = lastEventOf(calls) + 2;
@@ -153,18 +196,20 @@ function buildIntervals(
   const minRemove = new Int32Array(effective.length);
   const maxRemove = new Int32Array(effective.length);
   const values: string[] = [];
-  for (let value = 0; value < effective.length; value++) {
-    const id = effective[value]!;
-    insertion[value] = inserted[id]!;
-    removal[value] = removed[id]!;
-    const insert = calls[inserted[id]!]!;
-    const remove = calls[removed[id]!];
-    minInsert[value] = insert.invoked + 1;
-    maxInsert[value] = Math.min(insert.completed, remove?.completed ?? infinity);
-    minRemove[value] = remove === undefined ? infinity : Math.max(remove.invoked, insert.invoked) + 1;
-    maxRemove[value] = remove?.completed ?? infinity;
+
+  for (let element = 0; element < effective.length; element++) {
+    const i = effective[element]!;
+    insertion[element] = inserted[i]!;
+    removal[element] = removed[i]!;
+    const insert = calls[inserted[i]!]!;
+    const remove = calls[removed[i]!];
+    minInsert[element] = insert.invoked + 1;
+    maxInsert[element] = Math.min(insert.completed, remove?.completed ?? infinity);
+    minRemove[element] = remove === undefined ? infinity : Math.max(remove.invoked, insert.invoked) + 1;
+    maxRemove[element] = remove?.completed ?? infinity;
     values.push(insert.action.f === 'insert' ? insert.action.value : '');
   }
+
   return {
     kind: 'intervals',
     values,
@@ -193,13 +238,14 @@ function lastEventOf(calls: readonly Call<ContainerAction>[]): number {
  */
 export function callsOnElements(
   problem: ContainerProblem,
-  { values: texts, insertion, removal, pendingRemovals, isHeuristic }: ElementIntervals,
-  values: readonly number[],
+  { values, insertion, removal, pendingRemovals, isHeuristic }: ElementIntervals,
+  elements: readonly number[],
   others: readonly number[] = [],
 ): readonly CallRef<ContainerAction>[] {
   const ids = isHeuristic
-    ? callsOnValues(problem, new Set(values.map((value) => texts[value]!)))
-    : values.flatMap((value) => [insertion[value]!, removal[value]!]);
+    ? callsOnValues(problem, new Set(elements.map((element) => values[element]!)))
+    : elements.flatMap((element) => [insertion[element]!, removal[element]!]);
+
   // A removal that never returned is optional in the proof, because it may have removed a different
   // element or none at all.
   const optionalRemovals = selectCalls(problem, pendingRemovals).map(({ id, call }) => ({
@@ -214,17 +260,17 @@ export function callsOnElements(
  * Returns the call numbers of all insertions and removals of these values. A proof needs all of
  * them when the matching of removals to duplicate values is only a guess.
  */
-function callsOnValues({ calls }: ContainerProblem, texts: ReadonlySet<string>): number[] {
+function callsOnValues({ calls }: ContainerProblem, values: ReadonlySet<string>): number[] {
   return [...calls.keys()].filter((call) => {
     const action = calls[call]?.action;
-    return (action?.f === 'insert' || action?.f === 'remove') && texts.has(action.value);
+    return (action?.f === 'insert' || action?.f === 'remove') && values.has(action.value);
   });
 }
 
 /**
  * Returns the indices of a small set of spans that together cover every moment from `first` to
  * `last`. Greedily picks the span that reaches furthest at each step. Returns null if some moment
- * is not covered.
+ * is not covered, or if it takes too many spans.
  */
 export function findCover(
   first: number,
@@ -233,7 +279,8 @@ export function findCover(
   ends: ArrayLike<number>,
 ): number[] | null {
   const cover: number[] = [];
-  for (let moment = first; moment <= last; ) {
+  let moment = first;
+  while (moment <= last) {
     let best = -1;
     for (let span = 0; span < starts.length; span++) {
       if (starts[span]! > moment || ends[span]! < moment) {
@@ -252,4 +299,5 @@ export function findCover(
   return cover;
 }
 
+/** The limit on the size of a cover. Each of its spans costs a pass over all spans. */
 const maxSpans = 200;

@@ -1,102 +1,139 @@
+// What the fast paths for logs and sets share. Both objects only grow, and are read in full. If
+// each value is added once, sorting the reads by size reveals the order of all calls.
+//
+// For example, the reads [a] and [a b] allow only the order: add a, read [a], add b, read [a b].
+// All that is left to check is whether this order respects real time.
+
 import type { Call } from '../model.ts';
 
 /**
- * A grow-only object that is always read in full, such as a log. Each value is added once, so
- * sorting the reads by size reveals the order in which the values were added.
+ * The calls on a grow-only object. Its values are numbered in the order in which their insertions
+ * were invoked.
  */
-export interface GrowOnlyHistory {
-  /** For each value, the number of the call that added it, or -1 if it was present initially. */
-  readonly inserts: Int32Array;
-  /**
-   * For each value, the index in `reads` of the first read that returned it, or `reads.length` if
-   * no read did.
-   */
-  readonly firstSeen: Int32Array;
+export interface GrowOnlyCalls {
+  readonly valueNumbers: ReadonlyMap<string, number>;
+  /** For each value, the number of the call that added it. */
+  readonly inserts: readonly number[];
   /**
    * The reads' call numbers, sorted by how many values each returned and then by invocation time.
    */
   readonly reads: readonly number[];
 }
 
-/**
- * Either a valid order of the calls, or a conflict. A conflict lists two calls whose order, as
- * implied by the reads, contradicts real time. It also lists any further call and the values needed
- * to show that they must be in that order.
- */
-export type OrderingResult =
-  | { readonly kind: 'order'; readonly order: readonly number[] }
-  | { readonly kind: 'conflict'; readonly calls: readonly number[]; readonly values: readonly number[] };
-
-/**
- * Orders the calls so that each value is added just before the first read that returned it. Values
- * that were never read come last, or are omitted if their calls are optional. Then checks the
- * result against real-time order.
- */
-export function orderByReads(
-  calls: readonly Call[],
-  { inserts, firstSeen, reads }: GrowOnlyHistory,
-  values: readonly number[],
-): OrderingResult {
-  const order: number[] = [];
-  /** For each position in the order, the number of the value added there, or -1 for a read. */
-  const valueAt: number[] = [];
-  let next = 0;
-  const addUpTo = (read: number): void => {
-    for (; next < values.length && firstSeen[values[next]!]! <= read; next++) {
-      const value = values[next]!;
-      const call = inserts[value]!;
-      if (call < 0 || (read === reads.length && calls[call]?.required !== true)) {
-        continue;
-      }
-      order.push(call);
-      valueAt.push(value);
-    }
-  };
-  for (const [index, read] of reads.entries()) {
-    addUpTo(index);
-    order.push(read);
-    valueAt.push(-1);
-  }
-  addUpTo(reads.length);
-  const latest = { invoked: -1, index: -1 };
-  for (const [index, call] of order.entries()) {
-    const { invoked, completed } = calls[call]!;
-    if (completed < latest.invoked) {
-      return toConflict(order, valueAt, latest.index, index);
-    }
-    if (invoked > latest.invoked) {
-      Object.assign(latest, { invoked, index });
-    }
-  }
-  return { kind: 'order', order };
+/** What the reads reveal about the values. */
+export interface ValueOrder {
+  readonly kind: 'values';
+  /** The values that were read, in the order in which they were added. */
+  readonly seen: readonly number[];
+  /**
+   * For each value, the index in `reads` of the first read that returned it, or `reads.length` if
+   * no read did.
+   */
+  readonly firstSeen: Int32Array;
 }
 
 /**
- * Describes a contradiction between two calls: `earlier` must come first in the order, but was
- * invoked after `later` completed.
+ * Calls that have no legal order together with the insertions of `values`, even if the reads had
+ * returned no other values.
  */
-function toConflict(
-  order: readonly number[],
-  valueAt: readonly number[],
-  earlier: number,
-  later: number,
-): OrderingResult {
-  const indices = [earlier, later];
-  const values = [earlier, later].flatMap((index) => (valueAt[index] === -1 ? [] : [valueAt[index]!]));
-  if (valueAt[earlier] === -1) {
-    // To prove that the read `earlier` comes before `later`, cite the first value added after that
-    // read. The read lacks this value, so it must precede the addition. This only helps if the
-    // addition is `later` itself or comes before it.
-    const nextAdded = valueAt.findIndex((value, index) => index > earlier && value !== -1);
-    if (nextAdded >= 0 && nextAdded <= later) {
-      indices.push(nextAdded);
-      values.push(valueAt[nextAdded]!);
+export interface Conflict {
+  readonly kind: 'conflict';
+  readonly calls: readonly number[];
+  readonly values: readonly string[];
+}
+
+/**
+ * A call in the order that the reads imply. `value` is the value that it adds, or null for a read.
+ */
+interface Step {
+  readonly call: number;
+  readonly value: number | null;
+}
+
+/**
+ * Returns the order of the calls that the reads imply, or a conflict if it contradicts real time.
+ */
+export function orderByReads(
+  calls: readonly Call[],
+  growOnly: GrowOnlyCalls,
+  valueOrder: ValueOrder,
+): { readonly kind: 'linearizable'; readonly order: readonly number[] } | Conflict {
+  const steps = impliedSteps(calls, growOnly, valueOrder);
+
+  // No call may have completed before an earlier step was invoked.
+  let latestInvocation = -1;
+  let latestStep = -1;
+  for (const [index, { call }] of steps.entries()) {
+    const { invoked, completed } = calls[call]!;
+    if (completed < latestInvocation) {
+      return toConflict(growOnly, stepsThatProve(steps, latestStep, index));
     }
-  } else if (valueAt[later] !== -1) {
-    const gapIndex = valueAt.findIndex((value, index) => index > earlier && value === -1);
-    if (gapIndex >= 0) {
-      indices.push(gapIndex);
+    if (invoked > latestInvocation) {
+      latestInvocation = invoked;
+      latestStep = index;
     }
   }
-  return { kind: 'conflict', calls: indices.map((index) => order[index]!), values };
+  return { kind: 'linearizable', order: steps.map(({ call }) => call) };
+}
+
+function impliedSteps(
+  calls: readonly Call[],
+  { inserts, reads }: GrowOnlyCalls,
+  { seen, firstSeen }: ValueOrder,
+): Step[] {
+  // Each value is added just before the first read that returned it.
+  const steps: Step[] = [];
+  let nextRead = 0;
+  const addReadsUpTo = (end: number): void => {
+    for (; nextRead < end; nextRead++) {
+      steps.push({ call: reads[nextRead]!, value: null });
+    }
+  };
+  for (const value of seen) {
+    addReadsUpTo(firstSeen[value]!);
+    steps.push({ call: inserts[value]!, value });
+  }
+  addReadsUpTo(reads.length);
+
+  // Values that were never read come last, or not at all if their calls are optional.
+  for (const [value, call] of inserts.entries()) {
+    if (firstSeen[value] === reads.length && calls[call]!.required) {
+      steps.push({ call, value });
+    }
+  }
+  return steps;
+}
+
+/**
+ * Returns the steps at `earlier` and `later`, and a third one if it is needed to show that they
+ * must be in this order.
+ */
+function stepsThatProve(steps: readonly Step[], earlier: number, later: number): Step[] {
+  const first = steps[earlier]!;
+  const second = steps[later]!;
+  let evidence: Step | undefined;
+  if (first.value === null) {
+    // The first is a read. It lacks the next value that was added, so it must precede that
+    // addition.
+    evidence = steps.slice(earlier + 1, later + 1).find(({ value }) => value !== null);
+  } else if (second.value !== null) {
+    // Both are additions, whose order the next read shows.
+    evidence = steps.slice(earlier + 1).find(({ value }) => value === null);
+  }
+  return evidence === undefined ? [first, second] : [first, second, evidence];
+}
+
+function toConflict({ valueNumbers }: GrowOnlyCalls, steps: readonly Step[]): Conflict {
+  const allValues = [...valueNumbers.keys()];
+  const values = steps.flatMap(({ value }) => (value === null ? [] : [allValues[value]!]));
+  return { kind: 'conflict', calls: steps.map(({ call }) => call), values };
+}
+
+/**
+ * Returns the numbers of a conflict's calls, and of the insertions of its values, where there are
+ * any.
+ */
+export function callsInConflict({ valueNumbers, inserts }: GrowOnlyCalls, { calls, values }: Conflict): number[] {
+  const inserted = values.flatMap((value) => valueNumbers.get(value) ?? []);
+  return [...calls, ...inserted.map((value) => inserts[value]!)];
 }

@@ -1,5 +1,6 @@
 import {
   type BudgetCheck,
+  type Call,
   type CallRef,
   createLogRead,
   type Decision,
@@ -7,7 +8,7 @@ import {
   type Problem,
 } from '../model.ts';
 import { areCompletedCallsRequired, selectCalls } from './common.ts';
-import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
+import { type Conflict, callsInConflict, type GrowOnlyCalls, orderByReads, type ValueOrder } from './grow-only.ts';
 
 /**
  * Decides linearizability for logs in which each value is appended only once. A read returns the
@@ -16,76 +17,90 @@ import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
  */
 export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: BudgetCheck): Decision<LogAction> | null {
   const { calls, initial, model } = problem;
-  if (!areCompletedCallsRequired(calls) || model.step(initial, createLogRead([], 0)).length === 0) {
+  const startsEmpty = model.step(initial, createLogRead([], 0)).length > 0;
+  const growOnly = startsEmpty && areCompletedCallsRequired(calls) ? classifyCalls(calls) : null;
+  if (growOnly === null) {
     return null;
   }
-  const byValue = new Map<string, number>();
+
+  const valueOrder = orderValues(calls, growOnly, checkBudget);
+  const result = valueOrder.kind === 'conflict' ? valueOrder : orderByReads(calls, growOnly, valueOrder);
+  if (result.kind === 'linearizable') {
+    return result;
+  }
+
+  const items = selectCalls(problem, callsInConflict(growOnly, result));
+  return { kind: 'contradiction', items: items.map((item) => restrictRead(item, result.values)) };
+}
+
+/** Separates the appends from the reads. Returns null if a value was appended twice. */
+function classifyCalls(calls: readonly Call<LogAction>[]): GrowOnlyCalls | null {
+  const valueNumbers = new Map<string, number>();
   const inserts: number[] = [];
   const reads: number[] = [];
   for (const [call, { action }] of calls.entries()) {
     if (action.f === 'read') {
       reads.push(call);
-    } else if (byValue.has(action.value)) {
+    } else if (valueNumbers.has(action.value)) {
       return null;
     } else {
-      byValue.set(action.value, inserts.push(call) - 1);
+      valueNumbers.set(action.value, inserts.length);
+      inserts.push(call);
     }
   }
-  const readAt = (call: number): LogAction & { f: 'read' } => calls[call]?.action as LogAction & { f: 'read' };
-  reads.sort((a, b) => readAt(a).values.length - readAt(b).values.length || a - b);
-  const texts = [...byValue.keys()];
-  const textsOf = (values: readonly number[]): string[] => values.map((value) => texts[value]!);
-  /**
-   * Builds a non-linearizable subset of the history from the `involved` calls and the appends of
-   * the `cited` values. Reads keep only those values.
-   */
-  const contradiction = (involved: readonly number[], cited: readonly string[]): Decision<LogAction> => {
-    const appends = cited.flatMap((text) => inserts[byValue.get(text) ?? -1] ?? []);
-    const items = selectCalls(problem, [...involved, ...appends]);
-    return { kind: 'contradiction', items: items.map((item) => restrictRead(item, cited)) };
-  };
-  const valueOrder: number[] = [];
+
+  reads.sort((a, b) => valuesRead(calls[a]!).length - valuesRead(calls[b]!).length || a - b);
+  return { valueNumbers, inserts, reads };
+}
+
+/**
+ * Goes through the reads, shortest first. Each must repeat the values seen so far, and may then add
+ * new ones.
+ */
+function orderValues(
+  calls: readonly Call<LogAction>[],
+  { valueNumbers, inserts, reads }: GrowOnlyCalls,
+  checkBudget: BudgetCheck,
+): ValueOrder | Conflict {
+  const seen: number[] = [];
   const firstSeen = new Int32Array(inserts.length).fill(reads.length);
   for (const [index, call] of reads.entries()) {
     checkBudget();
-    const { values } = readAt(call);
-    for (const [position, text] of values.entries()) {
-      const value = byValue.get(text);
-      if (value === undefined) {
-        return contradiction([call], [text]);
+    for (const [position, value] of valuesRead(calls[call]!).entries()) {
+      const number = valueNumbers.get(value);
+      if (number === undefined) {
+        // The value was never appended.
+        return { kind: 'conflict', calls: [call], values: [value] };
       }
-      if (position < valueOrder.length) {
-        if (valueOrder[position] === value) {
-          continue;
+
+      if (position < seen.length) {
+        if (seen[position] !== number) {
+          const previousRead = reads[index - 1]!;
+          const expected = valuesRead(calls[previousRead]!)[position]!;
+          return { kind: 'conflict', calls: [call, previousRead], values: [expected, value] };
         }
-        const seen = [valueOrder[position]!, value];
-        return contradiction([call, reads[index - 1]!], textsOf(seen));
+      } else if (firstSeen[number] === reads.length) {
+        firstSeen[number] = index;
+        seen.push(number);
+      } else {
+        // The read has the value twice.
+        return { kind: 'conflict', calls: [call], values: [value] };
       }
-      if (firstSeen[value] !== reads.length) {
-        return contradiction([call], [text]);
-      }
-      firstSeen[value] = index;
-      valueOrder.push(value);
     }
   }
-  for (let value = 0; value < inserts.length; value++) {
-    if (firstSeen[value] === reads.length) {
-      valueOrder.push(value);
-    }
-  }
-  const growOnly: GrowOnlyHistory = { inserts: Int32Array.from(inserts), firstSeen, reads };
-  const ordering = orderByReads(calls, growOnly, valueOrder);
-  if (ordering.kind === 'order') {
-    return { kind: 'linearizable', order: ordering.order };
-  }
-  return contradiction(ordering.calls, textsOf(ordering.values));
+  return { kind: 'values', seen, firstSeen };
 }
 
-function restrictRead({ id, call }: CallRef<LogAction>, texts: readonly string[]): CallRef<LogAction> {
+function valuesRead({ action }: Call<LogAction>): readonly string[] {
+  return action.f === 'read' ? action.values : [];
+}
+
+/** Restricts a read's result to the `cited` values. An append is returned unchanged. */
+function restrictRead({ id, call }: CallRef<LogAction>, cited: readonly string[]): CallRef<LogAction> {
   const { action } = call;
   if (action.f === 'append') {
     return { id, call };
   }
-  const values = action.values.filter((text) => texts.includes(text));
+  const values = action.values.filter((value) => cited.includes(value));
   return { id, call: { ...call, action: createLogRead(values, action.total) } };
 }

@@ -1,3 +1,13 @@
+// Guesses which insertion each removal took if a queue holds the same value several times, so that
+// the fast path (`queue.ts`) can treat the copies as different elements. A wrong guess cannot cause
+// a wrong verdict, but leaves the history to the search, which may not finish.
+//
+// For example, one enqueue of 5 runs from time 1 to 9, another from 2 to 3, and a dequeue returns 5
+// from 4 to 5. Both copies are possible, but the second is the better guess: it had to be in the
+// queue by then, whereas the first can still enter later.
+//
+// A matching, `removedBy`, holds for each insertion's call the call of its removal, or -1.
+
 import type { Call, ContainerAction } from '../model.ts';
 
 /**
@@ -23,10 +33,12 @@ export type TimeMatching =
  * completed.
  */
 export function matchByTime({ calls, inserts, removals: removalsByValue }: ContainerCalls): TimeMatching {
-  const removed = new Int32Array(calls.length).fill(-1);
+  const removedBy = new Int32Array(calls.length).fill(-1);
+  const startOf = (call: number): number => calls[call]!.invoked;
+  const endOf = (call: number): number => calls[call]!.completed;
+
   for (const [value, removals] of removalsByValue) {
     const insertions = inserts.get(value) ?? [];
-    const endOf = (call: number): number => calls[call]?.completed ?? 0;
     /**
      * The insertions that began before the current removal completed, sorted by completion time.
      * The first `matchedCount` already have a removal.
@@ -34,23 +46,31 @@ export function matchByTime({ calls, inserts, removals: removalsByValue }: Conta
     const ready: number[] = [];
     let matchedCount = 0;
     let next = 0;
+
     for (const removal of removals.toSorted((a, b) => endOf(a) - endOf(b))) {
-      for (; next < insertions.length && (calls[insertions[next]!]?.invoked ?? 0) < endOf(removal); next++) {
-        const insertion = insertions[next]!;
-        let index = ready.push(insertion) - 1;
-        for (; index > matchedCount && endOf(ready[index - 1]!) > endOf(insertion); index--) {
-          ready[index] = ready[index - 1]!;
-        }
-        ready[index] = insertion;
+      for (; next < insertions.length && startOf(insertions[next]!) < endOf(removal); next++) {
+        insertByCompletion(calls, ready, matchedCount, insertions[next]!);
       }
       const insertion = ready[matchedCount++];
       if (insertion === undefined) {
         return { kind: 'too-many-removals', value };
       }
-      removed[insertion] = removal;
+      removedBy[insertion] = removal;
     }
   }
-  return { kind: 'paired', removedBy: removed };
+  return { kind: 'paired', removedBy };
+}
+
+/**
+ * Inserts a call into the part of `list` from index `start` on, which is sorted by completion time.
+ */
+function insertByCompletion(calls: readonly Call[], list: number[], start: number, call: number): void {
+  const endOf = (id: number): number => calls[id]!.completed;
+  let index = list.length;
+  while (index > start && endOf(list[index - 1]!) > endOf(call)) {
+    index--;
+  }
+  list.splice(index, 0, call);
 }
 
 /**
@@ -66,6 +86,8 @@ const maxOpenCalls = 128;
  *   of that copy can be assigned to other removals in progress. Otherwise, it tries the next copy.
  * - A removal that found the queue empty takes effect as soon as the removals in progress can
  *   account for every value in the queue.
+ *
+ * Returns null if these rules leave a removal without an insertion.
  */
 export function matchByQueueOrder(input: ContainerCalls): Int32Array | null {
   return new QueueMatcher(input).run();
@@ -84,6 +106,7 @@ class UnmatchedCalls {
    */
   readonly #ids: readonly number[];
   #next = 0;
+  /** The calls that have begun, by completion time. All those before index `#head` are matched. */
   readonly #open: number[] = [];
   #head = 0;
 
@@ -115,12 +138,7 @@ class UnmatchedCalls {
 
   #openUpTo(now: number): void {
     for (; this.#invoked(this.#ids[this.#next] ?? -1) < now; this.#next++) {
-      const call = this.#ids[this.#next]!;
-      let index = this.#open.length;
-      while (index > this.#head && this.#completed(this.#open[index - 1]!) > this.#completed(call)) {
-        index--;
-      }
-      this.#open.splice(index, 0, call);
+      insertByCompletion(this.#calls, this.#open, this.#head, this.#ids[this.#next]!);
     }
     while (this.#isMatched[this.#open[this.#head] ?? -1] === 1) {
       this.#head++;
@@ -136,28 +154,44 @@ class UnmatchedCalls {
   }
 }
 
+/** Which values to clear from the front of the queue, and with which removals. */
+interface Drain {
+  /** All values whose insertion completed before this time must leave. */
+  readonly insertedBefore: number;
+  /** The removals that are in progress at this time may take them. */
+  readonly now: number;
+  /**
+   * Whether removals that never returned may be used too. They fit any value, so they are the last
+   * resort.
+   */
+  readonly usePending: boolean;
+  /** A removal that must not be used. */
+  readonly except?: number;
+}
+
 class QueueMatcher {
   readonly #input: ContainerCalls;
-  readonly #removed: Int32Array;
+  readonly #removedBy: Int32Array;
   /** For each call, 1 if it is an insertion or removal that is already matched. */
   readonly #isMatched: Uint8Array;
   readonly #queued: UnmatchedCalls;
   readonly #queuedByValue = new Map<string, UnmatchedCalls>();
-  readonly #openByValue = new Map<string, UnmatchedCalls>();
+  readonly #removalsByValue = new Map<string, UnmatchedCalls>();
   readonly #pendingRemovals: UnmatchedCalls;
 
   constructor(input: ContainerCalls) {
     const { calls, inserts, removals, pendingRemovals } = input;
     this.#input = input;
-    this.#removed = new Int32Array(calls.length).fill(-1);
+    this.#removedBy = new Int32Array(calls.length).fill(-1);
     this.#isMatched = new Uint8Array(calls.length);
+
     const unmatched = (ids: readonly number[]): UnmatchedCalls => new UnmatchedCalls(calls, this.#isMatched, ids);
     this.#queued = unmatched([...inserts.values()].flat().sort((a, b) => a - b));
     for (const [value, ids] of inserts) {
       this.#queuedByValue.set(value, unmatched(ids));
     }
     for (const [value, ids] of removals) {
-      this.#openByValue.set(value, unmatched(ids));
+      this.#removalsByValue.set(value, unmatched(ids));
     }
     this.#pendingRemovals = unmatched(pendingRemovals);
   }
@@ -170,15 +204,21 @@ class QueueMatcher {
       { call, time: calls[call]?.completed ?? 0, isEnd: true },
     ]);
     events.sort((a, b) => a.time - b.time);
+
+    // The open removals that found the queue empty, and still wait for a moment at which it is.
     const unsatisfied = new Set<number>();
     for (const { call, time, isEnd } of events) {
       if (isEmpty.has(call) && !isEnd) {
         unsatisfied.add(call);
       }
-      const isLast = isEnd && unsatisfied.has(call);
-      if (unsatisfied.size > 0 && this.#drainFront(time + 1, time + 1, isLast)) {
+      const isLastChance = isEnd && unsatisfied.has(call);
+      if (
+        unsatisfied.size > 0 &&
+        this.#drainFront({ insertedBefore: time + 1, now: time + 1, usePending: isLastChance })
+      ) {
         unsatisfied.clear();
       }
+
       if (!isEnd) {
         continue;
       }
@@ -188,7 +228,7 @@ class QueueMatcher {
         return null;
       }
     }
-    return this.#removed;
+    return this.#removedBy;
   }
 
   /**
@@ -199,7 +239,7 @@ class QueueMatcher {
     const copies = this.#queuedByValue.get(this.#valueOf(removal))?.open(now) ?? [];
     for (const usePending of [false, true]) {
       const insertion = copies.find((call) =>
-        this.#drainFront(now, this.#input.calls[call]?.invoked ?? 0, usePending, removal),
+        this.#drainFront({ insertedBefore: this.#input.calls[call]!.invoked, now, usePending, except: removal }),
       );
       if (insertion === undefined) {
         continue;
@@ -211,27 +251,28 @@ class QueueMatcher {
   }
 
   /**
-   * Clears the front of the queue: pairs every value whose insertion completed before `time` with a
-   * removal that is in progress at `now`. The removal `except` is not used. Removals with unknown
-   * results are used only if `usePending` is true. If some value cannot be paired, returns false
-   * without changing anything.
+   * Pairs each value at the front of the queue with a removal. If some value cannot be paired,
+   * returns false without changing anything.
    */
-  #drainFront(now: number, time: number, usePending: boolean, except = -1): boolean {
-    const chosen: (readonly [number, number])[] = [];
-    const used = new Set([except]);
-    const before = this.#queued.open(now, time);
+  #drainFront(drain: Drain): boolean {
+    const before = this.#queued.open(drain.now, drain.insertedBefore);
+    // A list of this length may have been cut off.
     if (before.length === maxOpenCalls) {
       return false;
     }
+
+    const chosen: { readonly insertion: number; readonly removal: number }[] = [];
+    const used = new Set([drain.except ?? -1]);
     for (const insertion of before) {
-      const removal = this.#findRemoval(insertion, now, usePending, used);
+      const removal = this.#findRemoval(insertion, drain, used);
       if (removal < 0) {
         return false;
       }
-      chosen.push([insertion, removal]);
+      chosen.push({ insertion, removal });
       used.add(removal);
     }
-    for (const [insertion, removal] of chosen) {
+
+    for (const { insertion, removal } of chosen) {
       this.#pair(insertion, removal);
     }
     return true;
@@ -241,8 +282,8 @@ class QueueMatcher {
    * Returns the call number of an open removal that is not in `except` and may have removed this
    * insertion's value, or -1 if there is none.
    */
-  #findRemoval(insertion: number, now: number, usePending: boolean, except: ReadonlySet<number>): number {
-    const open = this.#openByValue.get(this.#valueOf(insertion))?.open(now) ?? [];
+  #findRemoval(insertion: number, { now, usePending }: Drain, except: ReadonlySet<number>): number {
+    const open = this.#removalsByValue.get(this.#valueOf(insertion))?.open(now) ?? [];
     const candidates = usePending ? [...open, ...this.#pendingRemovals.open(now)] : open;
     return candidates.find((call) => !except.has(call)) ?? -1;
   }
@@ -251,7 +292,7 @@ class QueueMatcher {
     // Do not record the match if the removal's result is unknown, because the checker assigns such
     // removals later.
     if (this.#input.calls[removal]?.action.f === 'remove') {
-      this.#removed[insertion] = removal;
+      this.#removedBy[insertion] = removal;
     }
     this.#isMatched[insertion] = 1;
     this.#isMatched[removal] = 1;

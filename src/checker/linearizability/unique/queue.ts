@@ -1,4 +1,13 @@
-import type { BudgetCheck, ContainerAction, ContainerProblem, Decision } from '../model.ts';
+// The fast path for FIFO queues. It works on the intervals in which each value can enter and leave
+// the queue (`element-intervals.ts`). For example:
+//
+//   |- enqueue a -|   |- enqueue b -|   |- dequeue b -|   |- dequeue a -|
+//
+// The enqueues put a ahead of b, and the dequeues put b ahead of a: a contradiction. If the two
+// enqueues overlapped, or the two dequeues, there would be an order.
+
+import type { BudgetCheck, Call, ContainerAction, ContainerProblem, Decision } from '../model.ts';
+import { sortByTime } from './common.ts';
 import { callsOnElements, computeIntervals, type ElementIntervals, findCover } from './element-intervals.ts';
 
 /**
@@ -17,6 +26,7 @@ export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck)
   if (intervals?.kind !== 'intervals') {
     return intervals;
   }
+
   checkBudget();
   const assigned = assignPendingRemovals(problem, intervals);
   checkBudget();
@@ -24,6 +34,7 @@ export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck)
   if (sequence.conflict !== null) {
     return { kind: 'contradiction', items: callsOnElements(problem, intervals, sequence.conflict) };
   }
+
   checkBudget();
   return interleave(problem, assigned, sequence.values);
 }
@@ -38,21 +49,36 @@ function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIn
   if (intervals.pendingRemovals.length === 0) {
     return intervals;
   }
-  const { removal, maxInsert, minInsert, maxRemove, infinity, pendingRemovals, emptyRemovals } = intervals;
-  const first = Int32Array.from(intervals.minRemove);
-  const assigned = Int32Array.from(removal);
+
+  const { minInsert, pendingRemovals } = intervals;
+  const removal = intervals.removal.slice();
+  const minRemove = intervals.minRemove.slice();
+  const taken = valuesThatMustLeave(calls, intervals).slice(0, pendingRemovals.length);
+  for (const [index, value] of taken.entries()) {
+    const pendingRemoval = pendingRemovals[index]!;
+    removal[value] = pendingRemoval;
+    minRemove[value] = Math.max(minInsert[value]!, calls[pendingRemoval]!.invoked + 1);
+  }
+  return { ...intervals, removal, minRemove };
+}
+
+/**
+ * Returns the values that no removal returned but that must have left the queue, most urgent first.
+ */
+function valuesThatMustLeave(calls: readonly Call[], intervals: ElementIntervals): number[] {
+  const { removal, maxInsert, minInsert, maxRemove, infinity, emptyRemovals } = intervals;
+
   // Each deadline says that all values enqueued before `after` must have been dequeued by `by`.
   // There is one for each removal that found the queue empty. There is also one for each dequeued
   // value, because everything ahead of that value had to leave first.
-  const deadlines: { readonly after: number; readonly by: number }[] = emptyRemovals.map((call) => ({
-    after: (calls[call]?.invoked ?? 0) + 1,
-    by: calls[call]?.completed ?? infinity,
-  }));
+  const deadlines = emptyRemovals.map((call) => ({ after: calls[call]!.invoked + 1, by: calls[call]!.completed }));
   removal.forEach((call, value) => {
     if (call >= 0) {
       deadlines.push({ after: minInsert[value]!, by: maxRemove[value]! });
     }
   });
+
+  // Go backwards in time: a deadline that applies to a value also applies to all earlier ones.
   deadlines.sort((a, b) => b.after - a.after);
   const unremoved = [...removal.keys()].filter((value) => removal[value]! < 0);
   unremoved.sort((a, b) => maxInsert[b]! - maxInsert[a]!);
@@ -60,20 +86,16 @@ function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIn
   let earliest = infinity;
   const due: { readonly value: number; readonly by: number }[] = [];
   for (const value of unremoved) {
-    for (; (deadlines[next]?.after ?? -1) > maxInsert[value]!; next++) {
-      earliest = Math.min(earliest, deadlines[next]?.by ?? infinity);
+    for (; next < deadlines.length && deadlines[next]!.after > maxInsert[value]!; next++) {
+      earliest = Math.min(earliest, deadlines[next]!.by);
     }
     if (earliest < infinity) {
       due.push({ value, by: earliest });
     }
   }
+
   due.sort((a, b) => a.by - b.by || maxInsert[a.value]! - maxInsert[b.value]!);
-  due.slice(0, pendingRemovals.length).forEach(({ value }, index) => {
-    const pendingRemoval = pendingRemovals[index]!;
-    assigned[value] = pendingRemoval;
-    first[value] = Math.max(minInsert[value]!, (calls[pendingRemoval]?.invoked ?? 0) + 1);
-  });
-  return { ...intervals, removal: assigned, minRemove: first };
+  return due.map(({ value }) => value);
 }
 
 interface QueueOrder {
@@ -89,13 +111,15 @@ interface QueueOrder {
   readonly conflict: readonly number[] | null;
 }
 
+/** Step 1: repeatedly picks a value that can be ahead of all remaining ones. */
 function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, values }: ElementIntervals): QueueOrder {
-  const byInsertTime = sortedBy(values.length, maxInsert);
-  const removals = sortedBy(values.length, maxRemove).filter((value) => removal[value]! >= 0);
+  const byInsertTime = sortByTime(maxInsert);
+  const removals = sortByTime(maxRemove).filter((value) => removal[value]! >= 0);
   const done = new Uint8Array(values.length);
   const sequence = new Int32Array(values.length);
   let nextInsert = 0;
   let nextRemove = 0;
+
   for (let index = 0; index < sequence.length; index++) {
     while (done[byInsertTime[nextInsert]!] === 1) {
       nextInsert++;
@@ -103,10 +127,13 @@ function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, valu
     while (nextRemove < removals.length && done[removals[nextRemove]!] === 1) {
       nextRemove++;
     }
-    const incoming = byInsertTime[nextInsert]!;
-    const outgoing = nextRemove < removals.length ? removals[nextRemove]! : incoming;
+
     // Among the remaining values, `incoming` has the earliest deadline for entering the queue, and
     // `outgoing` has the earliest deadline for leaving it.
+    const incoming = byInsertTime[nextInsert]!;
+    const outgoing = nextRemove < removals.length ? removals[nextRemove]! : incoming;
+
+    // `incoming` goes first, unless it cannot leave in time for `outgoing`.
     let first = incoming;
     if (minRemove[incoming]! > maxRemove[outgoing]!) {
       if (minInsert[outgoing]! > maxInsert[incoming]!) {
@@ -120,22 +147,25 @@ function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, valu
   return { values: sequence, conflict: null };
 }
 
+/**
+ * Step 2: merges the insertions, the removals and the removals that found nothing into one order.
+ * `sequence` is the order of the values.
+ */
 function interleave(
   problem: ContainerProblem,
   intervals: ElementIntervals,
   sequence: Int32Array,
 ): Decision<ContainerAction> | null {
   const { calls } = problem;
-  const { insertion, removal, minRemove, maxInsert, maxRemove, infinity } = intervals;
+  const { insertion, removal, minRemove, maxInsert, maxRemove, emptyRemovals, infinity } = intervals;
   const removals = sequence.filter((value) => removal[value]! >= 0);
-  const emptyRemovals = [...intervals.emptyRemovals];
-  const insertDeadlines = suffixMinima(sequence.length, (index) => maxInsert[sequence[index]!]!, infinity);
-  const removeDeadlines = suffixMinima(removals.length, (index) => maxRemove[removals[index]!]!, infinity);
-  const emptyDeadlines = suffixMinima(
-    emptyRemovals.length,
-    (index) => calls[emptyRemovals[index]!]?.completed ?? 0,
-    infinity,
-  );
+
+  // For each of the three lists, the moment by which its next call must happen so that none of the
+  // rest is late.
+  const insertDeadlines = suffixMinima(sequence, (value) => maxInsert[value]!, infinity);
+  const removeDeadlines = suffixMinima(removals, (value) => maxRemove[value]!, infinity);
+  const emptyDeadlines = suffixMinima(emptyRemovals, (call) => calls[call]!.completed, infinity);
+
   const order: number[] = [];
   let enqueued = 0;
   let dequeued = 0;
@@ -144,18 +174,21 @@ function interleave(
     const emptyDeadline = emptyDeadlines[emptyCount]!;
     const due = Math.min(insertDeadlines[enqueued]!, removeDeadlines[dequeued]!, emptyDeadline);
     const empty = emptyRemovals[emptyCount];
-    const out = removals[dequeued];
-    if (enqueued === dequeued && empty !== undefined && (calls[empty]?.invoked ?? 0) < due) {
+    const front = removals[dequeued];
+
+    if (enqueued === dequeued && empty !== undefined && calls[empty]!.invoked < due) {
       order.push(empty);
       emptyCount++;
-    } else if (dequeued < enqueued && out !== undefined && minRemove[out]! <= due) {
-      order.push(removal[out]!);
+    } else if (dequeued < enqueued && front !== undefined && minRemove[front]! <= due) {
+      order.push(removal[front]!);
       dequeued++;
     } else if (due === emptyDeadline || enqueued === sequence.length) {
+      // No removal is possible, and another insertion would not help.
       const blocked = emptyRemovals.find((call) => calls[call]?.completed === due);
       return proveNonEmpty(problem, intervals, blocked);
     } else {
-      order.push(insertion[sequence[enqueued]!]!);
+      const value = sequence[enqueued]!;
+      order.push(insertion[value]!);
       enqueued++;
     }
   }
@@ -175,30 +208,23 @@ function proveNonEmpty(
   if (empty === undefined || call === undefined) {
     return null;
   }
+
+  // A value is certainly in the queue after its last chance to enter, and before its first chance
+  // to leave.
   const starts = intervals.maxInsert.map((moment) => moment + 1);
   const ends = intervals.minRemove.map((moment) => moment - 1);
   const cover = findCover(call.invoked + 1, call.completed, starts, ends);
   return cover && { kind: 'contradiction', items: callsOnElements(problem, intervals, cover, [empty]) };
 }
 
-function suffixMinima(length: number, momentAt: (index: number) => number, last: number): Float64Array {
-  const minima = new Float64Array(length + 1).fill(last);
-  for (let index = length - 1; index >= 0; index--) {
-    minima[index] = Math.min(momentAt(index), minima[index + 1]!);
+/**
+ * Returns, for each index, the earliest moment of the items from there on. One more entry, `last`,
+ * follows the end.
+ */
+function suffixMinima(items: ArrayLike<number>, momentOf: (item: number) => number, last: number): Float64Array {
+  const minima = new Float64Array(items.length + 1).fill(last);
+  for (let index = items.length - 1; index >= 0; index--) {
+    minima[index] = Math.min(momentOf(items[index]!), minima[index + 1]!);
   }
   return minima;
-}
-
-function sortedBy(count: number, keys: Int32Array): Int32Array {
-  const span = 0x2_000_000;
-  const sorted = new Float64Array(count);
-  for (let value = 0; value < count; value++) {
-    sorted[value] = keys[value]! * span + value;
-  }
-  sorted.sort();
-  const values = new Int32Array(count);
-  for (let index = 0; index < count; index++) {
-    values[index] = sorted[index]! % span;
-  }
-  return values;
 }

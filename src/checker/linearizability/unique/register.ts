@@ -1,8 +1,8 @@
 import { binarySearch } from '../../../base/binary-search.ts';
-import { buildGraph } from '../../elle/cycles/graph.ts';
+import { groupInts } from '../../int-groups.ts';
 import { IntList } from '../../int-list.ts';
 import type { BudgetCheck, Decision, Problem, RegisterAction } from '../model.ts';
-import { areCompletedCallsRequired, selectCalls } from './common.ts';
+import { areCompletedCallsRequired, selectCalls, sortByTime } from './common.ts';
 
 /**
  * Decides linearizability for registers in which every value that was read was written only once
@@ -18,6 +18,12 @@ import { areCompletedCallsRequired, selectCalls } from './common.ts';
  * A valid order exists if no two forward zones overlap and no backward zone lies inside a forward
  * zone. A write that was never read forms a backward zone by itself, or is omitted if it never
  * completed.
+ *
+ * For example, this stale read is a backward zone inside a forward zone:
+ *
+ *     |- write 1 -|                     |- read 1 -|
+ *                 [== forward zone: 1 ==]
+ *                      |- write 2 -|
  */
 export function decideRegister(
   problem: Problem<string, RegisterAction>,
@@ -30,11 +36,13 @@ export function decideRegister(
   if (blocks === null) {
     return null;
   }
+
   checkBudget();
   const impossibleRead = blocks.findImpossibleRead();
   if (impossibleRead !== null) {
     return { kind: 'contradiction', items: selectCalls(problem, impossibleRead) };
   }
+
   const conflict = blocks.orderZones();
   checkBudget();
   if (conflict !== null) {
@@ -54,7 +62,7 @@ class Blocks {
    * For each call, the index of its block (a write and the reads of its value), or -1 if the call
    * is omitted.
    */
-  readonly #block: Int32Array;
+  readonly #blockOf: Int32Array;
   /**
    * For each block, the call numbers of its write, its first call to complete, and its last call to
    * be invoked. An entry is -1 if there is no such call.
@@ -66,20 +74,24 @@ class Blocks {
    * For each block (a write and the reads of its value), the earliest completion time and the
    * latest invocation time.
    */
-  readonly #end: Float64Array;
-  readonly #begin: Float64Array;
-  #sorted: Float64Array = new Float64Array();
+  readonly #firstEnd: Float64Array;
+  readonly #lastBegin: Float64Array;
+  /** The blocks in the order in which they take effect, once `orderZones` has succeeded. */
+  #sorted: Int32Array = new Int32Array();
 
   private constructor(calls: Problem<string, RegisterAction>['calls'], block: Int32Array, write: Int32Array) {
     this.#calls = calls;
     this.#count = write.length;
-    this.#block = block;
+    this.#blockOf = block;
     this.#write = write;
+
     this.#firstToEnd = new Int32Array(write.length).fill(-1);
     this.#lastToBegin = new Int32Array(write.length).fill(-1);
-    this.#end = new Float64Array(write.length).fill(Number.POSITIVE_INFINITY);
-    this.#begin = new Float64Array(write.length).fill(-2);
-    this.#end[0] = -1;
+    this.#firstEnd = new Float64Array(write.length).fill(Number.POSITIVE_INFINITY);
+    // The initial value counts as written from time -2 to -1, before the history.
+    this.#lastBegin = new Float64Array(write.length).fill(-2);
+    this.#firstEnd[0] = -1;
+
     for (let call = 0; call < calls.length; call++) {
       this.#extend(block[call]!, call);
     }
@@ -90,6 +102,7 @@ class Blocks {
    * written twice.
    */
   static of({ calls, initial }: Problem<string, RegisterAction>): Blocks | null {
+    // Number the values that were read.
     const byValue = new Map<string, number>([[initial, 0]]);
     let initialRead = false;
     for (const { action } of calls) {
@@ -105,9 +118,9 @@ class Blocks {
         byValue.set(action.value, byValue.size);
       }
     }
-    const observed = byValue.size;
+
     const block = new Int32Array(calls.length);
-    const writes: number[] = new Array(observed).fill(-1);
+    const writes: number[] = new Array(byValue.size).fill(-1);
     for (const [call, { action, required }] of calls.entries()) {
       if (action.f === 'cas' || action.f === 'differs') {
         return null;
@@ -116,6 +129,7 @@ class Blocks {
       if (action.f === 'read') {
         block[call] = id!;
       } else if (id === undefined || (id === 0 && !initialRead)) {
+        // Nobody read this write, so it is a block by itself.
         block[call] = required ? writes.push(call) - 1 : -1;
       } else if (id === 0 || writes[id] !== -1) {
         return null;
@@ -124,7 +138,7 @@ class Blocks {
         writes[id] = call;
       }
     }
-    return writes.length > keySpan ? null : new Blocks(calls, block, Int32Array.from(writes));
+    return new Blocks(calls, block, Int32Array.from(writes));
   }
 
   /**
@@ -137,8 +151,9 @@ class Blocks {
     for (let block = 1; block < this.#count; block++) {
       const write = this.#write[block]!;
       const first = this.#firstToEnd[block]!;
-      const end = this.#end[block]!;
-      if (end > earliest || (write >= 0 && end > (this.#calls[write]?.invoked ?? 0))) {
+      const end = this.#firstEnd[block]!;
+      const isWrittenInTime = write >= 0 && this.#calls[write]!.invoked < end;
+      if (isWrittenInTime || end > earliest) {
         continue;
       }
       result = write < 0 ? [first] : [first, write];
@@ -152,29 +167,26 @@ class Blocks {
    * the conflicting calls if that is impossible.
    */
   orderZones(): number[] | null {
-    const forward: number[] = [];
-    for (let block = 0; block < this.#count; block++) {
-      if (this.#isForward(block)) {
-        forward.push(block);
-      }
-    }
-    const starts = sortedBy(forward, (block) => this.#end[block]!);
-    for (let index = 1; index < starts.length; index++) {
-      const previous = blockOf(starts[index - 1]);
-      const next = blockOf(starts[index]);
-      if (this.#begin[previous]! > this.#end[next]!) {
+    // Forward zones must not overlap.
+    const zones = this.#forwardZones();
+    for (let index = 1; index < zones.length; index++) {
+      const previous = zones[index - 1]!;
+      const next = zones[index]!;
+      if (this.#lastBegin[previous]! > this.#firstEnd[next]!) {
         return this.#boundaryCalls(previous, next);
       }
     }
-    const zones = Int32Array.from(starts, blockOf);
-    const sortKeys = new Float64Array(this.#count);
+
+    // Give each block a time: the start of a forward zone, or a point of a backward zone that lies
+    // in no forward zone. Times are doubled, so that an odd one can mean "just after".
+    const times = new Float64Array(this.#count);
     for (let block = 0; block < this.#count; block++) {
-      const begin = this.#begin[block]!;
-      const end = this.#end[block]!;
+      const begin = this.#lastBegin[block]!;
+      const end = this.#firstEnd[block]!;
       let time = 2 * end;
       if (!this.#isForward(block)) {
         const enclosing = this.#lastZoneBefore(zones, begin);
-        const zoneEnd = enclosing < 0 ? -1 : this.#begin[enclosing]!;
+        const zoneEnd = enclosing < 0 ? -1 : this.#lastBegin[enclosing]!;
         if (zoneEnd > end) {
           return this.#boundaryCalls(enclosing, block);
         }
@@ -182,10 +194,22 @@ class Blocks {
         // hold another block's value at `begin`, place this block as soon as that is no longer so.
         time = zoneEnd > begin ? 2 * zoneEnd + 1 : 2 * begin;
       }
-      sortKeys[block] = keyOf(Math.max(time, 0), block);
+      times[block] = Math.max(time, 0);
     }
-    this.#sorted = sortKeys.sort();
+    this.#sorted = sortByTime(times);
     return null;
+  }
+
+  /** Returns the blocks that have a forward zone, sorted by its start. */
+  #forwardZones(): Int32Array {
+    const forward: number[] = [];
+    for (let block = 0; block < this.#count; block++) {
+      if (this.#isForward(block)) {
+        forward.push(block);
+      }
+    }
+    const starts = Float64Array.from(forward, (block) => Math.max(this.#firstEnd[block]!, 0));
+    return sortByTime(starts).map((index) => forward[index]!);
   }
 
   /**
@@ -193,23 +217,25 @@ class Blocks {
    * the reads in invocation order.
    */
   order(): Int32Array {
-    const calls = new IntList(this.#block.length);
+    // List all writes before all reads. Grouping by block keeps that order.
+    const calls = new IntList(this.#blockOf.length);
     for (const write of this.#write) {
       if (write >= 0) {
         calls.push(write);
       }
     }
-    this.#block.forEach((block, call) => {
+
+    this.#blockOf.forEach((block, call) => {
       if (block >= 0 && this.#write[block] !== call) {
         calls.push(call);
       }
     });
-    const blocks = calls.view().map((call) => this.#block[call]!);
-    const { starts, edges: members } = buildGraph(this.#count, blocks, calls.view());
+
+    const blocks = calls.view().map((call) => this.#blockOf[call]!);
+    const { starts, members } = groupInts(this.#count, blocks, calls.view());
     const order = new Int32Array(members.length);
     let length = 0;
-    for (const key of this.#sorted) {
-      const block = blockOf(key);
+    for (const block of this.#sorted) {
       for (let i = starts[block]!; i < starts[block + 1]!; i++) {
         order[length++] = members[i]!;
       }
@@ -217,27 +243,29 @@ class Blocks {
     return order;
   }
 
+  /** Adjusts a block's zone for one of its calls. */
   #extend(block: number, call: number): void {
     if (block < 0) {
       return;
     }
     const { invoked, completed } = this.#calls[call]!;
-    if (completed < this.#end[block]!) {
-      this.#end[block] = completed;
+    if (completed < this.#firstEnd[block]!) {
+      this.#firstEnd[block] = completed;
       this.#firstToEnd[block] = call;
     }
-    if (invoked > this.#begin[block]!) {
-      this.#begin[block] = invoked;
+    if (invoked > this.#lastBegin[block]!) {
+      this.#lastBegin[block] = invoked;
       this.#lastToBegin[block] = call;
     }
   }
 
   #isForward(block: number): boolean {
-    return this.#end[block]! < this.#begin[block]!;
+    return this.#firstEnd[block]! < this.#lastBegin[block]!;
   }
 
+  /** Returns the block of the last forward zone that starts before `time`, or -1. */
   #lastZoneBefore(zones: Int32Array, time: number): number {
-    const next = binarySearch(0, zones.length, (i) => this.#end[zones[i]!]! >= time);
+    const next = binarySearch(0, zones.length, (i) => this.#firstEnd[zones[i]!]! >= time);
     return next === 0 ? -1 : zones[next - 1]!;
   }
 
@@ -249,21 +277,4 @@ class Blocks {
     const calls = blocks.flatMap((block) => [this.#write[block]!, this.#firstToEnd[block]!, this.#lastToBegin[block]!]);
     return calls.filter((call) => call >= 0);
   }
-}
-
-/**
- * The multiplier used to pack a time and a block number into one number. It exceeds the number of
- * calls in any history. The packing is exact for times below 2^29.
- */
-const keySpan = 0x1_000_000;
-
-function keyOf(time: number, block: number): number {
-  return time * keySpan + block;
-}
-function blockOf(key: number | undefined): number {
-  return key! % keySpan;
-}
-
-function sortedBy(blocks: readonly number[], timeOf: (block: number) => number): Float64Array {
-  return Float64Array.from(blocks, (block) => keyOf(Math.max(timeOf(block), 0), block)).sort();
 }

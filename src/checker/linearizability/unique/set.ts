@@ -1,6 +1,6 @@
-import type { BudgetCheck, CallRef, Decision, Problem, SetAction } from '../model.ts';
+import type { BudgetCheck, Call, CallRef, Decision, Problem, SetAction } from '../model.ts';
 import { areCompletedCallsRequired, selectCalls } from './common.ts';
-import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
+import { type Conflict, callsInConflict, type GrowOnlyCalls, orderByReads, type ValueOrder } from './grow-only.ts';
 
 /**
  * Decides linearizability for sets in which each element is added only once and reads return the
@@ -9,95 +9,115 @@ import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
  */
 export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: BudgetCheck): Decision<SetAction> | null {
   const { calls, initial, model } = problem;
-  if (!areCompletedCallsRequired(calls) || model.step(initial, { f: 'read', elements: [], total: 0 }).length === 0) {
+  const startsEmpty = model.step(initial, { f: 'read', elements: [], total: 0 }).length > 0;
+  const growOnly = startsEmpty && areCompletedCallsRequired(calls) ? classifyCalls(calls) : null;
+  if (growOnly === null) {
     return null;
   }
-  const byElement = new Map<string, number>();
+
+  const valueOrder = orderElements(calls, growOnly, checkBudget);
+  const result = valueOrder.kind === 'conflict' ? valueOrder : orderByReads(calls, growOnly, valueOrder);
+  if (result.kind === 'linearizable') {
+    return result;
+  }
+
+  const items = selectCalls(problem, callsInConflict(growOnly, result));
+  return { kind: 'contradiction', items: items.map((item) => restrictRead(item, result.values)) };
+}
+
+/**
+ * Separates the adds from the reads. Returns null if there are other calls, if an add has a result,
+ * or if an element was added twice.
+ */
+function classifyCalls(calls: readonly Call<SetAction>[]): GrowOnlyCalls | null {
+  const valueNumbers = new Map<string, number>();
   const inserts: number[] = [];
-  const elements: string[] = [];
   const reads: number[] = [];
   for (const [call, { action }] of calls.entries()) {
     if (action.f === 'read') {
       reads.push(call);
-    } else if (action.f !== 'add' || action.changed !== null || byElement.has(action.element)) {
+    } else if (action.f !== 'add' || action.changed !== null || valueNumbers.has(action.element)) {
       return null;
     } else {
-      byElement.set(action.element, inserts.push(call) - 1);
-      elements.push(action.element);
+      valueNumbers.set(action.element, inserts.length);
+      inserts.push(call);
     }
   }
-  const elementsRead = (call: number): readonly string[] => (calls[call]!.action as SetAction & { f: 'read' }).elements;
-  reads.sort((a, b) => elementsRead(a).length - elementsRead(b).length || a - b);
-  const valueOrder: number[] = [];
+
+  reads.sort((a, b) => elementsRead(calls[a]!).length - elementsRead(calls[b]!).length || a - b);
+  return { valueNumbers, inserts, reads };
+}
+
+/** Goes through the reads, smallest first. Each must contain all elements seen so far. */
+function orderElements(
+  calls: readonly Call<SetAction>[],
+  growOnly: GrowOnlyCalls,
+  checkBudget: BudgetCheck,
+): ValueOrder | Conflict {
+  const { valueNumbers, inserts, reads } = growOnly;
+  const seen: number[] = [];
   const firstSeen = new Int32Array(inserts.length).fill(reads.length);
-  const contradiction = (involved: readonly number[], values: readonly number[]): Decision<SetAction> => {
-    const texts = values.map((value) => elements[value]!);
-    const adds = values.map((value) => inserts[value]!);
-    return {
-      kind: 'contradiction',
-      items: selectCalls(problem, [...involved, ...adds]).map((item) => restrictRead(item, texts)),
-    };
-  };
+  const valueOrder: ValueOrder = { kind: 'values', seen, firstSeen };
+
   for (const [index, call] of reads.entries()) {
     checkBudget();
-    let seenCount = 0;
+    const elements = elementsRead(calls[call]!);
     let previous: string | null = null;
-    for (const element of elementsRead(call)) {
-      const value = byElement.get(element);
-      if (value === undefined) {
-        return {
-          kind: 'contradiction',
-          items: selectCalls(problem, [call]).map((item) => restrictRead(item, [element])),
-        };
+    for (const element of elements) {
+      // The element must have been added, and appear once. Elements are sorted, so duplicates are
+      // neighbours.
+      const value = valueNumbers.get(element);
+      if (value === undefined || element === previous) {
+        return { kind: 'conflict', calls: [call], values: [element] };
       }
-      if (firstSeen[value] !== reads.length) {
-        if (element === previous) {
-          return contradiction([call], [value]);
-        }
-        seenCount++;
-      } else {
+      if (firstSeen[value] === reads.length) {
         firstSeen[value] = index;
-        valueOrder.push(value);
+        seen.push(value);
       }
       previous = element;
     }
-    const before = valueOrder.length - (elementsRead(call).length - seenCount);
-    if (seenCount === before) {
-      continue;
+    if (elements.length < seen.length) {
+      return findIncomparableRead(calls, growOnly, valueOrder, call);
     }
-    // This read is missing an element that a read of equal or smaller size returned. Elements are
-    // never removed, so of any two reads, one must be a subset of the other. These two reads
-    // therefore contradict each other.
-    const present = new Set(elementsRead(call));
-    const missing = valueOrder.find((value) => !present.has(elements[value]!))!;
-    const smaller = reads[firstSeen[missing]!]!;
-    const inSmaller = new Set(elementsRead(smaller));
-    const extra = elementsRead(call).find((element) => !inSmaller.has(element));
-    const value = extra === undefined ? undefined : byElement.get(extra);
-    return contradiction([call, smaller], value === undefined ? [missing] : [missing, value]);
   }
+
   // Sort the elements by the first read that returned them, and then by when their adds were
   // invoked.
-  valueOrder.sort((a, b) => firstSeen[a]! - firstSeen[b]! || a - b);
-  for (let value = 0; value < inserts.length; value++) {
-    if (firstSeen[value] === reads.length) {
-      valueOrder.push(value);
-    }
-  }
-  const growOnly: GrowOnlyHistory = { inserts: Int32Array.from(inserts), firstSeen, reads };
-  const arrangement = orderByReads(calls, growOnly, valueOrder);
-  if (arrangement.kind === 'order') {
-    return { kind: 'linearizable', order: arrangement.order };
-  }
-  return contradiction(arrangement.calls, arrangement.values);
+  seen.sort((a, b) => firstSeen[a]! - firstSeen[b]! || a - b);
+  return valueOrder;
 }
 
-/** Restricts a read's result to the elements in `texts`. Other calls are returned unchanged. */
-function restrictRead({ id, call }: CallRef<SetAction>, texts: readonly string[]): CallRef<SetAction> {
+/**
+ * Returns the conflict for a read that lacks an element of an earlier read, such as {b, c} after
+ * {a}. The earlier read is no larger, so each has an element that the other lacks, and neither can
+ * come first.
+ */
+function findIncomparableRead(
+  calls: readonly Call<SetAction>[],
+  { valueNumbers, reads }: GrowOnlyCalls,
+  { seen, firstSeen }: ValueOrder,
+  read: number,
+): Conflict {
+  const allElements = [...valueNumbers.keys()];
+  const returned = new Set(elementsRead(calls[read]!));
+  const missing = seen.find((value) => !returned.has(allElements[value]!))!;
+
+  const earlierRead = reads[firstSeen[missing]!]!;
+  const returnedEarlier = new Set(elementsRead(calls[earlierRead]!));
+  const extra = [...returned].find((element) => !returnedEarlier.has(element))!;
+  return { kind: 'conflict', calls: [read, earlierRead], values: [allElements[missing]!, extra] };
+}
+
+function elementsRead({ action }: Call<SetAction>): readonly string[] {
+  return action.f === 'read' ? action.elements : [];
+}
+
+/** Restricts a read's result to the elements in `cited`. Other calls are returned unchanged. */
+function restrictRead({ id, call }: CallRef<SetAction>, cited: readonly string[]): CallRef<SetAction> {
   const { action } = call;
   if (action.f !== 'read') {
     return { id, call };
   }
-  const elements = action.elements.filter((element) => texts.includes(element));
+  const elements = action.elements.filter((element) => cited.includes(element));
   return { id, call: { ...call, action: { f: 'read', elements, total: action.total } } };
 }
