@@ -1,3 +1,7 @@
+// Breadth-first search. It visits all states of one depth before any deeper one, so the first
+// counterexample is a shortest one, and an interrupted search has still covered every path up to
+// some length. The parallel search and the explorer build on `LevelSearch` too.
+
 import { Expander } from './expander.ts';
 import { FrontierReader, FrontierWriter } from './frontier.ts';
 import type { Model } from './model.ts';
@@ -88,14 +92,18 @@ export function searchBreadthFirst<State, Action>(
   const visited = VisitedSet.empty();
   const levels = new LevelSearch(model, visited, limits.depth);
   const { expander } = levels;
+
   let stopReason: StopReason | null = null;
   expander.seed();
   while (stopReason === null && levels.advance()) {
+    // Findings end the search only between levels, so that the counts do not depend on the order
+    // within one.
     if (isDecided(model, expander.discoveries)) {
       stopReason = 'found';
     } else if (levels.completeDepth >= (limits.depth ?? Number.POSITIVE_INFINITY)) {
       stopReason = 'depth';
     }
+
     for (let expanded = 1; stopReason === null && levels.expandOne(); expanded++) {
       if (expanded % statesPerCheck !== 0) {
         continue;
@@ -104,6 +112,7 @@ export function searchBreadthFirst<State, Action>(
       stopReason = limits.stop?.(levels.progress) ?? null;
     }
   }
+
   const { completeDepth } = levels;
   const findings = collectFindings(model, visited, expander.discoveries);
   return { ...expander.counts, strategy: 'bfs', stopReason, completeDepth, findings };

@@ -4,6 +4,7 @@ import type { Model } from './model.ts';
 import { collectFindings, isDecided, type SearchLimits, type SearchResult, type StopReason } from './search.ts';
 import { VisitedSet } from './visited-set.ts';
 
+/** The number of states to expand between limit checks. */
 const statesPerCheck = 512;
 
 /**
@@ -22,12 +23,14 @@ export function searchDepthFirst<State, Action>(
   const stack: FrontierEntry[] = [];
   const expander = new Expander(model, visited, (entry) => stack.push(entry), limits.depth);
   expander.seed();
+
   let stopReason: StopReason | null = null;
   while (stopReason === null && stack.length > 0) {
     expandDepthFirst(expander, stack, statesPerCheck);
     if (visited.isFull) {
       visited.grow();
     }
+
     const progress = { ...expander.counts, bytes: visited.bytes };
     limits.progress?.(progress);
     stopReason = limits.stop?.(progress) ?? null;
@@ -35,6 +38,7 @@ export function searchDepthFirst<State, Action>(
       stopReason = 'found';
     }
   }
+
   if (limits.depth !== undefined && expander.counts.depth >= limits.depth) {
     stopReason ??= 'depth';
   }

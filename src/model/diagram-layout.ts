@@ -1,3 +1,7 @@
+// Computes where everything in a sequence diagram goes; `sequence-diagram.ts` draws it. Each node
+// has a vertical *lifeline*, and each step a row. The layout proceeds from top to bottom, and adds
+// a message's arrow when it reaches the step that delivers or loses the message.
+
 import type { DiagramStep } from './model.ts';
 
 /** The positions of all elements in a sequence diagram, in pixels. */
@@ -45,6 +49,7 @@ export interface Label {
 /** The height of the area above the lifelines, in pixels. */
 export const headerHeight = 34;
 
+// Distances are in pixels.
 const firstX = 64;
 const lifelineGap = 130;
 const rightMargin = 56;
@@ -52,6 +57,25 @@ const rowHeight = 32;
 const noteHeight = 22;
 /** The width of the step-number column, in pixels. */
 const numbersWidth = 26;
+/** From a lifeline to its label, and from a label to the edge of the diagram. */
+const labelGap = 14;
+const labelMargin = 8;
+/** From the middle of a line of text down to its baseline. */
+const baselineOffset = 4;
+/**
+ * How far a label moves down if it is forced to the side of the arrows: above those that leave, or
+ * below the one that arrives.
+ */
+const labelShifts = { event: -9, message: 12 };
+/**
+ * The arrow of an undelivered message: its width, its drop, and the extra drop of each further one
+ * from the same step.
+ */
+const inFlightArrow = { width: 36, drop: 8, spread: 6 };
+/** How far a lost message ends before its receiver, as a fraction of the gap between lifelines. */
+const lostShortfall = 0.3;
+/** The width of a character, as a fraction of the font size. */
+const characterWidth = 0.525;
 
 /**
  * A diagram's dimensions, in pixels, for pages that show the step labels in a separate column
@@ -81,7 +105,7 @@ export function layoutDiagram(
 
 /** Returns a conservative (high) estimate of the width of `text`, in pixels. */
 export function textWidth(text: string, size = 12): number {
-  return Math.ceil(text.length * size * 0.525);
+  return Math.ceil(text.length * size * characterWidth);
 }
 
 interface SentMessage {
@@ -103,9 +127,11 @@ class Layout {
   readonly #marks: DiagramMark[] = [];
   readonly #labels: Label[] = [];
   readonly #sent: SentMessage[] = [];
+  /** For each lifeline that is down, the vertical position of its crash. */
   readonly #downSince = new Map<number, number>();
   readonly #compact: CompactDimensions | null;
   #width: number;
+  /** The vertical position of the next row. */
   #y = headerHeight + 20;
 
   constructor(names: readonly string[], compact: CompactDimensions | null) {
@@ -117,6 +143,7 @@ class Layout {
   add({ lifeline, others = [], kind, label, message, sent, notes }: DiagramStep): void {
     const y = this.#y;
     this.#rows.push({ y, label });
+
     if (message !== null) {
       this.#addArrow(message, lifeline, kind === 'drop' ? 'lost' : 'delivered', label);
     } else {
@@ -125,8 +152,9 @@ class Layout {
       }
       // Place the step's label on the side of the lifeline with fewer outgoing arrows.
       const toRight = sent.filter(({ to }) => to > lifeline).length;
-      this.#label(lifeline, 2 * toRight > sent.length ? 'left' : 'right', label, -9);
+      this.#label(lifeline, 2 * toRight > sent.length ? 'left' : 'right', label, labelShifts.event);
     }
+
     for (const index of [lifeline, ...others]) {
       if (kind === 'crash') {
         this.#downSince.set(index, y);
@@ -138,12 +166,13 @@ class Layout {
     for (const [index, { id, to, label: text }] of sent.entries()) {
       this.#sent.push({ id, from: lifeline, to, label: text, y, index, isDelivered: false });
     }
+
     this.#y += this.#compact?.rowHeights[this.#rows.length - 1] ?? rowHeight;
     if (this.#compact !== null) {
       return;
     }
     for (const note of notes) {
-      this.#addRightLabel('note', lifeline, this.#y - rowHeight + noteHeight + 4, note);
+      this.#addRightLabel('note', lifeline, this.#y - rowHeight + noteHeight + baselineOffset, note);
       this.#y += noteHeight;
     }
   }
@@ -158,6 +187,7 @@ class Layout {
         this.#addInFlightArrow(sent);
       }
     }
+
     return {
       width: Math.ceil(this.#width),
       height: bottom,
@@ -177,28 +207,29 @@ class Layout {
    */
   #addArrow(
     message: NonNullable<DiagramStep['message']>,
-    index: number,
+    receiver: number,
     kind: 'delivered' | 'lost',
     label: string,
   ): void {
-    const duplicates = this.#sent.filter(({ id, to }) => id === message.id && to === index);
-    const sent = duplicates.find(({ isDelivered: arrived }) => !arrived) ?? duplicates.at(-1);
+    const duplicates = this.#sent.filter(({ id, to }) => id === message.id && to === receiver);
+    const sent = duplicates.find(({ isDelivered }) => !isDelivered) ?? duplicates.at(-1);
     if (sent !== undefined) {
       sent.isDelivered = true;
     }
+
     const fromX = this.#x(message.from);
-    const lifelineX = this.#x(index);
+    const lifelineX = this.#x(receiver);
     // A cross lies just short of the receiver, so that it is never on another lifeline.
-    const toX = kind === 'lost' ? this.#x(index - 0.3 * Math.sign(index - message.from)) : lifelineX;
+    const toX = kind === 'lost' ? this.#x(receiver - lostShortfall * Math.sign(receiver - message.from)) : lifelineX;
     // A message that no step sent was in flight from the start, so its arrow begins at the top of
     // the diagram.
     const fromY = sent?.y ?? this.#rowY(message.sentIn ?? -1);
     this.#arrows.push({ kind, fromX, fromY, toX, toY: this.#y, label });
+
     const text = kind === 'lost' ? `lost: ${label}` : label;
-    const offsetY = 12;
-    const isShifted = this.#label(index, message.from <= index ? 'right' : 'left', text, offsetY);
+    const isShifted = this.#label(receiver, message.from <= receiver ? 'right' : 'left', text, labelShifts.message);
     if (isShifted) {
-      this.#y += offsetY;
+      this.#y += labelShifts.message;
     }
   }
 
@@ -218,8 +249,10 @@ class Layout {
   #addInFlightArrow({ from, to, y, label, index }: SentMessage): void {
     const fromX = this.#x(from);
     const direction = to < from ? -1 : 1;
-    const toY = Math.min(y + 8 + 6 * index, this.#y - 2);
-    this.#arrows.push({ kind: 'in-flight', fromX, fromY: y, toX: fromX + 36 * direction, toY, label });
+    const toX = fromX + inFlightArrow.width * direction;
+    // The arrow must end just above the bottom of the diagram at the latest.
+    const toY = Math.min(y + inFlightArrow.drop + inFlightArrow.spread * index, this.#y - 2);
+    this.#arrows.push({ kind: 'in-flight', fromX, fromY: y, toX, toY, label });
   }
 
   #endDowntime(lifeline: number, y: number): void {
@@ -234,28 +267,31 @@ class Layout {
   /**
    * Places a label on the given side of a lifeline. A label that does not fit on the left moves to
    * the right and is offset vertically by `shift` pixels to clear the arrows there.
+   * Returns whether it moved.
    */
   #label(lifeline: number, side: 'left' | 'right', text: string, shift: number): boolean {
     if (this.#compact !== null) {
       return false;
     }
+
     const width = textWidth(text);
-    const isShifted = side === 'left' && this.#x(lifeline) - 22 - width < numbersWidth;
-    const y = this.#y + 4 + (isShifted ? shift : 0);
+    const fitsLeft = this.#x(lifeline) - labelGap - width - labelMargin >= numbersWidth;
+    const isShifted = side === 'left' && !fitsLeft;
+    const y = this.#y + baselineOffset + (isShifted ? shift : 0);
     if (side === 'right' || isShifted) {
       this.#addRightLabel('label', lifeline, y, text);
     } else {
-      this.#labels.push({ kind: 'label', x: this.#x(lifeline) - 14, y, anchor: 'end', text, width });
+      this.#labels.push({ kind: 'label', x: this.#x(lifeline) - labelGap, y, anchor: 'end', text, width });
     }
     return isShifted;
   }
 
   /** Places text to the right of a lifeline, widening the diagram if necessary. */
   #addRightLabel(kind: Label['kind'], lifeline: number, y: number, text: string): void {
-    const x = this.#x(lifeline) + 14;
+    const x = this.#x(lifeline) + labelGap;
     const width = textWidth(text);
     this.#labels.push({ kind, x, y, anchor: 'start', text, width });
-    this.#width = Math.max(this.#width, x + width + 8);
+    this.#width = Math.max(this.#width, x + width + labelMargin);
   }
 
   #x(lifeline: number): number {

@@ -1,3 +1,10 @@
+// The step that breadth-first and depth-first search share: *expanding* a state. The searches
+// differ only in the order in which they take states from the *frontier*, the states that are
+// visited but not yet expanded.
+//
+// An `eventually` property is *pending* on a path until it holds in one of the path's states. A
+// path that ends with a pending property is a counterexample to it.
+
 import { assert } from '../base/assert.ts';
 import { addSalt, type Fingerprint, newFingerprint } from './fingerprint.ts';
 import { type FrontierEntry, maxEventuallyProperties } from './frontier.ts';
@@ -41,14 +48,14 @@ export function mergeCounts(all: readonly SearchCounts[]): SearchCounts {
  */
 export interface Discovery {
   readonly property: number;
+  /** The two halves of the state's key in the visited set. */
   readonly high: number;
   readonly low: number;
   readonly depth: number;
 }
 
 /**
- * Generates a state's successors, keeps the new ones, and checks the properties against them. Used
- * by all searches.
+ * Generates a state's successors, keeps the new ones, and checks the properties against them.
  *
  * The visited set is keyed by a state's fingerprint combined with the `eventually` properties that
  * have not yet held on the path to it. A state is therefore expanded again if it is reached with
@@ -67,7 +74,7 @@ export class Expander<State, Action> {
   readonly #push: (entry: FrontierEntry) => void;
   readonly #maxDepth: number;
   readonly #key: Fingerprint = newFingerprint();
-  readonly #bits: ReadonlyMap<number, number>;
+  readonly #eventuallyBits: ReadonlyMap<number, number>;
   /**
    * The length of the shortest example or counterexample found so far for each property, indexed by
    * property.
@@ -90,7 +97,7 @@ export class Expander<State, Action> {
     this.#visited = visited;
     this.#push = push;
     this.#maxDepth = maxDepth;
-    this.#bits = eventuallyBits(model.properties);
+    this.#eventuallyBits = eventuallyBits(model.properties);
     this.#discoveryDepths = model.properties.map(() => Number.MAX_SAFE_INTEGER);
   }
 
@@ -99,7 +106,7 @@ export class Expander<State, Action> {
    * set.
    */
   seed(): void {
-    const parent = { ...rootParent, pending: allBits(this.#bits) };
+    const parent = { ...rootParent, pending: allBits(this.#eventuallyBits) };
     for (const state of this.#model.initialStates()) {
       if (!this.#model.withinBoundary(state)) {
         continue;
@@ -119,6 +126,7 @@ export class Expander<State, Action> {
     const { states, outOfBounds } = this.counts;
     const state = this.#model.unpack(entry.words);
     let isTerminal = true;
+
     for (const action of this.#model.actions(state)) {
       const next = this.#model.next(state, action);
       if (next === null) {
@@ -130,13 +138,15 @@ export class Expander<State, Action> {
       } else {
         this.counts.outOfBounds++;
       }
-      if (!this.#isVisitedFull()) {
-        continue;
+
+      if (this.#isVisitedFull()) {
+        // The retry generates these states again. It finds them visited, so `unique` stays right.
+        this.counts.states = states;
+        this.counts.outOfBounds = outOfBounds;
+        return false;
       }
-      this.counts.states = states;
-      this.counts.outOfBounds = outOfBounds;
-      return false;
     }
+
     if (entry.pending !== 0 && isTerminal) {
       this.#checkTerminalState(entry);
     }
@@ -161,12 +171,13 @@ export class Expander<State, Action> {
     this.#model.fingerprint(state, key);
     let { pending } = parent;
     if (pending !== 0) {
-      pending = pendingProperties(this.#model.properties, this.#bits, state, pending);
+      pending = pendingProperties(this.#model.properties, this.#eventuallyBits, state, pending);
       addSalt(key, pending);
     }
     if (!this.#visited.insert(key, parent.high, parent.low)) {
       return;
     }
+
     const depth = parent.depth + 1;
     const high = key[0]!;
     const low = key[1]!;
@@ -175,6 +186,7 @@ export class Expander<State, Action> {
     if (depth > this.counts.depth) {
       this.counts.depth = depth;
     }
+
     this.#checkProperties(state, high, low, depth);
     if (depth < this.#maxDepth) {
       this.#push({ words: this.#model.pack(state), high, low, depth, pending });
@@ -191,16 +203,15 @@ export class Expander<State, Action> {
       if (this.#discoveryDepths[index]! < depth) {
         continue;
       }
-      if (property.holds(state) !== (property.expectation === 'sometimes')) {
-        continue;
+      if (isDecisive(property, state)) {
+        recordDiscovery(this.discoveries, { property: index, high, low, depth });
+        this.#discoveryDepths[index] = depth;
       }
-      recordDiscovery(this.discoveries, { property: index, high, low, depth });
-      this.#discoveryDepths[index] = depth;
     }
   }
 
   #checkTerminalState({ high, low, depth, pending }: FrontierEntry): void {
-    for (const [index, bit] of this.#bits) {
+    for (const [index, bit] of this.#eventuallyBits) {
       if ((pending & bit) !== 0) {
         recordDiscovery(this.discoveries, { property: index, high, low, depth });
       }
@@ -212,6 +223,15 @@ type Parent = Omit<FrontierEntry, 'words'>;
 
 /** A placeholder predecessor for the model's initial states, which have none. */
 const rootParent: Parent = { high: 0, low: 0, depth: 0, pending: 0 };
+
+/**
+ * Whether a state is an example of a `sometimes` property, or a counterexample to an `always`
+ * property.
+ */
+export function isDecisive<State>(property: Property<State>, state: State): boolean {
+  const holds = property.holds(state);
+  return property.expectation === 'sometimes' ? holds === true : holds === false;
+}
 
 /**
  * Records the final state of an example or counterexample for a property, unless a better one is

@@ -1,3 +1,6 @@
+// The frontier of a search, packed into blocks of integers. It may hold millions of states, which
+// as objects would burden the garbage collector and could not pass between threads without copying.
+
 import { assert } from '../base/assert.ts';
 
 /**
@@ -19,6 +22,7 @@ export interface FrontierEntry {
   pending: number;
 }
 
+/** The number of bits for `pending`. The rest of its word holds `depth`. */
 export const maxEventuallyProperties = 8;
 const pendingMask = (1 << maxEventuallyProperties) - 1;
 const headerWords = 4;
@@ -45,6 +49,7 @@ export class FrontierWriter {
       this.flush();
     }
     this.#block ??= new Int32Array(new SharedArrayBuffer(4 * Math.max(blockWords, firstEntry + entryWords)));
+
     const block = this.#block;
     let offset = this.#used;
     block[offset++] = words.length;
@@ -69,6 +74,7 @@ export class FrontierWriter {
   }
 }
 
+/** Unpacks the entries of a block that a `FrontierWriter` has emitted, in order. */
 export class FrontierReader {
   readonly #block: Int32Array;
   /** The index of the next entry in the block. Another reader can resume from this index. */
@@ -91,12 +97,14 @@ export class FrontierReader {
     const high = block[offset + 1]!;
     const low = block[offset + 2]!;
     const depthAndPending = block[offset + 3]!;
+
     offset += headerWords;
     const words: number[] = [];
     for (let i = 0; i < length; i++) {
       words.push(block[offset++]!);
     }
     this.position = offset;
+
     const pending = depthAndPending & pendingMask;
     return { words, high, low, depth: depthAndPending >>> maxEventuallyProperties, pending };
   }

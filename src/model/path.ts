@@ -1,3 +1,7 @@
+// Paths through a model, and how to recover them. To save memory, a search keeps only fingerprints,
+// not states or actions. A path is rebuilt by *replay*: from the initial state, try each action
+// until one leads to the next fingerprint.
+
 import { assert, present } from '../base/assert.ts';
 import { allBits, eventuallyBits, pendingProperties } from './expander.ts';
 import { addSalt, type Fingerprint, formatFingerprint, newFingerprint } from './fingerprint.ts';
@@ -50,11 +54,13 @@ export function pathTo<State, Action>(
   high: number,
   low: number,
 ): Path<State, Action> {
+  // Follow the parents back to the initial state, whose parent is (0, 0).
   const keys: string[] = [];
   const key = Int32Array.of(high, low);
   while (key[0] !== 0 || key[1] !== 0) {
     keys.unshift(formatFingerprint(key[0]!, key[1]!));
-    assert(visited.parentOf(key, key), 'a visited state must have a parent');
+    const isVisited = visited.parentOf(key, key);
+    assert(isVisited, 'a visited state must have a parent');
   }
   return pathOfKeys(model, keys);
 }
@@ -77,6 +83,10 @@ export function stateFingerprint<State, Action>(model: Model<State, Action>, sta
   return stateKey(model, state, 0);
 }
 
+/**
+ * Returns a state's key as a hexadecimal string, given the bitmask of the `eventually` properties
+ * that have not held yet.
+ */
 export function stateKey<State, Action>(model: Model<State, Action>, state: State, pending: number): string {
   const key: Fingerprint = newFingerprint();
   model.fingerprint(state, key);
@@ -99,10 +109,12 @@ function replay<State, Action>(
   for (const key of keys) {
     assert(/^[0-9a-f]{16}$/.test(key), `a fingerprint has 16 hexadecimal digits, not ${key}`);
   }
+
   const initials = model.initialStates().filter((candidate) => keyOf(candidate, null).key === keys[0]);
   if (initials.length === 0) {
     return null;
   }
+
   const initial = initials[0] as State;
   let state = initial;
   let { pending } = keyOf(initial, null);

@@ -1,3 +1,9 @@
+// Hashing and equality of plain data, by content.
+//
+// A hash has 64 bits, computed as two 32-bit halves because JavaScript has no fast 64-bit integers.
+// It need not resist attacks, but collisions must be rare: a search takes states with equal hashes
+// to be the same. Changing a constant here changes the fingerprints in all explorer links.
+
 import { assert } from '../base/assert.ts';
 import { mixBits } from '../base/mix-bits.ts';
 import { type Fingerprint, finalizeHash } from './fingerprint.ts';
@@ -21,6 +27,7 @@ export function equalPlain(a: unknown, b: unknown): boolean {
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) {
     return Object.is(a, b);
   }
+
   if (Array.isArray(a)) {
     return Array.isArray(b) && equalItems(a, b);
   }
@@ -36,12 +43,39 @@ export function equalPlain(a: unknown, b: unknown): boolean {
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
+ * An arbitrary constant for each type, so that similar values such as 0, false, '' and [] hash
+ * differently.
+ */
+const seeds = {
+  true: 0x3c6ef372,
+  false: 0x1b873593,
+  null: 0x510e527f,
+  integer: 0x428a2f98,
+  float: 0x71374491,
+  array: 0x6a09e667,
+  bytes: 0x2545f491,
+  objectHigh: 0x5be0cd19,
+  objectLow: 0x1f83d9ab,
+  stringHigh: 0xbb67ae85,
+  stringLow: 0x3c6ef372,
+  wordLow: 0x632be5ab,
+};
+
+// Odd multipliers that spread bits well, from well-known hash functions.
+const goldenRatio = 0x9e3779b1;
+const murmurFirst = 0x85ebca6b;
+const murmurSecond = 0xc2b2ae35;
+const xxhashPrime = 0x27d4eb2f;
+const fnvPrime = 0x01000193;
+
+/**
  * The two halves of the most recently computed hash. They are module-level variables because
  * returning a pair would allocate an object for every nested value.
  */
 let high = 0;
 let low = 0;
 
+/** Hashes a value into `high` and `low`. */
 function hashValue(value: unknown): void {
   switch (typeof value) {
     case 'number':
@@ -54,16 +88,16 @@ function hashValue(value: unknown): void {
       return;
     }
     case 'boolean':
-      hashWord(value ? 0x3c6ef372 : 0x1b873593);
+      hashWord(value ? seeds.true : seeds.false);
       return;
     default:
       assert(typeof value === 'object', () => `a ${typeof value} is not plain data`);
       if (value === null) {
-        hashWord(0x510e527f);
+        hashWord(seeds.null);
       } else if (Array.isArray(value)) {
-        hashItems(value, 0x6a09e667);
+        hashItems(value, seeds.array);
       } else if (value instanceof Uint8Array) {
-        hashItems(value, 0x2545f491);
+        hashItems(value, seeds.bytes);
       } else {
         const prototype: unknown = Object.getPrototypeOf(value);
         assert(prototype === Object.prototype || prototype === null, 'a class instance is not plain data');
@@ -73,30 +107,30 @@ function hashValue(value: unknown): void {
 }
 
 function hashNumber(value: number): void {
-  if ((value | 0) === value && !Object.is(value, -0)) {
-    hashWord(value ^ 0x428a2f98);
+  const isInt32 = (value | 0) === value && !Object.is(value, -0);
+  if (isInt32) {
+    hashWord(value ^ seeds.integer);
     return;
   }
   float[0] = value;
-  high = mixBits(floatWords[0]! ^ 0x71374491);
+  high = mixBits(floatWords[0]! ^ seeds.float);
   low = mixBits(floatWords[1]! + high);
 }
 
 function hashItems(items: ArrayLike<unknown>, seed: number): void {
-  let h = seed ^ items.length;
-  let l = Math.imul(seed, 0x9e3779b1);
+  let runningHigh = seed ^ items.length;
+  let runningLow = Math.imul(seed, goldenRatio);
   for (let index = 0; index < items.length; index++) {
     hashValue(items[index]);
-    h = Math.imul(h ^ high, 0x85ebca6b) + (h >>> 15);
-    l = Math.imul(l ^ low, 0xc2b2ae35) + (l >>> 13);
+    runningHigh = Math.imul(runningHigh ^ high, murmurFirst) + (runningHigh >>> 15);
+    runningLow = Math.imul(runningLow ^ low, murmurSecond) + (runningLow >>> 13);
   }
-  high = mixBits(h ^ Math.imul(l, 0x27d4eb2f));
-  low = mixBits(l + high);
+  combineHalves(runningHigh, runningLow);
 }
 
 function hashFields(fields: Fields): void {
-  let h = 0x5be0cd19;
-  let l = 0x1f83d9ab;
+  let runningHigh = seeds.objectHigh;
+  let runningLow = seeds.objectLow;
   for (const key in fields) {
     const part = fields[key];
     if (part === undefined) {
@@ -105,16 +139,21 @@ function hashFields(fields: Fields): void {
     const name = hashString(key);
     hashValue(part);
     // Sum the field hashes so that the result is independent of key order.
-    h = (h + mixBits(Math.imul(high, 0x9e3779b1) ^ name[0]!)) | 0;
-    l = (l + mixBits(Math.imul(low, 0x85ebca6b) ^ name[1]!)) | 0;
+    runningHigh = (runningHigh + mixBits(Math.imul(high, goldenRatio) ^ name[0]!)) | 0;
+    runningLow = (runningLow + mixBits(Math.imul(low, murmurFirst) ^ name[1]!)) | 0;
   }
-  high = mixBits(h ^ Math.imul(l, 0x27d4eb2f));
-  low = mixBits(l + high);
+  combineHalves(runningHigh, runningLow);
+}
+
+/** Sets `high` and `low` so that each depends on both running halves. */
+function combineHalves(runningHigh: number, runningLow: number): void {
+  high = mixBits(runningHigh ^ Math.imul(runningLow, xxhashPrime));
+  low = mixBits(runningLow + high);
 }
 
 function hashWord(word: number): void {
   high = mixBits(word);
-  low = mixBits(high + 0x632be5ab);
+  low = mixBits(high + seeds.wordLow);
 }
 
 /** Returns a string's hash. Hashes are cached, because states mostly repeat the same few names. */
@@ -123,14 +162,16 @@ function hashString(text: string): Fingerprint {
   if (cached !== undefined) {
     return cached;
   }
-  let h = 0xbb67ae85 ^ text.length;
-  let l = 0x3c6ef372;
+
+  let runningHigh = seeds.stringHigh ^ text.length;
+  let runningLow = seeds.stringLow;
   for (let index = 0; index < text.length; index++) {
-    h = Math.imul(h ^ text.charCodeAt(index), 0x01000193);
-    l = Math.imul((l << 5) ^ (l >>> 27) ^ text.charCodeAt(index), 0x9e3779b1);
+    runningHigh = Math.imul(runningHigh ^ text.charCodeAt(index), fnvPrime);
+    runningLow = Math.imul((runningLow << 5) ^ (runningLow >>> 27) ^ text.charCodeAt(index), goldenRatio);
   }
   const hash = Int32Array.of(0, 0);
-  finalizeHash(h, l, hash);
+  finalizeHash(runningHigh, runningLow, hash);
+
   if (stringHashes.size >= maxCachedStrings) {
     stringHashes.clear();
   }
@@ -140,6 +181,8 @@ function hashString(text: string): Fingerprint {
 
 const stringHashes = new Map<string, Fingerprint>();
 const maxCachedStrings = 10_000;
+
+/** Two views of the same memory, to get at the bits of a number. */
 const float = new Float64Array(1);
 const floatWords = new Int32Array(float.buffer);
 
@@ -155,6 +198,7 @@ function equalItems(a: ArrayLike<unknown>, b: ArrayLike<unknown>): boolean {
   return true;
 }
 
+/** Whether `b` has all fields of `a`, and no more. A field that is undefined counts as absent. */
 function equalFields(a: Fields, b: Fields): boolean {
   let fieldCountDiff = 0;
   for (const key in a) {

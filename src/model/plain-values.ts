@@ -1,8 +1,9 @@
+// Plain data consists of null, booleans, numbers, strings, `Uint8Array`s, and arrays and objects of
+// plain data. The model checker can compare, hash and store it, and pass it between threads. This
+// file encodes it; `plain-hash.ts` compares and hashes it.
+
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
-
-// Plain data consists of null, booleans, numbers, strings, `Uint8Array`s, and arrays and objects of
-// plain data. The model checker can compare, hash and store it, and pass it between threads.
 
 /**
  * Encodes a value as bytes. Two values have the same encoding if and only if they are equal. Object
@@ -38,11 +39,14 @@ export function packPlain(value: unknown): number[] {
 export function unpackPlain(words: readonly number[]): unknown {
   const bytes = new Uint8Array(words[0]!);
   for (let offset = 0; offset < bytes.length; offset++) {
-    bytes[offset] = words[1 + (offset >>> 2)]! >>> (8 * (offset & 3));
+    const word = words[1 + (offset >>> 2)]!;
+    const byteInWord = offset & 3;
+    bytes[offset] = word >>> (8 * byteInWord);
   }
   return decodePlain(bytes);
 }
 
+/** One buffer serves all calls of `encodePlain`. */
 const writer = new ByteWriter(1024);
 
 const tags = { null: 0, false: 1, true: 2, integer: 3, number: 4, string: 5, bytes: 6, array: 7, object: 8 } as const;
@@ -113,6 +117,7 @@ function writeObject(value: unknown): void {
   assert(typeof value === 'object' && value !== null, () => `a ${typeof value} is not plain data`);
   const prototype: unknown = Object.getPrototypeOf(value);
   assert(prototype === Object.prototype || prototype === null, 'a class instance is not plain data');
+
   const entries = Object.entries(value).filter(([, part]) => part !== undefined);
   entries.sort(([a], [b]) => (a < b ? -1 : 1));
   writer.u8(tags.object).u32(entries.length);
@@ -127,6 +132,7 @@ function read(reader: ByteReader): unknown {
   if (tag >= firstInlineTag) {
     return tag - firstInlineTag;
   }
+
   switch (tag) {
     case tags.null:
       return null;
@@ -148,7 +154,8 @@ function read(reader: ByteReader): unknown {
       assert(tag === tags.object, () => `unknown tag ${tag}`);
       const value: Record<string, unknown> = {};
       for (let remaining = reader.u32(); remaining > 0; remaining--) {
-        value[reader.string()] = read(reader);
+        const key = reader.string();
+        value[key] = read(reader);
       }
       return value;
     }

@@ -1,3 +1,5 @@
+// What all search strategies share: their limits, their results, and how to read a result.
+
 import type { Discovery, SearchCounts } from './expander.ts';
 import type { Model, Property } from './model.ts';
 import { type Path, pathTo } from './path.ts';
@@ -63,18 +65,21 @@ export interface PropertyResult<State, Action> {
  */
 export type PropertyOutcome = 'violated' | 'holds' | 'never' | 'open';
 
+/** Returns what one of a search's findings says about its property. */
 export function outcomeOf<State, Action>(
   result: SearchResult<State, Action>,
   finding: PropertyResult<State, Action>,
 ): PropertyOutcome {
-  const { property, path } = finding;
-  if (property.expectation === 'sometimes') {
-    return path !== null ? 'holds' : result.stopReason === null ? 'never' : 'open';
+  const wantsExample = finding.property.expectation === 'sometimes';
+  if (finding.path !== null) {
+    return wantsExample ? 'holds' : 'violated';
   }
-  if (path !== null) {
-    return 'violated';
+
+  // Having found no path proves something only if the search was exhaustive.
+  if (result.stopReason !== null) {
+    return 'open';
   }
-  return result.stopReason === null ? 'holds' : 'open';
+  return wantsExample ? 'never' : 'holds';
 }
 
 /**

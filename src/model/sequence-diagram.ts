@@ -26,9 +26,11 @@ export function sequenceDiagram<State, Action>(
     present(model.lifelines, 'a model must have lifelines to draw a sequence diagram'),
     diagramSteps(model, path),
   );
+
   const titleOffset = title === undefined ? 0 : titleHeight;
   const width = Math.max(layout.width, textWidth(title ?? '', titleSize) + 16);
   const height = layout.height + titleOffset;
+
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" class="sequence" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">`,
     `<title>${escapeXml(accessibleName(layout, title))}</title>`,
@@ -102,23 +104,39 @@ export function drawLines({ height, lifelines, gaps, arrows, marks }: DiagramLay
   ];
 }
 
-function drawArrow({ kind, fromX, fromY, toX, toY, label }: Arrow): string {
-  const line = `<line class="arrow${kind === 'delivered' ? '' : ` ${kind}`}" x1="${fromX}" y1="${fromY}" x2="${toX}" y2="${toY}"/>`;
-  const tip = kind === 'delivered' ? drawArrowhead(fromX, fromY, toX, toY) : kind === 'lost' ? drawCross(toX, toY) : '';
-  return `<g><title>${escapeXml(label)}</title>${line}${tip}</g>`;
+function drawArrow(arrow: Arrow): string {
+  const { kind, fromX, fromY, toX, toY, label } = arrow;
+  const classes = kind === 'delivered' ? 'arrow' : `arrow ${kind}`;
+  const line = `<line class="${classes}" x1="${fromX}" y1="${fromY}" x2="${toX}" y2="${toY}"/>`;
+  return `<g><title>${escapeXml(label)}</title>${line}${drawTip(arrow)}</g>`;
 }
 
+function drawTip(arrow: Arrow): string {
+  switch (arrow.kind) {
+    case 'delivered':
+      return drawArrowhead(arrow);
+    case 'lost':
+      return drawCross(arrow.toX, arrow.toY);
+    case 'in-flight':
+      return '';
+  }
+}
+
+/** The size of an arrowhead, in pixels. */
+const arrowhead = { length: 9, halfWidth: 4 };
+
 /** Draws an arrowhead: a triangle pointing in the arrow's direction. */
-function drawArrowhead(fromX: number, fromY: number, toX: number, toY: number): string {
+function drawArrowhead({ fromX, fromY, toX, toY }: Arrow): string {
   const length = Math.sqrt((toX - fromX) ** 2 + (toY - fromY) ** 2) || 1;
   const unitX = (toX - fromX) / length;
   const unitY = (toY - fromY) / length;
-  const baseX = toX - 9 * unitX;
-  const baseY = toY - 9 * unitY;
+
+  const baseX = toX - arrowhead.length * unitX;
+  const baseY = toY - arrowhead.length * unitY;
   const corners = [
     [toX, toY],
-    [baseX - 4 * unitY, baseY + 4 * unitX],
-    [baseX + 4 * unitY, baseY - 4 * unitX],
+    [baseX - arrowhead.halfWidth * unitY, baseY + arrowhead.halfWidth * unitX],
+    [baseX + arrowhead.halfWidth * unitY, baseY - arrowhead.halfWidth * unitX],
   ];
   const points = corners.map((corner) => corner.map((value) => Math.round(value * 10) / 10).join(','));
   return `<polygon class="tip" points="${points.join(' ')}"/>`;

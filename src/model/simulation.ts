@@ -1,5 +1,5 @@
 import { type Random, seededRandom } from '../base/random.ts';
-import { allBits, eventuallyBits, pendingProperties, type SearchCounts } from './expander.ts';
+import { allBits, eventuallyBits, isDecisive, pendingProperties, type SearchCounts } from './expander.ts';
 import type { Model } from './model.ts';
 import { pathOfKeys, stateKey } from './path.ts';
 import { isDecided, type PropertyResult, type SearchLimits, type SearchResult, type StopReason } from './search.ts';
@@ -32,12 +32,14 @@ export function simulate<State, Action>(
 ): SearchResult<State, Action> {
   const walker = new Walker(model, seededRandom(seed), limits.depth ?? defaultWalkDepth);
   let stopReason: StopReason | null = null;
-  for (let remaining = walks; remaining > 0 && stopReason === null; ) {
+  let remaining = walks;
+  while (remaining > 0 && stopReason === null) {
     remaining -= walker.walk(remaining, statesPerCheck);
     const progress = { ...walker.counts, bytes: 0 };
     limits.progress?.(progress);
     stopReason = isDecided(model, walker.walkPaths) ? 'found' : (limits.stop?.(progress) ?? null);
   }
+
   return {
     ...walker.counts,
     strategy: 'simulation',
@@ -60,7 +62,9 @@ export function collectWalkFindings<State, Action>(
 interface Walk<State> {
   /** The state that the walk visits next. */
   state: State;
+  /** A bitmask of the `eventually` properties that have not held yet. */
   pending: number;
+  /** The keys of the states so far: in order, and as a set. */
   readonly keys: string[];
   readonly visited: Set<string>;
 }
@@ -74,16 +78,16 @@ export class Walker<State, Action> {
   readonly walkPaths: WalkPaths = new Map();
   readonly #model: Model<State, Action>;
   readonly #random: Random;
-  readonly #depth: number;
-  readonly #bits: ReadonlyMap<number, number>;
+  readonly #maxDepth: number;
+  readonly #eventuallyBits: ReadonlyMap<number, number>;
   /** The walk in progress, or null between walks. */
   #walk: Walk<State> | null = null;
 
-  constructor(model: Model<State, Action>, random: Random, depth: number) {
+  constructor(model: Model<State, Action>, random: Random, maxDepth: number) {
     this.#model = model;
     this.#random = random;
-    this.#depth = depth;
-    this.#bits = eventuallyBits(model.properties);
+    this.#maxDepth = maxDepth;
+    this.#eventuallyBits = eventuallyBits(model.properties);
   }
 
   /**
@@ -109,10 +113,12 @@ export class Walker<State, Action> {
     if (walk === null) {
       return true;
     }
+
     const { keys, visited } = walk;
-    walk.pending = pendingProperties(this.#model.properties, this.#bits, walk.state, walk.pending);
+    walk.pending = pendingProperties(this.#model.properties, this.#eventuallyBits, walk.state, walk.pending);
     const key = stateKey(this.#model, walk.state, walk.pending);
     keys.push(key);
+
     if (!visited.has(key)) {
       this.counts.unique++;
     }
@@ -120,15 +126,18 @@ export class Walker<State, Action> {
     this.counts.states++;
     this.counts.depth = Math.max(this.counts.depth, keys.length);
     this.#checkProperties(walk.state, keys);
-    const next = keys.length >= this.#depth ? 'cut' : this.#step(walk.state);
-    if (next === 'end') {
+
+    const next = keys.length < this.#maxDepth ? this.#pickSuccessor(walk.state) : 'cut-off';
+    if (next === 'terminal') {
       this.#checkTerminalState(walk.pending, keys);
     }
-    this.#walk = typeof next === 'string' ? null : walk;
-    if (typeof next !== 'string') {
-      walk.state = next.state;
+    if (next === 'terminal' || next === 'cut-off') {
+      this.#walk = null;
+      return true;
     }
-    return this.#walk === null;
+    walk.state = next.state;
+    this.#walk = walk;
+    return false;
   }
 
   /** Starts a walk at an initial state. Returns null if there is no initial state. */
@@ -137,10 +146,14 @@ export class Walker<State, Action> {
     if (initials.length === 0) {
       return null;
     }
-    return { state: this.#random.pick(initials), pending: allBits(this.#bits), keys: [], visited: new Set() };
+    return { state: this.#random.pick(initials), pending: allBits(this.#eventuallyBits), keys: [], visited: new Set() };
   }
 
-  #step(state: State): { readonly state: State } | 'end' | 'outside' {
+  /**
+   * Picks a random next state. Returns `terminal` if there is none, and `cut-off` if all are
+   * outside the boundary.
+   */
+  #pickSuccessor(state: State): { readonly state: State } | 'terminal' | 'cut-off' {
     const actions = this.#random.shuffle(this.#model.actions(state));
     let isOutOfBounds = false;
     for (const action of actions) {
@@ -154,7 +167,7 @@ export class Walker<State, Action> {
       isOutOfBounds = true;
       this.counts.outOfBounds++;
     }
-    return isOutOfBounds ? 'outside' : 'end';
+    return isOutOfBounds ? 'cut-off' : 'terminal';
   }
 
   #checkProperties(state: State, keys: readonly string[]): void {
@@ -162,14 +175,14 @@ export class Walker<State, Action> {
       if (property.expectation === 'eventually' || !this.#isShorter(index, keys)) {
         continue;
       }
-      if (property.holds(state) === (property.expectation === 'sometimes')) {
+      if (isDecisive(property, state)) {
         this.walkPaths.set(index, [...keys]);
       }
     }
   }
 
   #checkTerminalState(pending: number, keys: readonly string[]): void {
-    for (const [index, bit] of this.#bits) {
+    for (const [index, bit] of this.#eventuallyBits) {
       if ((pending & bit) !== 0 && this.#isShorter(index, keys)) {
         this.walkPaths.set(index, [...keys]);
       }

@@ -1,4 +1,4 @@
-import { assert, present } from '../base/assert.ts';
+import { assert } from '../base/assert.ts';
 import type { Fingerprint } from './fingerprint.ts';
 
 /**
@@ -6,7 +6,7 @@ import type { Fingerprint } from './fingerprint.ts';
  * its predecessor on the path that first reached it. The set lives in shared memory, and threads
  * insert into it concurrently without locks.
  *
- * The table is divided into fixed-size segments, selected by the fingerprint's low bits. Each
+ * The table is divided into fixed-size segments, selected by the fingerprint's high half. Each
  * segment is an open-addressing hash table. The table grows by doubling the number of segments:
  * segment i moves half of its entries to segment i + n, so the old and new tables never have to
  * coexist. Segments are 42% to 84% full, so a state costs at most 39 bytes once the initial
@@ -14,6 +14,7 @@ import type { Fingerprint } from './fingerprint.ts';
  */
 export class VisitedSet {
   #segments: readonly Int32Array[] = [];
+  /** Selects the bits of a fingerprint's high half that give its segment. */
   #mask = 0;
 
   /**
@@ -62,6 +63,7 @@ export class VisitedSet {
     const high = nonZero(fingerprint[0]!);
     const low = nonZero(fingerprint[1]!);
     const segment = this.#segments[high & this.#mask]!;
+
     let offset = slotOf(low);
     for (let probes = 0; probes < slots; probes++) {
       let storedHigh = segment[offset]!;
@@ -71,17 +73,18 @@ export class VisitedSet {
         // that the entry is complete.
         storedHigh = Atomics.compareExchange(segment, offset, 0, high);
         if (storedHigh === 0) {
-          segment[offset + 2] = parentHigh;
-          segment[offset + 3] = parentLow;
-          Atomics.store(segment, offset + 1, low);
+          segment[offset + parentHighWord] = parentHigh;
+          segment[offset + parentLowWord] = parentLow;
+          Atomics.store(segment, offset + lowWord, low);
           Atomics.add(segment, countOffset, 1);
           return true;
         }
       }
+
       if (storedHigh === high && lowHalf(segment, offset) === low) {
         return false;
       }
-      offset = offset === lastSlot ? 0 : offset + 4;
+      offset = nextSlot(offset);
     }
     assert(false, 'the hash table of visited states is full');
   }
@@ -94,13 +97,15 @@ export class VisitedSet {
     const high = nonZero(fingerprint[0]!);
     const low = nonZero(fingerprint[1]!);
     const segment = this.#segments[high & this.#mask]!;
-    for (let offset = slotOf(low), probes = 0; probes < slots && segment[offset] !== 0; probes++) {
-      if (segment[offset] === high && segment[offset + 1] === low) {
-        parent[0] = segment[offset + 2]!;
-        parent[1] = segment[offset + 3]!;
+
+    let offset = slotOf(low);
+    for (let probes = 0; probes < slots && segment[offset] !== 0; probes++) {
+      if (segment[offset] === high && segment[offset + lowWord] === low) {
+        parent[0] = segment[offset + parentHighWord]!;
+        parent[1] = segment[offset + parentLowWord]!;
         return true;
       }
-      offset = offset === lastSlot ? 0 : offset + 4;
+      offset = nextSlot(offset);
     }
     return false;
   }
@@ -113,16 +118,23 @@ export class VisitedSet {
     const count = this.#segments.length;
     const added = this.#segments.map(() => new Int32Array(new SharedArrayBuffer(segmentBytes)));
     const old = new Int32Array(countOffset);
-    for (let i = 0; i < count; i++) {
-      const segment = present(this.#segments[i], 'old');
+    for (const [i, segment] of this.#segments.entries()) {
       old.set(segment.subarray(0, countOffset));
-      splitSegment(old, segment, present(added[i], 'new'), count);
+      splitSegment(old, segment, added[i]!, count);
     }
     this.#segments = [...this.#segments, ...added];
     this.#mask = 2 * count - 1;
   }
 }
 
+// A slot has four 32-bit words. The first is the fingerprint's high half, or 0 if the slot is
+// empty.
+const lowWord = 1;
+const parentHighWord = 2;
+const parentLowWord = 3;
+const slotWords = 4;
+
+/** The number of slots in a segment. */
 const slots = 2 ** 16;
 /**
  * The initial number of segments, enough for 200,000 states. A one-second search finds about that
@@ -130,13 +142,13 @@ const slots = 2 ** 16;
  */
 const initialSegments = 4;
 const fullCount = Math.floor(slots * 0.84);
-const lastSlot = 4 * (slots - 1);
+const lastSlot = slotWords * (slots - 1);
 /**
  * The index of the 32-bit word that counts the used slots in a hash table segment. It follows the
  * slots.
  */
-const countOffset = 4 * slots;
-const segmentBytes = 4 * (countOffset + 4);
+const countOffset = slotWords * slots;
+const segmentBytes = (countOffset + slotWords) * Int32Array.BYTES_PER_ELEMENT;
 
 /**
  * Redistributes one segment's entries when the set grows. `old` is a copy of the segment's
@@ -145,17 +157,18 @@ const segmentBytes = 4 * (countOffset + 4);
  */
 function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, bit: number): void {
   segment.fill(0);
-  for (let from = 0; from < countOffset; from += 4) {
+  for (let from = 0; from < countOffset; from += slotWords) {
     const high = old[from]!;
     if (high === 0) {
       continue;
     }
+
     const target = (high & bit) === 0 ? segment : added;
-    let offset = slotOf(old[from + 1]!);
+    let offset = slotOf(old[from + lowWord]!);
     while (target[offset] !== 0) {
-      offset = offset === lastSlot ? 0 : offset + 4;
+      offset = nextSlot(offset);
     }
-    for (let word = 0; word < 4; word++) {
+    for (let word = 0; word < slotWords; word++) {
       target[offset + word] = old[from + word]!;
     }
     target[countOffset] = target[countOffset]! + 1;
@@ -166,15 +179,20 @@ function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, b
  * Returns the low half of a slot's fingerprint. Spins if another thread is still writing the entry.
  */
 function lowHalf(segment: Int32Array, offset: number): number {
-  let low = segment[offset + 1]!;
+  let low = segment[offset + lowWord]!;
   while (low === 0) {
-    low = Atomics.load(segment, offset + 1);
+    low = Atomics.load(segment, offset + lowWord);
   }
   return low;
 }
 
+/** Returns the offset of the slot at which the probing for a fingerprint starts. */
 function slotOf(low: number): number {
-  return 4 * (low & (slots - 1));
+  return slotWords * (low & (slots - 1));
+}
+
+function nextSlot(offset: number): number {
+  return offset === lastSlot ? 0 : offset + slotWords;
 }
 
 function countOf(segment: Int32Array): number {

@@ -1,3 +1,12 @@
+// Turns a system of actors (`actor.ts`) into a `Model` that the searches can explore.
+//
+// A state is a short array of integers, called *words* (see `SystemState`). Its parts, such as an
+// actor's local state or a message in its *envelope*, are stored once in a `ComponentStore`, and
+// the words hold their IDs. So a step copies the array and replaces a few IDs; `ActorTransitions`
+// remembers which.
+//
+// States are never modified once they are returned.
+
 import { assert, present } from '../../base/assert.ts';
 import type { Fingerprint } from '../fingerprint.ts';
 import type { DiagramStep, Model, Property } from '../model.ts';
@@ -10,6 +19,10 @@ import { StateHasher, type SystemState, stateLayout } from './state-hash.ts';
 import { Permutations } from './symmetry.ts';
 import { type ActorAction, type ActorOutcome, ActorTransitions, type Envelope } from './transitions.ts';
 
+/**
+ * The model of an `ActorSystem`. Its actions are the deliveries and losses of messages, and each
+ * actor's timeouts, inputs, choices, crashes and restarts.
+ */
 export class ActorModel<Local, Message, Input, History> implements Model<SystemState, ActorAction> {
   readonly name: string;
   readonly properties: readonly Property<SystemState>[];
@@ -25,6 +38,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   readonly #messagesStart: number;
   readonly #hash: StateHasher<Local, Message, Input, History>;
   readonly #formatter: SystemFormatter<Local, Message, Input, History>;
+  /** The last state that `view` decoded. All properties ask for the same state in turn. */
   #cachedState: SystemState | null = null;
   #cachedView: SystemView<Local, History> | null = null;
 
@@ -37,13 +51,16 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     this.#system = system;
     this.name = system.name;
     this.lifelines = system.names;
+
     this.#store = memory === undefined ? ComponentStore.empty() : new ComponentStore(memory);
     this.#transitions = new ActorTransitions(system, this.#store);
     this.#network = createModelNetwork(system.network, (envelope) => this.#channelOf(envelope));
     this.#messagesStart = stateLayout.nodes + system.names.length;
+
     const channelOf = system.network === 'ordered' ? (envelope: number) => this.#channelOf(envelope) : null;
     const permutations = system.symmetry === null ? null : new Permutations(system, system.symmetry, this.#store);
     this.#hash = new StateHasher(this.#store, permutations, this.#messagesStart, channelOf);
+
     this.#formatter = new SystemFormatter(system, this.#transitions);
     this.properties = system.properties.map(({ name, expectation, holds }) => ({
       name,
@@ -58,6 +75,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
 
   initialStates(): SystemState[] {
     const { names, history } = this.#system;
+    // No crashes and no inputs so far. Starting each actor fills in its word.
     const words = [0, 0, this.#store.idOf({ history: history.initial }), ...names.map(() => 0)];
     for (const id of names.keys()) {
       this.#apply(words, id, this.#transitions.start(id));
@@ -66,60 +84,71 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   }
 
   actions(state: SystemState): ActorAction[] {
-    const { lossy, maxCrashes, names, inputs } = this.#system;
     const actions: ActorAction[] = [];
+    this.#addMessageActions(state, actions);
+    for (let node = 0; node < this.#system.names.length; node++) {
+      this.#addActorEvents(state, node, actions);
+    }
+    return actions;
+  }
+
+  #addMessageActions(state: SystemState, actions: ActorAction[]): void {
+    const { lossy } = this.#system;
     for (let index = this.#messagesStart; index < state.length; index++) {
       if (!this.#network.isDeliverable(state, this.#messagesStart, index)) {
         continue;
       }
       const envelope = state[index]!;
       const { to } = this.envelope(envelope);
-      if (this.#transitions.enabledEvents(this.#nodeOf(state, to)).up) {
+      if (this.#transitions.enabledEvents(this.#localStateId(state, to)).up) {
         actions.push({ kind: 'deliver', envelope });
       }
       if (lossy) {
         actions.push({ kind: 'drop', envelope });
       }
     }
-    const canCrash = state[stateLayout.crashes]! < maxCrashes;
-    for (let node = 0; node < names.length; node++) {
-      const { up, events, crashes } = this.#transitions.enabledEvents(this.#nodeOf(state, node));
-      for (const event of events) {
-        actions.push(event);
-      }
-      if (canCrash) {
-        for (const crash of crashes) {
-          actions.push(crash);
-        }
-      }
-      for (let index = 0; up && index < inputs.length; index++) {
-        if (this.#canReceiveInput(state, node, index)) {
-          actions.push({ kind: 'input', node, index, description: '' });
-        }
+  }
+
+  #addActorEvents(state: SystemState, node: number, actions: ActorAction[]): void {
+    const { maxCrashes, inputs } = this.#system;
+    const { up, events, crashes } = this.#transitions.enabledEvents(this.#localStateId(state, node));
+    for (const event of events) {
+      actions.push(event);
+    }
+    if (state[stateLayout.crashes]! < maxCrashes) {
+      for (const crash of crashes) {
+        actions.push(crash);
       }
     }
-    return actions;
+    for (let index = 0; up && index < inputs.length; index++) {
+      if (this.#canReceiveInput(state, node, index)) {
+        actions.push({ kind: 'input', node, index, description: '' });
+      }
+    }
   }
 
   next(state: SystemState, action: ActorAction): SystemState | null {
     if (action.kind === 'deliver') {
       return this.#deliver(state, action.envelope);
     }
+
     const words = state.slice();
     if (action.kind === 'drop') {
       this.#network.drop(words, this.#messagesStart, action.envelope);
       return words;
     }
+
     const { kind, node, index } = action;
-    const outcome = this.#transitions.applyEvent(this.#nodeOf(state, node), kind, index);
+    const outcome = this.#transitions.applyEvent(this.#localStateId(state, node), kind, index);
     if (outcome === null) {
       return null;
     }
+
     if (kind === 'crash') {
-      words[stateLayout.crashes] = words[stateLayout.crashes]! + 1;
+      words[stateLayout.crashes]! += 1;
     }
     if (kind === 'input') {
-      words[stateLayout.inputs] = words[stateLayout.inputs]! | (1 << index);
+      words[stateLayout.inputs]! |= 1 << index;
     }
     this.#apply(words, node, outcome);
     return words;
@@ -127,12 +156,13 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
 
   #deliver(state: SystemState, envelope: number): SystemState | null {
     const { to } = this.envelope(envelope);
-    const outcome = this.#transitions.deliver(this.#nodeOf(state, to), envelope);
+    const outcome = this.#transitions.deliver(this.#localStateId(state, to), envelope);
     // An ordered network removes a message even if it has no effect. Otherwise it would block the
     // next message in its channel.
     if (outcome === null && this.#system.network !== 'ordered') {
       return null;
     }
+
     const words = state.slice();
     this.#network.deliver(words, this.#messagesStart, envelope);
     if (outcome !== null) {
@@ -145,8 +175,8 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
    * Updates the encoded system state `words` with the result of an actor's step: its new local
    * state, sent messages and recorded facts.
    */
-  #apply(words: number[], id: number, { node, sent, observed }: ActorOutcome): void {
-    words[stateLayout.nodes + id] = node;
+  #apply(words: number[], id: number, { stateId, sent, observed }: ActorOutcome): void {
+    words[stateLayout.nodes + id] = stateId;
     for (const envelope of sent) {
       this.#network.send(words, this.#messagesStart, envelope);
     }
@@ -193,7 +223,8 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     if (state === this.#cachedState && this.#cachedView !== null) {
       return this.#cachedView;
     }
-    const nodes = this.#system.names.map((_, id) => this.#transitions.node(state[stateLayout.nodes + id]!));
+
+    const nodes = this.#system.names.map((_, id) => this.#transitions.node(this.#localStateId(state, id)));
     const { history } = this.#store.value(state[stateLayout.history]!) as { history: History };
     this.#cachedState = state;
     this.#cachedView = { nodes, history };
@@ -229,17 +260,17 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     }
     if (action.kind === 'deliver') {
       const { to } = this.envelope(action.envelope);
-      return this.#transitions.deliver(this.#nodeOf(state, to), action.envelope)?.sent ?? [];
+      return this.#transitions.deliver(this.#localStateId(state, to), action.envelope)?.sent ?? [];
     }
     const { kind, node, index } = action;
-    return this.#transitions.applyEvent(this.#nodeOf(state, node), kind, index)?.sent ?? [];
+    return this.#transitions.applyEvent(this.#localStateId(state, node), kind, index)?.sent ?? [];
   }
 
   #envelopesOf(state: SystemState): Envelope<Message>[] {
     return state.slice(this.#messagesStart).map((envelope) => this.#transitions.envelope(envelope));
   }
 
-  #nodeOf(state: SystemState, id: number): number {
+  #localStateId(state: SystemState, id: number): number {
     return state[stateLayout.nodes + id]!;
   }
 

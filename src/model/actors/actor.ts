@@ -1,3 +1,10 @@
+// How to describe a distributed system to the model checker: an `Actor` says how one node reacts to
+// each event, and an `ActorSystem` adds the network, the faults and the properties. `ActorModel`
+// then tries the events in every order.
+//
+// The type parameters are an actor's state (`Local`), what actors send each other (`Message`), what
+// clients send them (`Input`), and what properties remember about the past (`History`).
+
 import type { Expectation } from '../model.ts';
 import type { NodeCard } from '../state-view.ts';
 
@@ -40,6 +47,7 @@ export interface Actor<Local, Message, Input> {
   recover?(id: number, crashed: Local): Reaction<Local, Message>;
 }
 
+/** An actor's response to an event: its new state, and what it asks the system to do. */
 export interface Reaction<Local, Message> {
   readonly local: Local;
   /**
@@ -137,6 +145,7 @@ export interface ActorSymmetry<Local, Message, Input, History> {
   history(history: History, permutation: readonly number[]): History;
 }
 
+/** Produces the text for counterexamples, sequence diagrams and the explorer. */
 export interface ActorFormatter<Local, Message, Input, History> {
   local(local: Local): readonly string[];
   message(message: Message): string;

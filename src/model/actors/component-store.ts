@@ -27,6 +27,7 @@ export class ComponentStore {
   readonly #records: Int32Array;
   readonly #bytes: Uint8Array;
   readonly #hash = newFingerprint();
+  /** This thread's cache of decoded parts, by ID. */
   #values: unknown[] = [];
   #cachedCount = 0;
   /**
@@ -46,9 +47,9 @@ export class ComponentStore {
 
   static empty(): ComponentStore {
     const store = new ComponentStore({
-      control: new SharedArrayBuffer(4 * 3),
-      index: new SharedArrayBuffer(4 * indexSlots),
-      records: new SharedArrayBuffer(4 * recordWords * (maxParts + 1)),
+      control: sharedWords(Object.keys(control).length),
+      index: sharedWords(indexSlots),
+      records: sharedWords(recordWords * (maxParts + 1)),
       bytes: new SharedArrayBuffer(maxBytes),
     });
     store.#localIndex = new PairTable();
@@ -77,10 +78,12 @@ export class ComponentStore {
     if (existingId !== 0) {
       return existingId;
     }
+
     if (this.size >= maxUnpublishedParts) {
       this.#publish();
     }
     const bytes = this.#localIndex === null ? encodePlain(value) : null;
+
     this.#lock();
     try {
       // Another thread may have added the same value before this thread acquired the lock.
@@ -98,6 +101,7 @@ export class ComponentStore {
     if (cached !== undefined) {
       return cached;
     }
+
     const recordStart = recordWords * id;
     const offset = this.#records[recordStart + record.offset]!;
     const length = this.#records[recordStart + record.length]!;
@@ -116,6 +120,7 @@ export class ComponentStore {
     return this.#records[recordWords * id + record.low]!;
   }
 
+  /** Returns the ID of the part with this hash, or 0 if there is none. */
   #find(high: number, low: number): number {
     if (this.#localIndex !== null) {
       return this.#localIndex.get(high, low);
@@ -131,11 +136,13 @@ export class ComponentStore {
     }
   }
 
+  /** Adds a part, with the lock held. `bytes` is null while the store is private to this thread. */
   #add(bytes: Uint8Array | null, high: number, low: number): number {
     const id = this.size + 1;
     if (id > maxParts) {
       throw tooLargeError();
     }
+
     this.#records[recordWords * id + record.high] = high;
     this.#records[recordWords * id + record.low] = low;
     if (bytes === null) {
@@ -147,15 +154,18 @@ export class ComponentStore {
     return id;
   }
 
+  /** Writes a part's encoding to shared memory, and enters it in the shared index. */
   #write(id: number, bytes: Uint8Array): void {
     const offset = this.#control[control.used]!;
     if (offset + bytes.length > maxBytes) {
       throw tooLargeError();
     }
+
     this.#bytes.set(bytes, offset);
     this.#control[control.used] = offset + bytes.length;
     this.#records[recordWords * id + record.offset] = offset;
     this.#records[recordWords * id + record.length] = bytes.length;
+
     let slot = this.low(id) & (indexSlots - 1);
     while (this.#index[slot] !== 0) {
       slot = (slot + 1) & (indexSlots - 1);
@@ -165,6 +175,7 @@ export class ComponentStore {
     Atomics.store(this.#index, slot, id);
   }
 
+  /** Moves the parts of a private store to shared memory. */
   #publish(): void {
     if (this.#localIndex === null) {
       return;
@@ -195,10 +206,15 @@ export class ComponentStore {
   }
 }
 
+/** The shared memory of a store of state parts. */
 export interface ComponentMemory {
+  /** The lock, the number of parts, and the number of `bytes` in use. */
   readonly control: SharedArrayBuffer;
+  /** An open-addressing hash table of part IDs, in which 0 marks an empty slot. */
   readonly index: SharedArrayBuffer;
+  /** For each ID, the part's offset and length in `bytes`, and its hash. */
   readonly records: SharedArrayBuffer;
+  /** The encoded parts, one after another. */
   readonly bytes: SharedArrayBuffer;
 }
 
@@ -216,9 +232,14 @@ const maxCachedParts = 300_000;
  */
 const maxUnpublishedParts = 10_000;
 
+// The positions of the 32-bit words in `control`, and in each of the `records`.
 const control = { lock: 0, count: 1, used: 2 } as const;
 const record = { offset: 0, length: 1, high: 2, low: 3 } as const;
 const recordWords = 4;
+
+function sharedWords(count: number): SharedArrayBuffer {
+  return new SharedArrayBuffer(count * Int32Array.BYTES_PER_ELEMENT);
+}
 
 function tooLargeError(): ChaosError {
   return new ChaosError('model-too-large', `the model has more than ${maxParts} local states and messages`, {

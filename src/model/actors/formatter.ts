@@ -41,11 +41,13 @@ export class SystemFormatter<Local, Message, Input, History> {
     }
   }
 
+  /** Returns a line for each actor and each message in flight, followed by those of the history. */
   state({ nodes, history }: SystemView<Local, History>, envelopes: readonly Envelope<Message>[]): string[] {
     const { formatter } = this.#system;
     const lines = nodes.map(({ id, up, timers, local }) => {
       const timerLines = up && timers.length > 0 ? [`timers: ${timers.map(formatter.timer).join(', ')}`] : [];
-      return `${this.#name(id)}${up ? '' : ' (down)'}: ${[...formatter.local(local), ...timerLines].join('; ')}`;
+      const details = [...formatter.local(local), ...timerLines].join('; ');
+      return `${this.#name(id)}${up ? '' : ' (down)'}: ${details}`;
     });
     for (const { from, to, message } of envelopes) {
       lines.push(`in flight from ${this.#name(from)} to ${this.#name(to)}: ${formatter.message(message)}`);
@@ -53,6 +55,9 @@ export class SystemFormatter<Local, Message, Input, History> {
     return [...lines, ...formatter.history(history)];
   }
 
+  /**
+   * Returns the explorer's view of a state, or null if the system defines no cards for its actors.
+   */
   view({ nodes, history }: SystemView<Local, History>, envelopes: readonly Envelope<Message>[]): StateView | null {
     const { card, timer, history: formatHistory } = this.#system.formatter;
     if (card === undefined) {
@@ -69,6 +74,10 @@ export class SystemFormatter<Local, Message, Input, History> {
     };
   }
 
+  /**
+   * Returns an action's row in a sequence diagram. `sent` holds the IDs of the messages that it
+   * sent.
+   */
   step(
     before: SystemView<Local, History>,
     after: SystemView<Local, History>,
@@ -77,15 +86,15 @@ export class SystemFormatter<Local, Message, Input, History> {
   ): DiagramStep {
     const { formatter } = this.#system;
     const isMessage = action.kind === 'deliver' || action.kind === 'drop';
-    const envelope = isMessage ? this.#transitions.envelope(action.envelope) : null;
     const lifeline = isMessage ? this.#transitions.envelope(action.envelope).to : action.node;
     const previous = present(before.nodes[lifeline], 'every lifeline of a sequence diagram must belong to an actor');
     const current = present(after.nodes[lifeline], 'every lifeline of a sequence diagram must belong to an actor');
+
     return {
       lifeline,
       kind: action.kind,
       label: this.#describeEvent(action),
-      message: isMessage && envelope !== null ? { id: action.envelope, from: envelope.from } : null,
+      message: isMessage ? { id: action.envelope, from: this.#transitions.envelope(action.envelope).from } : null,
       sent: sent.map((id) => {
         const { to, message } = this.#transitions.envelope(id);
         return { id, to, label: formatter.message(message) };

@@ -4,6 +4,8 @@ import type { NetworkKind } from './actor.ts';
  * The in-flight messages, stored as IDs at the end of a state array. Unordered networks keep the
  * IDs sorted. An ordered network sorts them by channel (a sender-receiver pair) and preserves send
  * order within each channel.
+ *
+ * Keeping the messages sorted puts identical messages, or those of one channel, side by side.
  */
 export interface ModelNetwork {
   /**
@@ -59,6 +61,7 @@ function insertIfAbsent(words: number[], start: number, envelope: number): void 
   }
 }
 
+/** Inserts a message behind all others of its channel. */
 function appendToChannel(
   words: number[],
   start: number,
@@ -75,6 +78,7 @@ function appendToChannel(
   words[index] = envelope;
 }
 
+/** Removes the first copy of a message, which must be in flight. */
 function remove(words: number[], start: number, envelope: number): void {
   let index = start;
   while (words[index] !== envelope) {

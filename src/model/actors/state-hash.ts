@@ -19,24 +19,24 @@ export const stateLayout = { crashes: 0, inputs: 1, history: 2, nodes: 3 } as co
 export class StateHasher<Local, Message, Input, History> {
   readonly #store: ComponentStore;
   readonly #permutations: Permutations<Local, Message, Input, History> | null;
-  readonly #start: number;
+  readonly #messagesStart: number;
   readonly #channelOf: ((envelope: number) => number) | null;
   /** The high and low halves of the hash sum for each permutation of the actors. */
   readonly #sums: Int32Array;
 
   /**
-   * `start` is the index of the first message in a state. `channelOf` returns a message's channel,
-   * and is null for unordered networks.
+   * `messagesStart` is the index of the first message in a state. `channelOf` returns a message's
+   * channel, and is null for unordered networks.
    */
   constructor(
     store: ComponentStore,
     permutations: Permutations<Local, Message, Input, History> | null,
-    start: number,
+    messagesStart: number,
     channelOf: ((envelope: number) => number) | null,
   ) {
     this.#store = store;
     this.#permutations = permutations;
-    this.#start = start;
+    this.#messagesStart = messagesStart;
     this.#channelOf = channelOf;
     this.#sums = new Int32Array(2 * (permutations?.count ?? 1));
   }
@@ -54,6 +54,7 @@ export class StateHasher<Local, Message, Input, History> {
     const isOrdered = this.#channelOf !== null;
     let high = mixBits(state[stateLayout.crashes]! + 1);
     let low = mixBits(state[stateLayout.inputs]!);
+
     for (let index = stateLayout.history; index < state.length; index++) {
       const part = state[index]!;
       const queuePosition = isOrdered ? this.#queuePosition(state, index) : 0;
@@ -68,6 +69,7 @@ export class StateHasher<Local, Message, Input, History> {
     permutations: Permutations<Local, Message, Input, History>,
     into: Fingerprint,
   ): void {
+    // Compute the sum of `#hashPlain` for all permutations at once.
     const sums = this.#sums;
     const crashes = mixBits(state[stateLayout.crashes]! + 1);
     const inputs = permutations.inputs(state[stateLayout.inputs]!);
@@ -75,6 +77,7 @@ export class StateHasher<Local, Message, Input, History> {
       sums[index] = crashes;
       sums[index + 1] = mixBits(inputs[index >> 1]!);
     }
+
     for (let index = stateLayout.history; index < state.length; index++) {
       const offset = permutations.hashesOf(state[index]!);
       const { hashes } = permutations;
@@ -83,20 +86,7 @@ export class StateHasher<Local, Message, Input, History> {
         sums[i] = sums[i]! + mixQueuePosition(hashes[offset + i]!, queuePosition);
       }
     }
-    let high = 0;
-    let low = 0;
-    for (let index = 0; index < sums.length; index += 2) {
-      finalizeHash(sums[index]!, sums[index + 1]!, into);
-      const nextHigh = into[0]!;
-      const nextLow = into[1]!;
-      if (index > 0 && (nextHigh > high || (nextHigh === high && nextLow >= low))) {
-        continue;
-      }
-      high = nextHigh;
-      low = nextLow;
-    }
-    into[0] = high;
-    into[1] = low;
+    finalizeSmallest(sums, into);
   }
 
   /**
@@ -105,16 +95,35 @@ export class StateHasher<Local, Message, Input, History> {
    */
   #queuePosition(state: SystemState, index: number): number {
     const channelOf = this.#channelOf;
-    if (channelOf === null || index <= this.#start) {
+    if (channelOf === null || index <= this.#messagesStart) {
       return 0;
     }
     const channel = channelOf(state[index]!);
     let aheadCount = 0;
-    for (let i = index - 1; i >= this.#start && channelOf(state[i]!) === channel; i--) {
+    for (let i = index - 1; i >= this.#messagesStart && channelOf(state[i]!) === channel; i--) {
       aheadCount++;
     }
     return aheadCount;
   }
+}
+
+/**
+ * Finalizes each pair of a high and a low half in `sums`, and writes the smallest result to `into`.
+ */
+function finalizeSmallest(sums: Int32Array, into: Fingerprint): void {
+  let high = 0;
+  let low = 0;
+  for (let index = 0; index < sums.length; index += 2) {
+    finalizeHash(sums[index]!, sums[index + 1]!, into);
+    const nextHigh = into[0]!;
+    const nextLow = into[1]!;
+    if (index === 0 || nextHigh < high || (nextHigh === high && nextLow < low)) {
+      high = nextHigh;
+      low = nextLow;
+    }
+  }
+  into[0] = high;
+  into[1] = low;
 }
 
 /**

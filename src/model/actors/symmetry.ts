@@ -26,7 +26,9 @@ export class Permutations<Local, Message, Input, History> {
   readonly #store: ComponentStore;
   readonly #symmetry: ActorSymmetry<Local, Message, Input, History>;
   readonly #permutations: readonly (readonly number[])[];
+  /** For each permutation, the counterpart of each input (see `permuteInputs`). */
   readonly #inputMappings: readonly (readonly number[])[];
+  /** The cached results of `inputs`. */
   readonly #inputs = new Map<number, readonly number[]>();
   /**
    * The hash of each actor state, message and history under each permutation of the actors.
@@ -63,9 +65,7 @@ export class Permutations<Local, Message, Input, History> {
     if (cached !== undefined) {
       return cached;
     }
-    const permuted = this.#inputMappings.map((mapping) =>
-      mapping.reduce((bits, target, from) => ((delivered & (1 << from)) === 0 ? bits : bits | (1 << target)), 0),
-    );
+    const permuted = this.#inputMappings.map((mapping) => permuteBits(delivered, mapping));
     this.#inputs.set(delivered, permuted);
     return permuted;
   }
@@ -124,7 +124,19 @@ export class Permutations<Local, Message, Input, History> {
   }
 }
 
+/** The number of parts for whose hashes there is room at first. */
 const initialCapacity = 4096;
+
+/** Moves each bit `i` to position `mapping[i]`. */
+function permuteBits(bits: number, mapping: readonly number[]): number {
+  let permuted = 0;
+  for (const [from, to] of mapping.entries()) {
+    if ((bits & (1 << from)) !== 0) {
+      permuted |= 1 << to;
+    }
+  }
+  return permuted;
+}
 
 /**
  * Maps each input's index to the index of its counterpart under a permutation of the actors. For
@@ -144,7 +156,8 @@ function permuteInputs<Local, Message, Input, History>(
     }
     const permuted = JSON.stringify([permutation[to], symmetry.input(input, permutation)]);
     const occurrence = names.slice(0, index).filter((name) => name === names[index]).length;
-    return names.flatMap((name, other) => (name === permuted ? [other] : []))[occurrence] ?? -1;
+    const counterparts = [...names.keys()].filter((other) => names[other] === permuted);
+    return counterparts[occurrence] ?? -1;
   });
 }
 

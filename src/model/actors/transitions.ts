@@ -1,3 +1,8 @@
+// Runs the actors' code, once for each combination of local state and event.
+//
+// In `ActorTransitions`, `id` is the index of an actor. `stateId`, `envelope` and `history` are IDs
+// in the component store: of an actor's state (with its timers), of a message, and of a history.
+
 import { assert, present } from '../../base/assert.ts';
 import { PairTable } from '../../base/pair-table.ts';
 import type { ActorSystem, ActorView, Command, Reaction } from './actor.ts';
@@ -15,7 +20,7 @@ export interface Envelope<Message> {
  * to the history. Each is given as an ID in the component store.
  */
 export interface ActorOutcome {
-  readonly node: number;
+  readonly stateId: number;
   readonly sent: readonly number[];
   /**
    * The ID of the list of facts that the actor added to the model's history in this step, or 0 if
@@ -53,7 +58,9 @@ export type ActorAction =
 
 export interface ActorEvent {
   readonly kind: EventKind;
+  /** The index of the actor. */
   readonly node: number;
+  /** Which of the timers, inputs, choices or ways to crash. */
   readonly index: number;
   readonly description: string;
 }
@@ -65,8 +72,13 @@ export interface ActorEvent {
 export class ActorTransitions<Local, Message, Input, History> {
   readonly #system: ActorSystem<Local, Message, Input, History>;
   readonly #store: ComponentStore;
+  /**
+   * Maps an actor's state and an event to an index into `#outcomes`. The table returns 0 for a
+   * miss, so index 0 is unused.
+   */
   #cache = new PairTable();
   #outcomes: (ActorOutcome | null)[] = [null];
+  /** The cached results of `enabledEvents` and of `observe`. */
   #enabled: (EnabledEvents | undefined)[] = [];
   #histories = new PairTable();
 
@@ -80,39 +92,42 @@ export class ActorTransitions<Local, Message, Input, History> {
   }
 
   /** The effect of a message on its receiver. Null if the message changes nothing. */
-  deliver(node: number, envelope: number): ActorOutcome | null {
-    const cached = this.#cache.get(node, envelope);
-    return cached === 0
-      ? this.#cacheOutcome(node, envelope, this.#receive(node, envelope))
-      : (this.#outcomes[cached] as ActorOutcome | null);
+  deliver(stateId: number, envelope: number): ActorOutcome | null {
+    const cached = this.#cache.get(stateId, envelope);
+    if (cached !== 0) {
+      return this.#outcomes[cached] ?? null;
+    }
+    return this.#cacheOutcome(stateId, envelope, this.#receive(stateId, envelope));
   }
 
   /**
    * The effect of a non-message event. `index` is the index of the timer, input, choice or crash.
    */
-  applyEvent(node: number, kind: EventKind, index: number): ActorOutcome | null {
+  applyEvent(stateId: number, kind: EventKind, index: number): ActorOutcome | null {
     // Encode the event as a negative number. It shares a cache with message IDs, which are
     // positive.
-    const event = -1 - (index * 8 + eventKinds.indexOf(kind));
-    const cached = this.#cache.get(node, event);
-    return cached === 0
-      ? this.#cacheOutcome(node, event, this.#runEvent(node, kind, index))
-      : (this.#outcomes[cached] as ActorOutcome | null);
+    const event = -1 - (index * eventKinds.length + eventKinds.indexOf(kind));
+    const cached = this.#cache.get(stateId, event);
+    if (cached !== 0) {
+      return this.#outcomes[cached] ?? null;
+    }
+    return this.#cacheOutcome(stateId, event, this.#runEvent(stateId, kind, index));
   }
 
-  enabledEvents(node: number): EnabledEvents {
-    return this.#enabled[node] ?? this.#computeEnabled(node);
+  enabledEvents(stateId: number): EnabledEvents {
+    return this.#enabled[stateId] ?? this.#computeEnabled(stateId);
   }
 
-  #computeEnabled(node: number): EnabledEvents {
+  #computeEnabled(stateId: number): EnabledEvents {
     const { actor, timers, recovers } = this.#system;
-    const { id, up, local, timers: activeTimers } = this.node(node);
+    const { id, up, local, timers: activeTimers } = this.node(stateId);
     const event = (kind: EventKind, index: number, description = ''): ActorEvent => ({
       kind,
       node: id,
       index,
       description,
     });
+
     const events: ActorEvent[] = [];
     const crashes: ActorEvent[] = [];
     for (const timer of activeTimers) {
@@ -129,8 +144,9 @@ export class ActorTransitions<Local, Message, Input, History> {
     } else if (recovers) {
       events.push(event('recover', 0));
     }
+
     const enabled: EnabledEvents = { up, events, crashes };
-    this.#enabled[node] = enabled;
+    this.#enabled[stateId] = enabled;
     return enabled;
   }
 
@@ -145,6 +161,7 @@ export class ActorTransitions<Local, Message, Input, History> {
     if (cached !== 0) {
       return cached;
     }
+
     let value = this.#store.value(history) as { history: History };
     for (const observation of this.#store.value(observed) as readonly unknown[]) {
       value = { history: this.#system.history.observe(value.history, id, observation) };
@@ -154,36 +171,35 @@ export class ActorTransitions<Local, Message, Input, History> {
     return next;
   }
 
-  node(node: number): ActorView<Local> {
-    return this.#store.value(node) as ActorView<Local>;
+  node(stateId: number): ActorView<Local> {
+    return this.#store.value(stateId) as ActorView<Local>;
   }
 
   envelope(envelope: number): Envelope<Message> {
     return this.#store.value(envelope) as Envelope<Message>;
   }
 
-  #receive(node: number, envelope: number): ActorOutcome | null {
+  #receive(stateId: number, envelope: number): ActorOutcome | null {
     const { from, message } = this.envelope(envelope);
-    const view = this.node(node);
-    return this.#outcomeIfChanged(view, node, this.#system.actor.receive(view.id, view.local, from, message));
+    const view = this.node(stateId);
+    return this.#outcomeIfChanged(view, stateId, this.#system.actor.receive(view.id, view.local, from, message));
   }
 
-  #runEvent(node: number, kind: EventKind, index: number): ActorOutcome | null {
+  #runEvent(stateId: number, kind: EventKind, index: number): ActorOutcome | null {
     const { actor, timers, inputs } = this.#system;
-    const view = this.node(node);
+    const view = this.node(stateId);
     const { id, local } = view;
+
     switch (kind) {
       case 'timeout': {
         const timer = present(timers[index], 'the timer index must be in range');
         const withoutTimer = { ...view, timers: view.timers.filter((name) => name !== timer) };
         return this.#outcome(withoutTimer, actor.timeout(id, local, timer) ?? { local, commands: [] });
       }
-      case 'input':
-        return this.#outcomeIfChanged(
-          view,
-          node,
-          actor.input?.(id, local, present(inputs[index], 'the input index must be in range').input) ?? null,
-        );
+      case 'input': {
+        const { input } = present(inputs[index], 'the input index must be in range');
+        return this.#outcomeIfChanged(view, stateId, actor.input?.(id, local, input) ?? null);
+      }
       case 'choice':
         assert(actor.choose !== undefined, 'an actor with choices must implement `choose`');
         return this.#outcome(view, actor.choose(id, local, index));
@@ -198,29 +214,30 @@ export class ActorTransitions<Local, Message, Input, History> {
 
   #outcomeIfChanged(
     view: ActorView<Local>,
-    node: number,
+    stateId: number,
     reaction: Reaction<Local, Message> | null,
   ): ActorOutcome | null {
     if (reaction === null) {
       return null;
     }
-    const outcome = this.#outcome(view, reaction, node);
-    const changes = outcome.node !== node || outcome.sent.length > 0 || outcome.observed !== 0;
+    const outcome = this.#outcome(view, reaction, stateId);
+    const changes = outcome.stateId !== stateId || outcome.sent.length > 0 || outcome.observed !== 0;
     return changes ? outcome : null;
   }
 
   /**
    * Stores the new state, messages and observations from an actor's reaction, and returns their
-   * IDs. `node` is the ID of the actor's state before the event, and is reused if the state is
+   * IDs. `stateId` is the ID of the actor's state before the event, and is reused if the state is
    * unchanged.
    */
   #outcome(
     before: Omit<ActorView<Local>, 'local'>,
     { local, commands }: Reaction<Local, Message>,
-    node = 0,
+    stateId = 0,
   ): ActorOutcome {
     const store = this.#store;
     const timers = this.#timersAfter(before.timers, commands);
+
     const sent: number[] = [];
     const observations: unknown[] = [];
     for (const command of commands) {
@@ -231,11 +248,16 @@ export class ActorTransitions<Local, Message, Input, History> {
         observations.push(command.observation);
       }
     }
+
     const observed = observations.length === 0 ? 0 : store.idOf(observations);
-    const isSame = node !== 0 && local === this.node(node).local && timers.join() === before.timers.join();
-    return { node: isSame ? node : store.idOf({ id: before.id, up: before.up, timers, local }), sent, observed };
+    const isSame = stateId !== 0 && local === this.node(stateId).local && timers.join() === before.timers.join();
+    return { stateId: isSame ? stateId : store.idOf({ id: before.id, up: before.up, timers, local }), sent, observed };
   }
 
+  /**
+   * Returns the timers that are set after the commands, in the system's order, so that equal sets
+   * are equal lists.
+   */
   #timersAfter(before: readonly string[], commands: readonly Command<Message>[]): string[] {
     return this.#system.timers.filter((timer) => {
       let isSet = before.includes(timer);
@@ -251,11 +273,11 @@ export class ActorTransitions<Local, Message, Input, History> {
     });
   }
 
-  #cacheOutcome(node: number, event: number, outcome: ActorOutcome | null): ActorOutcome | null {
+  #cacheOutcome(stateId: number, event: number, outcome: ActorOutcome | null): ActorOutcome | null {
     if (this.#cache.size > maxCachedOutcomes) {
       this.#clearCache();
     }
-    this.#cache.add(node, event, this.#outcomes.push(outcome) - 1);
+    this.#cache.add(stateId, event, this.#outcomes.push(outcome) - 1);
     return outcome;
   }
 

@@ -1,3 +1,6 @@
+// The JSON that the explorer's server (`server.ts`) sends to its page. The server keeps no
+// sessions: the page names a state by the fingerprints along the path to it.
+
 import type { DiagramStep, Expectation } from '../model.ts';
 import type { DisplayState } from './display-state.ts';
 

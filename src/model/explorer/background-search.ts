@@ -49,6 +49,10 @@ export class BackgroundSearch<State, Action> {
   readonly #clock: Clock;
   readonly #visited = VisitedSet.empty();
   readonly #levels: LevelSearch<State, Action>;
+  /**
+   * For each property, the path to its best discovery. The page polls, and each path takes a
+   * replay.
+   */
   readonly #pathCache = new Map<number, { key: string; path: readonly string[] }>();
   #status: SearchStatus = 'searching';
   #failure: string | null = null;
@@ -107,6 +111,7 @@ export class BackgroundSearch<State, Action> {
       }
     });
     this.#elapsedMs += elapsedMs();
+
     if (this.#status !== 'searching') {
       return;
     }
@@ -151,11 +156,13 @@ export class BackgroundSearch<State, Action> {
     if (discovery === undefined) {
       return null;
     }
+
     const key = `${discovery.high}/${discovery.low}`;
     const cached = this.#pathCache.get(index);
     if (cached?.key === key) {
       return cached.path;
     }
+
     const path = fingerprintsOf(this.#model, pathTo(this.#model, this.#visited, discovery.high, discovery.low));
     this.#pathCache.set(index, { key, path });
     return path;

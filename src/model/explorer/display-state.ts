@@ -19,26 +19,29 @@ export function describeChanges(before: DisplayState, after: DisplayState, lifel
   if (before.kind === 'lines' || after.kind === 'lines') {
     return newLines(linesOf(before), linesOf(after));
   }
+
   const changes = after.nodes.flatMap((node, index) => {
     const previous = before.nodes[index];
     return previous === undefined ? [] : cardChanges(previous, node).map((change) => `${node.name}: ${change}`);
   });
-  const counts = new Map<string, number>();
-  countMessages(before, -1);
-  countMessages(after, 1);
-  for (const [text, count] of counts) {
-    if (count > 0) {
-      changes.push(`sent ${text}${count === 1 ? '' : `, ${count} times`}`);
-    }
-  }
-  return [...changes, ...newLines(before.notes, after.notes)];
+  return [...changes, ...sentMessages(before, after, lifelines), ...newLines(before.notes, after.notes)];
+}
 
-  function countMessages({ messages }: StateView, sign: number): void {
+/** Describes the messages of which more copies are in flight than before. */
+function sentMessages(before: StateView, after: StateView, lifelines: readonly string[]): string[] {
+  const counts = new Map<string, number>();
+  const countMessages = ({ messages }: StateView, sign: 1 | -1): void => {
     for (const { from, to, label, count } of messages) {
       const text = `${lifelines[from]} → ${lifelines[to]}: ${label}`;
       counts.set(text, (counts.get(text) ?? 0) + sign * count);
     }
-  }
+  };
+  countMessages(before, -1);
+  countMessages(after, 1);
+
+  return [...counts]
+    .filter(([, count]) => count > 0)
+    .map(([text, count]) => `sent ${text}${count === 1 ? '' : `, ${count} times`}`);
 }
 
 function cardChanges(before: NodeCard, after: NodeCard): string[] {
@@ -61,6 +64,7 @@ function cardChanges(before: NodeCard, after: NodeCard): string[] {
 function logChanges(before: readonly LogBox[], after: readonly LogBox[]): string[] {
   const firstDifference = after.findIndex((box, index) => !isSameEntry(box, before[index]));
   const commonLength = firstDifference === -1 ? Math.min(before.length, after.length) : firstDifference;
+
   const changes: string[] = [];
   if (commonLength < before.length) {
     changes.push(`log truncated from entry ${commonLength + 1} on`);

@@ -1,8 +1,8 @@
 import { ChaosError } from '../../base/errors.ts';
-import type { DiagramStep, Model } from '../model.ts';
+import type { DiagramStep, Model, Property } from '../model.ts';
 import { fingerprintsOf, type Path, pathOfFingerprints, stateFingerprint, statesAlong } from '../path.ts';
 import { sequenceDiagram } from '../sequence-diagram.ts';
-import type { ActionSummary, StateResponse } from './api.ts';
+import type { ActionSummary, PropertyStatus, StateResponse } from './api.ts';
 import { describeChanges, toDisplayState } from './display-state.ts';
 
 /**
@@ -26,11 +26,13 @@ export function getStateResponse<State, Action>(
   if (fingerprints.length > maxPathLength) {
     throw new ChaosError('bad-path', `path too long: ${fingerprints.length} states (the maximum is ${maxPathLength})`);
   }
+
   const initials = model.initialStates();
   const [first] = initials;
   if (fingerprints.length === 0 && (first === undefined || initials.length > 1)) {
     return listInitialStates(model, initials);
   }
+
   const path =
     fingerprints.length === 0 ? { initial: first as State, steps: [] } : pathOfFingerprints(model, fingerprints);
   if (path === null) {
@@ -50,13 +52,14 @@ function checkFingerprint(text: string): void {
 }
 
 function buildStateResponse<State, Action>(model: Model<State, Action>, path: Path<State, Action>): StateResponse {
-  const keys = fingerprintsOf(model, path);
+  const fingerprints = fingerprintsOf(model, path);
   const states = statesAlong(path);
-  const state = states[states.length - 1] as State;
-  const before = path.steps.length === 0 ? null : toDisplayState(model, states[states.length - 2] as State);
+  const state = states.at(-1)!;
+  const before = path.steps.length === 0 ? null : toDisplayState(model, states.at(-2)!);
   const displayed = toDisplayState(model, state);
+
   return {
-    path: keys.map((fingerprint, index) => {
+    path: fingerprints.map((fingerprint, index) => {
       const step = path.steps[index - 1];
       return { fingerprint, description: step === undefined ? 'initial state' : model.describeAction(step.action) };
     }),
@@ -64,31 +67,38 @@ function buildStateResponse<State, Action>(model: Model<State, Action>, path: Pa
     before,
     changes: before === null ? [] : describeChanges(before, displayed, model.lifelines ?? []),
     withinBoundary: model.withinBoundary(state),
-    ...actionsOf(model, state, keys),
-    properties: model.properties.map((property) => {
-      const expected = property.expectation !== 'always';
-      const index = states.findIndex((candidate) => property.holds(candidate) === expected);
-      const { name, expectation } = property;
-      return { name, expectation, holds: property.holds(state), decidedAt: index === -1 ? null : index };
-    }),
+    ...actionsOf(model, state, fingerprints),
+    properties: model.properties.map((property) => propertyStatus(property, states)),
     diagram: model.lifelines === undefined || path.steps.length === 0 ? null : sequenceDiagram(model, path),
   };
 }
 
+function propertyStatus<State>(property: Property<State>, states: readonly State[]): PropertyStatus {
+  const { name, expectation } = property;
+  const decidingValue = expectation !== 'always';
+  const index = states.findIndex((state) => property.holds(state) === decidingValue);
+  return { name, expectation, holds: property.holds(states.at(-1)!), decidedAt: index === -1 ? null : index };
+}
+
+/**
+ * Lists the actions enabled in a state, one for each state that they lead to. `fingerprints` is the
+ * path to the state.
+ */
 function actionsOf<State, Action>(
   model: Model<State, Action>,
   state: State,
-  keys: readonly string[],
+  fingerprints: readonly string[],
 ): Pick<StateResponse, 'actions' | 'noopCount'> {
   const byFingerprint = new Map<string, ActionSummary & { equivalents: string[] }>();
   let noopCount = 0;
   for (const action of model.actions(state)) {
     const next = model.next(state, action);
     const fingerprint = next === null ? null : stateFingerprint(model, next);
-    if (next === null || fingerprint === null || fingerprint === keys[keys.length - 1]) {
+    if (next === null || fingerprint === null || fingerprint === fingerprints.at(-1)) {
       noopCount++;
       continue;
     }
+
     const description = model.describeAction(action);
     const existing = byFingerprint.get(fingerprint);
     if (existing !== undefined) {
@@ -97,8 +107,9 @@ function actionsOf<State, Action>(
       }
       continue;
     }
+
     const step = model.diagramStep?.(state, action) ?? null;
-    const before = keys.lastIndexOf(fingerprint);
+    const indexOnPath = fingerprints.lastIndexOf(fingerprint);
     byFingerprint.set(fingerprint, {
       description,
       shortDescription: step === null ? description : describeStepBriefly(step, model.lifelines ?? []),
@@ -107,7 +118,7 @@ function actionsOf<State, Action>(
       lifeline: step?.lifeline ?? null,
       kind: step?.kind ?? null,
       withinBoundary: model.withinBoundary(next),
-      cycleIndex: before === -1 ? null : before,
+      cycleIndex: indexOnPath === -1 ? null : indexOnPath,
     });
   }
   return { actions: [...byFingerprint.values()], noopCount };

@@ -30,6 +30,7 @@ export async function serveExplorer<State, Action>(
   { port, bounds, command }: ExplorerOptions,
 ): Promise<LoopbackServer> {
   const search = new BackgroundSearch(model, bounds, realClock());
+
   const route = (path: string): LoopbackResponse => {
     if (path === '/api/model') {
       return jsonResponse({ name: model.name, command, lifelines: model.lifelines ?? [] } satisfies ModelResponse);
@@ -43,6 +44,7 @@ export async function serveExplorer<State, Action>(
     }
     return jsonErrorResponse(404, 'not-found', 'not found; the routes are /, /api/model, /api/search and /api/state/…');
   };
+
   const { url, close } = await serveOnLoopback(port, (target) => handleRequest(target, route));
   search.start();
   return {

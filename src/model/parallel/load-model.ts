@@ -11,6 +11,10 @@ export type ModelFactory<Parameters, State, Action> = (
   memory?: unknown,
 ) => Model<State, Action> | Promise<Model<State, Action>>;
 
+/**
+ * Imports a model's factory and calls it. Throws a ChaosError with code `no-model` if the module
+ * has no such function.
+ */
 export async function loadModel(source: ModelSource, memory?: unknown): Promise<Model<unknown, unknown>> {
   const module = (await import(source.module)) as Readonly<Record<string, unknown>>;
   const factory = module[source.factory];

@@ -1,3 +1,6 @@
+// What the main thread of a parallel search (`search-in-parallel.ts`) and its worker threads
+// (`thread.ts`) send each other.
+
 import type { Discovery, SearchCounts } from '../expander.ts';
 import type { WalkPaths } from '../simulation.ts';
 
@@ -19,8 +22,11 @@ export interface ThreadData {
    * also use.
    */
   readonly memory: unknown;
+  /** The shared memory of the visited set. */
   readonly segments: readonly SharedArrayBuffer[];
+  /** The maximum length of a path, in states. */
   readonly depth: number | undefined;
+  /** The seed of the thread's random walks. */
   readonly seed: number;
 }
 

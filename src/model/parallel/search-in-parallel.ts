@@ -1,6 +1,12 @@
+// The main thread's side of a search on several threads. It hands out blocks of the frontier as
+// tasks (`messages.ts`), collects the new blocks from the replies, and checks the limits.
+//
+// The threads insert into the shared visited set without locks, but it can grow only while none of
+// them uses it. So when it is full, no more tasks are handed out. Once the running ones have
+// replied, the set grows, and the search continues.
+
 import { LevelSearch } from '../breadth-first.ts';
-import type { Discovery } from '../expander.ts';
-import { mergeCounts } from '../expander.ts';
+import { type Discovery, mergeCounts } from '../expander.ts';
 import type { Model } from '../model.ts';
 import {
   collectFindings,
@@ -55,6 +61,7 @@ export async function searchInParallel<State, Action>(
 
 interface WorkItem {
   readonly block: SharedArrayBuffer;
+  /** The position at which to resume the block, or null for its start. */
   readonly from: number | null;
 }
 
@@ -113,8 +120,9 @@ class ParallelSearch<State, Action> {
           }
         },
       );
-      await this.#grow();
+      await this.#growIfFull();
     }
+
     if (this.#progress().depth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) {
       this.#stopReason ??= 'depth';
     }
@@ -133,6 +141,7 @@ class ParallelSearch<State, Action> {
         return { type: 'walk', walks };
       },
       (task, reply) => {
+        // Walks that the thread did not get to go back into the pool.
         remaining += task.walks - reply.walks;
         this.#checkLimits();
         if (isDecided(this.#model, this.#threads.walkPaths)) {
@@ -140,6 +149,7 @@ class ParallelSearch<State, Action> {
         }
       },
     );
+
     const findings = collectWalkFindings(this.#model, this.#threads.walkPaths);
     return {
       ...this.#threads.counts,
@@ -210,8 +220,10 @@ class ParallelSearch<State, Action> {
           this.#checkLimits();
         },
       );
-      await this.#grow();
+      await this.#growIfFull();
     }
+
+    // Collect the partly filled blocks too, which complete the next level.
     await this.#threads.broadcast({ type: 'flush' }, ({ blocks }) => this.#local.next.push(...blocks));
   }
 
@@ -231,7 +243,7 @@ class ParallelSearch<State, Action> {
     return work === undefined ? null : ({ type, ...work } as Task & { type: T });
   }
 
-  async #grow(): Promise<void> {
+  async #growIfFull(): Promise<void> {
     if (!this.#visited.isFull) {
       return;
     }
@@ -272,6 +284,7 @@ const walksPerTask = 64;
  * single-threaded, because threads take time to start and to compile their code.
  */
 const statesBeforeThreads = 100_000;
+/** The number of states that the main thread generates between limit checks. */
 const statesPerCheck = 16_384;
 
 function toWorkItem(block: SharedArrayBuffer): WorkItem {

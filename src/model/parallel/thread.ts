@@ -1,3 +1,6 @@
+// The entry point of a search thread. Each thread has its own copy of the model and shares the
+// visited set with the other threads. It does one task at a time, and replies to each.
+
 import { parentPort, workerData } from 'node:worker_threads';
 import { present, unreachable } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
@@ -10,13 +13,10 @@ import { VisitedSet } from '../visited-set.ts';
 import { loadModel } from './load-model.ts';
 import type { Reply, Task, ThreadData } from './messages.ts';
 
-/**
- * The entry point of a search thread. Each thread has its own copy of the model and shares the
- * visited set with the other threads.
- */
 const { source, memory, segments, depth, seed } = workerData as ThreadData;
 const port = present(parentPort, 'this module must run in a worker thread');
 const model = await loadModel(source, memory);
+
 const visited = new VisitedSet(segments);
 const fullBlocks: SharedArrayBuffer[] = [];
 const stack: FrontierEntry[] = [];
@@ -32,6 +32,8 @@ const expander = new Expander(model, visited, (entry) => push(entry), depth);
  * for idle threads to pick up.
  */
 const statesPerDfsTask = 10_000;
+/** The number of those states between two checks for a full visited set. */
+const statesPerDfsBatch = 100;
 
 port.on('message', (task: Task) => port.postMessage(handleTask(task)));
 
@@ -46,6 +48,7 @@ function handleTask(task: Task): Reply {
     }
     tooLarge = true;
   }
+
   const { counts, walkPaths } = task.type === 'walk' ? walker : { counts: expander.counts, walkPaths: new Map() };
   const { discoveries } = expander;
   return {
@@ -80,6 +83,10 @@ function runTask(task: Task): Partial<Reply> {
   }
 }
 
+/**
+ * Expands a block's states. Returns the position at which to resume if the visited set filled up,
+ * or else null.
+ */
 function expandBlock(reader: FrontierReader): number | null {
   while (!reader.done) {
     const { position } = reader;
@@ -100,9 +107,15 @@ function searchDepthFirstFrom(reader: FrontierReader): void {
   while (!reader.done) {
     stack.push(reader.next());
   }
-  for (let remaining = statesPerDfsTask; remaining > 0 && stack.length > 0 && !visited.isFull; remaining -= 100) {
-    expandDepthFirst(expander, stack, 100);
+
+  for (
+    let remaining = statesPerDfsTask;
+    remaining > 0 && stack.length > 0 && !visited.isFull;
+    remaining -= statesPerDfsBatch
+  ) {
+    expandDepthFirst(expander, stack, statesPerDfsBatch);
   }
+
   const half = Math.ceil(stack.length / 2);
   for (const part of [stack.slice(0, half), stack.slice(half)]) {
     for (const entry of part) {

@@ -16,6 +16,10 @@ export class ThreadPool {
   tooLarge = false;
   readonly #threads: readonly Thread[];
 
+  /**
+   * Starts `count` threads, each with its own seed. `discoveries` is what the main thread has found
+   * so far.
+   */
   constructor(
     count: number,
     data: Omit<ThreadData, 'seed'>,
@@ -43,6 +47,7 @@ export class ThreadPool {
     );
   }
 
+  /** Sends a task to every thread, and waits for all replies. */
   async broadcast(task: Task, onReply: (reply: Reply) => void = () => undefined): Promise<void> {
     await Promise.all(this.#threads.map(async (thread) => onReply(await this.#request(thread, task))));
   }
@@ -56,9 +61,11 @@ export class ThreadPool {
     await Promise.all(this.#threads.map(({ worker }) => worker.terminate()));
   }
 
+  /** Runs a task on a thread, and merges the findings of its reply into the pool's. */
   async #request(thread: Thread, task: Task): Promise<Reply> {
     const reply = await thread.request(task);
     this.tooLarge ||= reply.tooLarge;
+
     for (const discovery of reply.discoveries.values()) {
       recordDiscovery(this.discoveries, discovery);
     }
@@ -72,6 +79,10 @@ export class ThreadPool {
   }
 }
 
+/**
+ * A worker thread with at most one request at a time. Once it has failed, every request is
+ * rejected.
+ */
 class Thread {
   counts = mergeCounts([]);
   readonly worker: Worker;

@@ -10,14 +10,20 @@ import type { PlainState, RaftLocal } from './local-state.ts';
  */
 export function raftCard({ id, up, local }: ActorView<RaftLocal>): Omit<NodeCard, 'name' | 'timers'> {
   const { term, votedFor, commitIndex, logStart } = local.state;
+  const fields = [
+    { name: 'term', value: String(term) },
+    { name: 'vote', value: votedFor ?? 'none' },
+  ];
+  if (logStart.index > 0) {
+    fields.push({ name: 'snapshot', value: `up to ${logStart.index}` });
+  }
+  if (up) {
+    fields.push({ name: 'commit', value: String(commitIndex) }, ...roleFields(local));
+  }
+
   return {
     ...statusOf(up, local),
-    fields: [
-      { name: 'term', value: String(term) },
-      { name: 'vote', value: votedFor ?? 'none' },
-      ...(logStart.index === 0 ? [] : [{ name: 'snapshot', value: `up to ${logStart.index}` }]),
-      ...(up ? [{ name: 'commit', value: String(commitIndex) }, ...roleFields(local)] : []),
-    ],
+    fields,
     log: logBoxes(local),
     details: up ? detailsOf(id, local) : ['down: showing its persisted state'],
   };
@@ -64,11 +70,13 @@ function detailsOf(id: number, local: RaftLocal): string[] {
   if (deliveryError !== null) {
     details.push(deliveryError);
   }
+
   const latest = state.configurations.at(-1);
   if (latest !== undefined && latest.index > 0) {
     details.push(`members: ${formatMembers(latest.configuration)}`);
   }
   details.push(...describeLeader(id, state));
+
   if (writes.length > 0) {
     details.push(`${plural(writes.length, 'write')} not yet durable`);
   }
@@ -89,6 +97,7 @@ function describeLeader(nodeIndex: number, { role, configurations }: PlainState)
   if (role.name !== 'leader') {
     return [];
   }
+
   const details: string[] = [];
   const members = configurations.at(-1)?.configuration ?? [];
   const matchIndexes = members
@@ -98,6 +107,7 @@ function describeLeader(nodeIndex: number, { role, configurations }: PlainState)
   if (matchIndexes.length > 0) {
     details.push(`match index: ${matchIndexes.join(', ')}`);
   }
+
   if (role.pending.length > 0) {
     details.push(`pending: ${plural(role.pending.length, 'request')}`);
   }

@@ -1,3 +1,7 @@
+// What must follow from the committed entries: the messages delivered, the members, and the open
+// sessions. The properties compare each node with this. It shares no code with the protocol, so a
+// bug there cannot hide itself.
+
 import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
 import { sameStamp } from '../../raft-rules/entries.ts';
 import type { CommittedEntry } from '../../raft-rules/invariants.ts';
@@ -33,6 +37,7 @@ export function expectedDeliveries(committed: CommittedLog): ExpectedDeliveries 
   if (cached !== undefined) {
     return cached;
   }
+
   const messages: number[] = [];
   const positionByIndex = [0];
   for (const [index, { entry }] of committed.entries()) {
@@ -41,6 +46,7 @@ export function expectedDeliveries(committed: CommittedLog): ExpectedDeliveries 
     }
     positionByIndex.push(messages.length);
   }
+
   const log = new PlainLog({ logStart: { index: 0, term: 0 }, log: committed.map(({ entry }) => entry) });
   const expected = { log, messages, positionByIndex };
   cache.set(committed, expected);
@@ -49,19 +55,25 @@ export function expectedDeliveries(committed: CommittedLog): ExpectedDeliveries 
 
 const cache = new WeakMap<CommittedLog, ExpectedDeliveries>();
 
-function isFirstCopy(committed: CommittedLog, index: number): boolean {
-  const stamp = stampAt(committed, index);
+/**
+ * Whether the message at `committed[offset]`, which has the log index `offset + 1`, is to be
+ * delivered.
+ */
+function isFirstCopy(committed: CommittedLog, offset: number): boolean {
+  const stamp = stampAt(committed, offset);
   if (stamp === null) {
     return true;
   }
-  if (committed[stamp.session - 1]?.entry.kind !== 'session' || stamp.session > index) {
+  // A session's ID is the log index of the entry that opened it.
+  const isSessionOpen = stamp.session <= offset && committed[stamp.session - 1]?.entry.kind === 'session';
+  if (!isSessionOpen) {
     return false;
   }
-  return committed.findIndex((_, earlier) => sameStamp(stampAt(committed, earlier), stamp)) === index;
+  return committed.findIndex((_, earlier) => sameStamp(stampAt(committed, earlier), stamp)) === offset;
 }
 
-function stampAt(committed: CommittedLog, index: number) {
-  const entry = committed[index]?.entry;
+function stampAt(committed: CommittedLog, offset: number) {
+  const entry = committed[offset]?.entry;
   return entry?.kind === 'message' ? entry.stamp : null;
 }
 
@@ -80,14 +92,14 @@ export function configurationAt(committed: CommittedLog, index: number, initial:
  * Returns the sessions open at `index`, each with the sequence numbers of its delivered messages.
  */
 export function sessionsAt(committed: CommittedLog, index: number): { id: number; sequences: number[] }[] {
-  return committed.slice(0, index).flatMap(({ entry }, i) => {
-    if (entry.kind !== 'session') {
-      return [];
+  const sessions: { id: number; sequences: number[] }[] = [];
+  for (const [offset, { entry }] of committed.slice(0, index).entries()) {
+    const stamp = stampAt(committed, offset);
+    if (entry.kind === 'session') {
+      sessions.push({ id: offset + 1, sequences: [] });
+    } else if (stamp !== null && isFirstCopy(committed, offset)) {
+      sessions.find(({ id }) => id === stamp.session)?.sequences.push(stamp.sequence);
     }
-    const sequences = committed.slice(0, index).flatMap((_, later) => {
-      const stamp = stampAt(committed, later);
-      return stamp?.session === i + 1 && isFirstCopy(committed, later) ? [stamp.sequence] : [];
-    });
-    return [{ id: i + 1, sequences }];
-  });
+  }
+  return sessions;
 }

@@ -1,3 +1,6 @@
+// The application on a node of the model. It remembers the messages delivered to it, and the first
+// thing that was wrong with a delivery, which the property "Delivered In Order" reports.
+
 import type { Delivery } from '../../raft/protocol/events.ts';
 import type { RequestReply, SnapshotMeta } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
@@ -25,13 +28,13 @@ export function recordDeliveries(
   deliveries: readonly Delivery[],
   state: State,
 ): DeliveryRecord {
-  return deliveries.reduce(
-    ({ delivered, deliveryError }, delivery) => ({
-      delivered: [...delivered, messageNumberOf(delivery.payload)],
-      deliveryError: deliveryError ?? checkDelivery(delivery, delivered.length + 1, state),
-    }),
-    record,
-  );
+  const delivered = [...record.delivered];
+  let { deliveryError } = record;
+  for (const delivery of deliveries) {
+    deliveryError ??= checkDelivery(delivery, delivered.length + 1, state);
+    delivered.push(messageNumberOf(delivery.payload));
+  }
+  return { delivered, deliveryError };
 }
 
 /** Returns a message's number, which is stored as its payload. */

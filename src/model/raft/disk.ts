@@ -1,3 +1,6 @@
+// A node's disk in the model: what the library's storage holds, as immutable plain data, without
+// files or checksums. Each write happens entirely or not at all.
+
 import type { Write } from '../../raft/protocol/events.ts';
 import type { Entry, SnapshotMeta } from '../../raft/protocol/messages.ts';
 import type { DurableState, LogStart } from '../../raft/protocol/state.ts';
@@ -65,6 +68,7 @@ export function recoverDisk(disk: DiskContent): DiskContent {
   if (disk.logStart.index === index && disk.logStart.term === term) {
     return disk;
   }
+  // The log does not continue the snapshot, as after a crash while installing one from the leader.
   return { ...disk, logStart: { index, term }, entries: [] };
 }
 
@@ -88,11 +92,11 @@ function compact(disk: DiskContent): DiskContent {
     return disk;
   }
   const { index, term } = newest;
-  const i = index - disk.logStart.index;
-  if (disk.entries[i - 1]?.term !== term) {
+  const coveredCount = index - disk.logStart.index;
+  if (disk.entries[coveredCount - 1]?.term !== term) {
     return disk;
   }
-  return { ...disk, logStart: { index, term }, entries: disk.entries.slice(i) };
+  return { ...disk, logStart: { index, term }, entries: disk.entries.slice(coveredCount) };
 }
 
 /**

@@ -4,7 +4,8 @@ import { messageNumberOf } from './deliveries.ts';
 
 /** Returns a human-readable description of a message. */
 export function formatMessage(message: Message): string {
-  return `${message.kind} (${[`term ${message.term}`, ...detailsOf(message)].join(', ')})`;
+  const details = [`term ${message.term}`, ...detailsOf(message)];
+  return `${message.kind} (${details.join(', ')})`;
 }
 
 function detailsOf(message: Message): string[] {
@@ -18,6 +19,7 @@ function detailsOf(message: Message): string[] {
     case 'prevote':
     case 'vote':
       return [message.granted ? 'granted' : 'rejected'];
+
     case 'append-entries': {
       const { prevLogIndex, prevLogTerm, entries, leaderCommit, round } = message;
       const summary = `${formatEntries(entries)} after entry ${prevLogIndex} of term ${prevLogTerm}`;
@@ -32,6 +34,7 @@ function detailsOf(message: Message): string[] {
         return ['stale term'];
       }
       return [`no match at index ${message.prevLogIndex}`, `try ${message.hintIndex}`, ...formatRound(message.round)];
+
     case 'install-snapshot': {
       const { snapshot, offset, data, last, round } = message;
       const chunk = `bytes ${offset} to ${offset + data.length}${last ? ', final chunk' : ''}`;
@@ -41,6 +44,7 @@ function detailsOf(message: Message): string[] {
       const { index, received, complete, round } = message;
       return [`${received} bytes of snapshot at index ${index}${complete ? ', complete' : ''}`, ...formatRound(round)];
     }
+
     case 'forward':
       return message.requests.map(({ request }) => formatRequest(request));
     case 'forward-responses':

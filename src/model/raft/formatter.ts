@@ -7,21 +7,11 @@ import type { RaftHistory } from './history.ts';
 import type { RaftInput } from './inputs.ts';
 import { lastIndexOf, type PlainState, type RaftLocal } from './local-state.ts';
 
+/**
+ * Describes the Raft model's nodes, messages and history in counterexamples and in the explorer.
+ */
 export const raftFormatter: ActorFormatter<RaftLocal, Message, RaftInput, RaftHistory> = {
-  local: (local) => {
-    const { term, votedFor, commitIndex, configurations } = local.state;
-    const latest = configurations.at(-1);
-    return [
-      `${formatRole(local)} of term ${term}`,
-      votedFor === null ? 'has not voted' : `voted for ${votedFor}`,
-      `${formatLog(local.state)}, ${commitIndex} committed`,
-      ...(latest === undefined || latest.index === 0 ? [] : [`members ${formatMembers(latest.configuration)}`]),
-      ...(local.writes.length === 0 ? [] : [`${plural(local.writes.length, 'write')} not synced`]),
-      ...local.snapshotWrites.map(({ snapshot }) => `snapshot up to index ${snapshot.index} not stored`),
-      ...(local.deliveryError === null ? [] : [`violated: ${local.deliveryError}`]),
-      ...(local.failure === null ? [] : [`stopped: ${local.failure}`]),
-    ];
-  },
+  local: formatLocal,
   message: formatMessage,
   input: formatInput,
   timer: (timer) => `${timer} timeout`,
@@ -32,6 +22,34 @@ export const raftFormatter: ActorFormatter<RaftLocal, Message, RaftInput, RaftHi
   card: raftCard,
   notes,
 };
+
+function formatLocal(local: RaftLocal): string[] {
+  const { term, votedFor, commitIndex, configurations } = local.state;
+  const lines = [
+    `${formatRole(local)} of term ${term}`,
+    votedFor === null ? 'has not voted' : `voted for ${votedFor}`,
+    `${formatLog(local.state)}, ${commitIndex} committed`,
+  ];
+
+  const latest = configurations.at(-1);
+  if (latest !== undefined && latest.index > 0) {
+    lines.push(`members ${formatMembers(latest.configuration)}`);
+  }
+  if (local.writes.length > 0) {
+    lines.push(`${plural(local.writes.length, 'write')} not synced`);
+  }
+  for (const { snapshot } of local.snapshotWrites) {
+    lines.push(`snapshot up to index ${snapshot.index} not stored`);
+  }
+
+  if (local.deliveryError !== null) {
+    lines.push(`violated: ${local.deliveryError}`);
+  }
+  if (local.failure !== null) {
+    lines.push(`stopped: ${local.failure}`);
+  }
+  return lines;
+}
 
 function formatInput(input: RaftInput): string {
   switch (input.kind) {
@@ -58,14 +76,14 @@ function notes(before: RaftLocal, after: RaftLocal): string[] {
   if (after.deliveryError !== null && before.deliveryError === null) {
     notes.push(after.deliveryError);
   }
-  if (
-    current.role.name !== previous.role.name ||
-    (current.role.name !== 'follower' && current.term !== previous.term)
-  ) {
+
+  const isNewElection = current.role.name !== 'follower' && current.term !== previous.term;
+  if (current.role.name !== previous.role.name || isNewElection) {
     notes.push(`${formatRole(after)} of term ${current.term}`);
   } else if (current.term !== previous.term) {
     notes.push(`term ${current.term}`);
   }
+
   if (after.installed) {
     notes.push(`installs the snapshot, ${formatLog(current)}`);
   } else if (after.truncated) {

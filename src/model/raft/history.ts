@@ -1,3 +1,12 @@
+// What the Raft model remembers about the past. Some properties cannot be read from the nodes'
+// current states: Election Safety, for example, is violated even if a term's first leader has
+// crashed before the second is elected. So nodes report *observations*, and this file adds each to
+// the history, with the name of any property that it violates.
+//
+// The history is part of every state. Its sets are therefore kept sorted, so that the same facts in
+// another order do not make a new state. The shared rules take node names only for their messages,
+// which are not used here, so most get ''.
+
 import { unreachable } from '../../base/assert.ts';
 import { checkElectionSafety } from '../../checker/protocol.ts';
 import { finalConfiguration, sameConfiguration } from '../../raft/protocol/configuration.ts';
@@ -91,23 +100,12 @@ export function createHistoryRecorder(scope: RaftScope): HistoryRecorder<RaftHis
 
 function applyObservation(history: RaftHistory, node: number, observation: Observation, scope: RaftScope): RaftHistory {
   switch (observation.type) {
-    case 'elected': {
-      const { term } = observation;
-      const leader = history.leaders.find((recorded) => recorded.term === term);
-      if (checkElectionSafety(`${node}`, term, leader && `${leader.node}`) !== null) {
-        return withViolation(history, 'Election Safety');
-      }
-      const leaders = [...history.leaders, { term, node }].sort((a, b) => a.term - b.term);
-      return { ...history, leaders };
-    }
+    case 'elected':
+      return recordElection(history, node, observation.term);
     case 'rewrote-log':
       return withViolation(history, 'Leader Append-Only');
     case 'commits':
-      return checkNewCommits(
-        committed(history, observation.from, observation.entries, observation.term),
-        history.committed.length,
-        scope,
-      );
+      return checkNewCommits(recordCommits(history, observation), history.committed.length, scope);
     case 'read-started': {
       const pending = [
         ...history.reads,
@@ -124,10 +122,25 @@ function applyObservation(history: RaftHistory, node: number, observation: Obser
   }
 }
 
-function committed(history: RaftHistory, from: number, entries: readonly Entry[], term: number): RaftHistory {
+function recordElection(history: RaftHistory, node: number, term: number): RaftHistory {
+  const leader = history.leaders.find((recorded) => recorded.term === term);
+  if (checkElectionSafety(`${node}`, term, leader && `${leader.node}`) !== null) {
+    return withViolation(history, 'Election Safety');
+  }
+  const leaders = [...history.leaders, { term, node }].sort((a, b) => a.term - b.term);
+  return { ...history, leaders };
+}
+
+/**
+ * Appends the entries that no node had committed yet, and checks that the others are the ones
+ * recorded.
+ */
+function recordCommits(history: RaftHistory, { from, entries, term }: Observation & { type: 'commits' }): RaftHistory {
+  // Entries after a gap are not appended, and so count as different below.
   const next = history.committed.length + 1;
   const added = from > next ? [] : entries.slice(next - from).map((entry) => ({ entry, term }));
   const extended = added.length === 0 ? history : { ...history, committed: [...history.committed, ...added] };
+
   const differs = entries.some((entry, index) => {
     const recorded = extended.committed[from + index - 1];
     return (
@@ -147,15 +160,23 @@ function checkNewCommits(history: RaftHistory, before: number, scope: RaftScope)
     return history;
   }
   const requests = history.committed.map(({ entry }) => requestOf(entry, scope));
-  return requests.slice(before).reduce<RaftHistory>((checked, requestId, index) => {
+
+  let checked = history;
+  for (let offset = before; offset < requests.length; offset++) {
+    const requestId = requests[offset] ?? null;
     if (requestId === null) {
-      return checked;
+      continue;
     }
+    // One membership change may take several entries.
     const isChange = purposeOf(requestId).kind === 'change';
-    const updated =
-      isChange || requests.indexOf(requestId) === before + index ? checked : withViolation(checked, 'No Duplicates');
-    return history.rejected.includes(requestId) ? withViolation(updated, 'Definite Failures Have No Effect') : updated;
-  }, history);
+    if (!isChange && requests.indexOf(requestId) < offset) {
+      checked = withViolation(checked, 'No Duplicates');
+    }
+    if (history.rejected.includes(requestId)) {
+      checked = withViolation(checked, 'Definite Failures Have No Effect');
+    }
+  }
+  return checked;
 }
 
 function recordRejection(history: RaftHistory, requestId: number, scope: RaftScope): RaftHistory {
@@ -167,6 +188,7 @@ function recordRejection(history: RaftHistory, requestId: number, scope: RaftSco
   if (!isChecked || history.rejected.includes(requestId)) {
     return history;
   }
+
   const next = { ...history, rejected: [...history.rejected, requestId].sort((a, b) => a - b) };
   const isCommitted = history.committed.some(({ entry }) => requestOf(entry, scope) === requestId);
   return isCommitted ? withViolation(next, 'Definite Failures Have No Effect') : next;
@@ -188,17 +210,22 @@ function requestOf(entry: Entry, { changes }: RaftScope): number | null {
   return matches.length === 1 ? changeRequestId(matches[0]!) : null;
 }
 
+/**
+ * Records that a client was told of a success, and checks the response against the committed
+ * entries.
+ */
 function recordResponse(
   history: RaftHistory,
   { requestId, index, position }: Observation & { type: 'answered' },
   scope: RaftScope,
-) {
+): RaftHistory {
   const purpose = purposeOf(requestId);
   const maxReportedPosition = scope.reads > 0 ? Math.max(history.maxReportedPosition, position) : 0;
   const next = { ...history, maxReportedPosition };
   const completed = [...history.completed, requestId].sort((a, b) => a - b);
   const { messages } = expectedDeliveries(history.committed);
   const isInLog = index <= history.committed.length;
+
   switch (purpose.kind) {
     case 'message': {
       const isCommitted = isInLog && messages[position - 1] === purpose.number;
@@ -207,7 +234,8 @@ function recordResponse(
     case 'change': {
       const activeMembers = configurationAt(history.committed, index, initialMembers(scope));
       const isCommitted = isInLog && sameConfiguration(activeMembers, scope.changes[purpose.index] ?? []);
-      return { ...(isCommitted ? next : withViolation(next, 'Acknowledged Is Committed')), completed };
+      const changed = { ...next, completed };
+      return isCommitted ? changed : withViolation(changed, 'Acknowledged Is Committed');
     }
     case 'transfer':
       return { ...next, completed };

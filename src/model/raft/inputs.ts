@@ -1,3 +1,6 @@
+// What clients may ask of the Raft model. Every request has a fixed ID, from which its purpose
+// follows, so a state need not store what each response is for.
+
 import type { Configuration, Request, SessionStamp } from '../../raft/protocol/messages.ts';
 import type { ActorSystem } from '../actors/actor.ts';
 import { type RaftScope, sessionId } from './scope.ts';
@@ -31,19 +34,21 @@ export function inputsOf(scope: RaftScope): Inputs {
       input: broadcast(firstRequestId.broadcast + index),
     }));
   }
+
   const inputs: Inputs[number][] = [];
-  const add = (sequence: readonly RaftInput[]): void => {
+  const addInOrder = (sequence: readonly RaftInput[]): void => {
     for (const [index, input] of sequence.entries()) {
       inputs.push({ to: 'any', after: index === 0 ? null : inputs.length - 1, input });
     }
   };
-  add(times(broadcasts, (index) => broadcast(firstRequestId.broadcast + index)));
-  add(times(reads, (index) => ({ kind: 'read', requestId: firstRequestId.read + index })));
+
+  addInOrder(times(broadcasts, (index) => broadcast(firstRequestId.broadcast + index)));
+  addInOrder(times(reads, (index) => ({ kind: 'read', requestId: firstRequestId.read + index })));
   for (let index = 0; index < retries; index++) {
-    add([sessionBroadcast(index, firstRequestId.stamped), sessionBroadcast(index, firstRequestId.retry)]);
+    addInOrder([sessionBroadcast(index, firstRequestId.stamped), sessionBroadcast(index, firstRequestId.retry)]);
   }
-  add(times(snapshots, () => ({ kind: 'snapshot' })));
-  add(changes.map((members, index) => change(changeRequestId(index), members)));
+  addInOrder(times(snapshots, () => ({ kind: 'snapshot' })));
+  addInOrder(changes.map((members, index) => change(changeRequestId(index), members)));
   return inputs;
 }
 
@@ -55,9 +60,9 @@ function broadcast(requestId: number, number = requestId, stamp: SessionStamp | 
  * A client request to broadcast a message with a stamp (a session ID and a sequence number). The
  * retry carries the same stamp, so that the protocol can recognize it as a duplicate.
  */
-function sessionBroadcast(index: number, first: number): RaftInput {
+function sessionBroadcast(index: number, firstId: number): RaftInput {
   const stamp = { session: sessionId, sequence: index + 1, acknowledged: 0 };
-  return broadcast(first + index, firstRequestId.stamped + index, stamp);
+  return broadcast(firstId + index, firstRequestId.stamped + index, stamp);
 }
 
 function change(requestId: number, members: Configuration): RaftInput {

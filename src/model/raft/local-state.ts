@@ -1,3 +1,9 @@
+// The state of one node in the Raft model, and its conversion to and from the protocol's `State`.
+//
+// The search tells states apart by their content. So this form is canonical: it has no times, sorts
+// sets such as votes, and numbers writes from the last sync. Any needless difference would multiply
+// the number of states.
+
 import type { DeferredEffect } from '../../raft/protocol/effect-queue.ts';
 import type { Write } from '../../raft/protocol/events.ts';
 import type { Entry } from '../../raft/protocol/messages.ts';
@@ -53,7 +59,10 @@ function receiver(effect: DeferredEffect): string {
 }
 
 function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  if (a === b) {
+    return 0;
+  }
+  return a < b ? -1 : 1;
 }
 
 /**
@@ -103,6 +112,7 @@ export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
   if (cached !== undefined) {
     return cached;
   }
+
   const { term, votedFor, log, logStart, snapshot, configurations, commitIndex, applied, role } = local.state;
   const { hasLeaderContact, unsynced, termWrite, durableIndex, waitingReads, draining } = local.state;
   const state: State = {
@@ -125,6 +135,7 @@ export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
     waitingReads,
     draining,
   };
+
   states.set(local, state);
   return state;
 }
@@ -188,6 +199,7 @@ export function stateAfterCrash(crashed: DiskContent): RaftLocal {
   const { term, votedFor, entries, logStart } = disk;
   const newest = disk.snapshots.at(-1);
   const { position, sessions } = newest?.snapshot ?? { position: 0, sessions: [] };
+
   const state: PlainState = {
     term,
     votedFor,
@@ -205,6 +217,7 @@ export function stateAfterCrash(crashed: DiskContent): RaftLocal {
     waitingReads: [],
     draining: null,
   };
+
   return {
     state,
     disk,

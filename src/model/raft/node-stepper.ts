@@ -1,3 +1,7 @@
+// The model's counterpart of the library's driver (raft/driver/driver.ts). A stepper serves one
+// action of the model: `RaftActor` creates it from a node's state, gives it an event or completes a
+// disk write, and calls `finish` for the new state and the commands to the actor system.
+
 import { AssertionError, assert, present, unreachable } from '../../base/assert.ts';
 import { EffectQueue } from '../../raft/protocol/effect-queue.ts';
 import type { Effect, Event, TimerName } from '../../raft/protocol/events.ts';
@@ -26,6 +30,7 @@ import type { Protocol, RaftScope } from './scope.ts';
  * produces another event, that event is processed too.
  */
 export class NodeStepper {
+  /** What the node did in this step, for the history (history.ts). */
   readonly observations: Observation[] = [];
   readonly #scope: RaftScope;
   readonly #protocol: Protocol;
@@ -64,6 +69,7 @@ export class NodeStepper {
     if (this.#local.failure !== null) {
       return;
     }
+
     const before = this.#state;
     this.#isForwardedResponse = event.type === 'receive' && event.message.kind === 'forward-responses';
     this.#isLeaderSnapshot = event.type === 'snapshot-stored' && event.origin === 'leader';
@@ -84,6 +90,7 @@ export class NodeStepper {
       }
       this.#local.failure = thrown.message;
     }
+
     const next = this.#queuedEvents.shift();
     if (next !== undefined) {
       this.handle(next);
@@ -157,8 +164,8 @@ export class NodeStepper {
       local.heldEffects = deferred;
       return { local, commands: timerNames.map(cancelTimer) };
     }
+
     this.#boundTimers();
-    const { durableWrite } = this.#state;
     // Record this step's facts in the history variable, except when mimicking the model from the
     // raft-lite library (`compat`). That model's properties do not use the history.
     if (this.#scope.compat === null) {
@@ -166,10 +173,14 @@ export class NodeStepper {
         this.#commands.push({ type: 'observe', observation });
       }
     }
+
     this.#setDeliveries(checkAllDelivered(local, this.#state));
     if (this.#isUnchanged()) {
       return { local: this.#before.local, commands: this.#commands };
     }
+
+    // Number the pending writes from 1 again (see `RaftLocal`).
+    const { durableWrite } = this.#state;
     local.state = toPlainState(this.#state);
     local.writes = local.writes.map((write, index) => ({ ...write, write: index + 1 }));
     local.heldEffects = sortHeldEffects(deferred).map((effect) => ({
@@ -299,6 +310,10 @@ export class NodeStepper {
     return all.find(({ snapshot }) => snapshot.index === index && snapshot.term === term) ?? null;
   }
 
+  /**
+   * Records what the history must know about a change of state: an election, a leader that rewrote
+   * its log, and commits.
+   */
   #observe(before: State, after: State): void {
     const { term, commitIndex, log, logStart, role } = after;
     if (role.name === 'leader' && before.role.name !== 'leader') {
@@ -309,6 +324,7 @@ export class NodeStepper {
         this.observations.push({ type: 'rewrote-log', term });
       }
     }
+
     // `from` is the index of the first entry that this node commits itself. Entries covered by a
     // snapshot were already committed by another node.
     const from = Math.max(before.commitIndex, logStart.index) + 1;
@@ -336,15 +352,22 @@ export class NodeStepper {
     if (!isLeader) {
       this.#local.transfers = 0;
     }
+
     const isPreCandidate = this.#state.role.name === 'pre-candidate';
     const leaderNeedsTimer = checkQuorum || transfers > 0;
-    if (isPreCandidate || (isLeader ? !leaderNeedsTimer : this.#state.term >= maxTerm)) {
+    const mayTimeOut = isLeader ? leaderNeedsTimer : !isPreCandidate && this.#state.term < maxTerm;
+    if (!mayTimeOut) {
       this.#commands.push(cancelTimer('election'));
     }
+
     if (heartbeats === Number.POSITIVE_INFINITY) {
       return;
     }
-    this.#local.heartbeats = isLeader ? this.#local.heartbeats + (this.#firedTimer === 'heartbeat' ? 1 : 0) : 0;
+    if (!isLeader) {
+      this.#local.heartbeats = 0;
+    } else if (this.#firedTimer === 'heartbeat') {
+      this.#local.heartbeats++;
+    }
     if (this.#local.heartbeats >= heartbeats) {
       this.#commands.push(cancelTimer('heartbeat'));
     }

@@ -1,3 +1,9 @@
+// The properties of the Raft model. They come in three forms:
+//
+// - `always`: a condition on the nodes, which must hold in every state.
+// - `neverViolated`: a rule about the past, which history.ts checks as events happen.
+// - `sometimes`: a situation that some node must reach, or else the scope is too small to test it.
+
 import type { Entry } from '../../raft/protocol/messages.ts';
 import { sameEntry } from '../../raft-rules/entries.ts';
 import { checkLeaderCompleteness } from '../../raft-rules/invariants.ts';
@@ -22,6 +28,7 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
   if (scope.broadcasts + scope.retries > 0) {
     liveness.push(sometimes('Log Liveness', hasDelivered));
   }
+
   if (scope.compat === 'raft-lite') {
     return [
       ...liveness,
@@ -31,19 +38,20 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
       always('State Machine Safety', deliveriesAgree),
     ];
   }
+
   return [
     ...liveness,
     ...coverageProperties(scope),
-    never('Election Safety'),
-    never('Leader Append-Only'),
+    neverViolated('Election Safety'),
+    neverViolated('Leader Append-Only'),
     always('Log Matching', logsMatch),
     always('Leader Completeness', leadersAreComplete),
-    never('State Machine Safety'),
-    ...(hasSnapshots(scope) ? [always('Snapshots Are Committed', snapshotsAreCommitted(scope))] : []),
-    never('Acknowledged Is Committed'),
-    ...(hasAtMostOnceDelivery(scope) ? [never('Definite Failures Have No Effect')] : []),
-    ...(hasAtMostOnceDelivery(scope) || scope.retries > 0 ? [noDuplicates] : []),
-    ...(scope.reads > 0 ? [never('Linearizable Reads'), responsesFollowRequests] : []),
+    neverViolated('State Machine Safety'),
+    ...onlyIf(hasSnapshots(scope), always('Snapshots Are Committed', snapshotsAreCommitted(scope))),
+    neverViolated('Acknowledged Is Committed'),
+    ...onlyIf(hasAtMostOnceDelivery(scope), neverViolated('Definite Failures Have No Effect')),
+    ...onlyIf(hasAtMostOnceDelivery(scope) || scope.retries > 0, noDuplicates),
+    ...onlyIf(scope.reads > 0, neverViolated('Linearizable Reads'), responsesFollowRequests),
     always('Delivered In Order', ({ nodes, history }) =>
       nodes.every((node) => deliversInOrder(node) && appliesCommitted(node, history)),
     ),
@@ -92,17 +100,19 @@ function coverageProperties(scope: RaftScope): RaftProperty[] {
   return [
     // Expect a log truncation only with at least three members and two terms. A deposed leader's
     // entries are overwritten only if a majority that excludes it elects a new leader.
-    ...(maxTerm > 1 && members > 2 ? [sometimes('Deposed Leader Overwritten', ({ local }) => local.truncated)] : []),
-    ...(maxTerm > 1 && (nodes > 1 || restarts)
-      ? [sometimes('Committed Outlives Leader', isLeaderWithOlderCommit)]
-      : []),
-    ...(restarts && lostWrites ? [sometimes('Lost Write Recovered', hasLostNoop)] : []),
-    ...(reads > 0 ? [sometimes('Read Served', (_, { servedReads }) => servedReads > 0)] : []),
-    ...(retries > 0 ? [sometimes('Retry Committed', (_, { committed }) => hasRetry(committed))] : []),
-    ...(hasSnapshots(scope) && nodes > 1 ? [sometimes('Snapshot Installed', ({ local }) => local.installed)] : []),
-    ...(changes.length > 0 ? [sometimes('Membership Changed', hasCompleted('change'))] : []),
-    ...(transfers > 0 ? [sometimes('Leadership Transferred', hasCompleted('transfer'))] : []),
+    ...onlyIf(maxTerm > 1 && members > 2, sometimes('Deposed Leader Overwritten', hasTruncatedLog)),
+    ...onlyIf(maxTerm > 1 && (nodes > 1 || restarts), sometimes('Committed Outlives Leader', isLeaderWithOlderCommit)),
+    ...onlyIf(restarts && lostWrites, sometimes('Lost Write Recovered', hasLostNoop)),
+    ...onlyIf(reads > 0, sometimes('Read Served', hasServedRead)),
+    ...onlyIf(retries > 0, sometimes('Retry Committed', hasCommittedRetry)),
+    ...onlyIf(hasSnapshots(scope) && nodes > 1, sometimes('Snapshot Installed', hasInstalledSnapshot)),
+    ...onlyIf(changes.length > 0, sometimes('Membership Changed', hasCompleted('change'))),
+    ...onlyIf(transfers > 0, sometimes('Leadership Transferred', hasCompleted('transfer'))),
   ];
+}
+
+function onlyIf(applies: boolean, ...properties: RaftProperty[]): RaftProperty[] {
+  return applies ? properties : [];
 }
 
 function hasCompleted(kind: 'change' | 'transfer') {
@@ -121,7 +131,7 @@ function sometimes(name: string, holds: (node: ActorView<RaftLocal>, history: Ra
   return { name, expectation: 'sometimes', holds: ({ nodes, history }) => nodes.some((node) => holds(node, history)) };
 }
 
-function never(property: HistoryProperty): RaftProperty {
+function neverViolated(property: HistoryProperty): RaftProperty {
   return always(property, ({ history }) => !history.violations.includes(property));
 }
 
@@ -157,7 +167,20 @@ function hasLostNoop({ id, up, local }: ActorView<RaftLocal>, { leaders }: RaftH
   return leaders.some((leader) => leader.term === term && leader.node === id);
 }
 
-function hasRetry(committed: RaftHistory['committed']): boolean {
+function hasTruncatedLog({ local }: ActorView<RaftLocal>): boolean {
+  return local.truncated;
+}
+
+function hasInstalledSnapshot({ local }: ActorView<RaftLocal>): boolean {
+  return local.installed;
+}
+
+function hasServedRead(_: unknown, { servedReads }: RaftHistory): boolean {
+  return servedReads > 0;
+}
+
+/** Whether the session's first message has been committed twice. */
+function hasCommittedRetry(_: unknown, { committed }: RaftHistory): boolean {
   return committed.filter(({ entry }) => entry.kind === 'message' && entry.stamp?.sequence === 1).length > 1;
 }
 
@@ -211,6 +234,7 @@ function deliveriesAgree({ nodes }: View): boolean {
       longest = node;
     }
   }
+
   const { log } = longest.local.state;
   return nodes.every(({ local: { state } }) => {
     for (let index = 0; index < state.commitIndex; index++) {

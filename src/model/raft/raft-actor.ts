@@ -70,11 +70,16 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     return knowsLeader(local.state) ? this.#handle(id, local, eventOf(input)) : null;
   }
 
+  /**
+   * Lists what may happen to the node besides messages and timeouts, in the order that
+   * `decodeChoice` expects.
+   */
   choices(id: number, local: RaftLocal): string[] {
     const { writes, snapshotWrites, failure } = local;
     if (failure !== null) {
       return [];
     }
+
     const synced = writes.map((_, index) => `its disk has synced ${describeCount(index + 1, writes.length)}`);
     const stored = snapshotWrites
       .slice(0, 1)
@@ -93,14 +98,15 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     } else if (action.kind === 'store') {
       stepper.storeSnapshot();
     } else {
-      stepper.transferTo(present(transfereesOf(this.#scope, id, local)[action.transferee], 'the transferee exists'));
+      const transferees = transfereesOf(this.#scope, id, local);
+      stepper.transferTo(present(transferees[action.transferee], 'the transferee exists'));
     }
-    if (!this.#scope.lostWrites) {
-      stepper.flushDisk();
-    }
-    return stepper.finish();
+    return this.#finish(stepper);
   }
 
+  /**
+   * Returns every combination of the log writes and the snapshot that may have reached the disk.
+   */
   crash(_id: number, { disk, writes, snapshotWrites }: RaftLocal): { description: string; state: RaftLocal }[] {
     return disksAfterCrash(disk, writes, applyWrite, 'write').flatMap((log) =>
       disksAfterCrash(log.disk, snapshotWrites.slice(0, 1), storeSnapshot, 'snapshot').map((snapshot) => ({
@@ -119,6 +125,7 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     if (initial.failure !== null) {
       return { local: initial, commands: [] };
     }
+
     const { state, effects } = this.#protocol.recover(this.#config(id), durableStateOf(initial.disk), nowMs);
     const local = { ...initial, state: toPlainState(state), delivered: [] };
     const stepper = new NodeStepper(this.#scope, this.#protocol, this.#names, state, local);
@@ -132,10 +139,7 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
       stepper.observations.push({ type: 'read-started', requestId: event.requestId });
     }
     stepper.handle(event);
-    if (!this.#scope.lostWrites) {
-      stepper.flushDisk();
-    }
-    return stepper.finish();
+    return this.#finish(stepper);
   }
 
   /**
@@ -148,10 +152,13 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     if (isSaving || state.commitIndex <= (state.snapshot?.index ?? 0)) {
       return null;
     }
+
     const stepper = this.#createStepper(id, local);
-    if (!stepper.takeSnapshot()) {
-      return null;
-    }
+    return stepper.takeSnapshot() ? this.#finish(stepper) : null;
+  }
+
+  /** Ends a step. If the scope loses no writes, they become durable within the step. */
+  #finish(stepper: NodeStepper): Reaction<RaftLocal, Message> {
     if (!this.#scope.lostWrites) {
       stepper.flushDisk();
     }

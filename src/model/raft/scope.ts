@@ -3,8 +3,7 @@ import type { Step } from '../../raft/protocol/events.ts';
 import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
 import type { recover } from '../../raft/protocol/step.ts';
 import type { NetworkKind } from '../actors/actor.ts';
-import type { DiskContent } from './disk.ts';
-import { emptyDisk } from './disk.ts';
+import { type DiskContent, emptyDisk } from './disk.ts';
 
 /** The bounds of the model. Smaller bounds make an exhaustive search faster. */
 export interface RaftScope {
@@ -154,4 +153,5 @@ const openedSession: readonly Entry[] = [
   { kind: 'noop', term: 1 },
   { kind: 'session', term: 1 },
 ];
+/** The ID of that session, which is the log index of the entry that opens it. */
 export const sessionId = 2;

@@ -1,3 +1,6 @@
+// The properties that compare a node's snapshots and its application with what the committed
+// entries imply (committed.ts).
+
 import type { LogStart } from '../../raft/protocol/state.ts';
 import type { ActorView, SystemView } from '../actors/actor.ts';
 import { equalPlain } from '../plain-hash.ts';
@@ -23,11 +26,16 @@ function isCommitted({ index, term }: LogStart, committed: CommittedLog): boolea
   return index === 0 || committed[index - 1]?.entry.term === term;
 }
 
+/**
+ * Whether a snapshot holds exactly the messages, members and sessions of the committed entries up
+ * to its index.
+ */
 function matchesCommitted({ snapshot, data }: StoredSnapshot, committed: CommittedLog, scope: RaftScope): boolean {
   const { index, position, configuration, sessions } = snapshot;
   if (!isCommitted(snapshot, committed)) {
     return false;
   }
+
   const { messages, positionByIndex } = expectedDeliveries(committed);
   const snapshotSessions = sessions.map(({ id, delivered }) => ({
     id,

@@ -21,4 +21,5 @@ export function createRaftModel({ scope, bug }: RaftParameters, memory?: unknown
   return raftModel(scope, { step: planted, recover }, memory as ComponentMemory | undefined);
 }
 
+/** The URL from which search threads import `createRaftModel` (see `ModelSource`). */
 export const raftModule = import.meta.url;

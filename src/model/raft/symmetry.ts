@@ -25,6 +25,7 @@ export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message
     );
     return nodePermutation.apply(value, '') as Value;
   };
+
   return {
     local: (local, permutation) => {
       const { heldEffects, ...rest } = permute(local, permutation);
@@ -68,7 +69,7 @@ class NodePermutation {
     const names = nodeNames(permutation.length);
     this.#permutation = permutation;
     this.#permutesRequests = permutesRequests;
-    this.#names = new Map(names.map((name, id) => [name, names[permutation[id]!]!]));
+    this.#names = new Map(permutation.map((newId, id) => [names[id]!, names[newId]!]));
   }
 
   /**
@@ -91,6 +92,7 @@ class NodePermutation {
     if (!Array.isArray(value)) {
       return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, this.apply(part, name)]));
     }
+
     const items = value.map((item) => this.apply(item, field));
     if (field === 'votes') {
       return items.sort();
