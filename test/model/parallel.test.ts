@@ -13,6 +13,6 @@ describe('a search on several threads', () => {
   it('reports the error of a thread', async () => {
     const { model, source } = raft(raftLiteScope(3, 'unordered-nonduplicating', false));
     const search = searchInParallel(model, { ...source, factory: 'nothing' }, { ...two, strategy: 'simulation' });
-    await expect(search).rejects.toThrow(/does not export a function named nothing/);
+    await expect(search).rejects.toMatchObject({ code: 'no-model', message: expect.stringContaining('nothing') });
   });
 });

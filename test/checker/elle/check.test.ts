@@ -84,12 +84,9 @@ describe('the requested models and anomalies', () => {
     for (const options of [{ anomalies: ['GSIa'] }, { consistencyModels: ['monotonic-snapshot-read'] }]) {
       expect(checkListAppend(writeSkew, options).valid).toBe(true);
     }
-    expect(checkListAppend(atOnce('ax1ay1', 'ax2ry', 'rx12'), { consistencyModels: ['PL-MSR'] })).toMatchObject({
-      valid: 'unknown',
-      reason: expect.stringContaining(
-        'no violation of monotonic-snapshot-read found, but it can only be confirmed through snapshot-isolation, which is violated',
-      ),
-    });
+    const result = checkListAppend(atOnce('ax1ay1', 'ax2ry', 'rx12'), { consistencyModels: ['PL-MSR'] });
+    expect(result.valid).toBe('unknown');
+    expect(result.reason).toMatchSnapshot();
   });
 
   it('must use known names', () => {
@@ -137,36 +134,16 @@ describe('consistency models', () => {
 
 describe('session guarantees', () => {
   it.each([
-    [
-      'monotonic-reads',
-      'non-monotonic-reads',
-      inSequence('1:ax1', '2:rx1', '2:rx'),
-      'Process 2 read x = [1] in T3, then read x = [] in T5.',
-    ],
-    [
-      'read-your-writes',
-      'missing-your-writes',
-      inSequence('1:ax1', '1:rx', '2:rx1'),
-      'Process 1 appended 1 to x in T1, then read x = [] in T3.',
-    ],
-    [
-      'monotonic-writes',
-      'non-monotonic-writes',
-      inSequence('1:ax1', '1:ax2', '2:rx21'),
-      'Process 1 appended 1 to x in T1, then appended 2 to x in T3, which is ordered earlier in the list.',
-    ],
-    [
-      'writes-follow-reads',
-      'missing-read-write-dependency',
-      inSequence('1:ax1', '2:rx12', '2:ax2'),
-      'Process 2 read x = [1 2] in T3, then appended 2 to x in T5, which is ordered earlier in the list.',
-    ],
-  ])('%s', (model, kind, history, sentence) => {
+    ['monotonic-reads', 'non-monotonic-reads', inSequence('1:ax1', '2:rx1', '2:rx')],
+    ['read-your-writes', 'missing-your-writes', inSequence('1:ax1', '1:rx', '2:rx1')],
+    ['monotonic-writes', 'non-monotonic-writes', inSequence('1:ax1', '1:ax2', '2:rx21')],
+    ['writes-follow-reads', 'missing-read-write-dependency', inSequence('1:ax1', '2:rx12', '2:ax2')],
+  ])('%s', (model, kind, history) => {
     for (const name of [model, model === 'writes-follow-reads' ? 'causal' : 'PRAM']) {
       const result = checkListAppend(history, { consistencyModels: [name] });
       expect(result.valid).toBe(false);
       expect(kindsOf(result)).toContain(kind);
-      expect(result.anomalies[0]?.sentence).toBe(sentence);
+      expect(result.anomalies[0]?.sentence).toMatchSnapshot(name);
       expect(result.stats?.['not']).toContain(model);
     }
     expect(kindsOf(checkListAppend(history))).not.toContain(kind);
@@ -177,10 +154,9 @@ describe('session guarantees', () => {
 
   it('for single keys do not prove PRAM, which also orders writes to different keys', () => {
     const history = inSequence('1:ax1', '1:ay2', '2:ry2', '2:rx');
-    expect(checkListAppend(history, { consistencyModels: ['PRAM'] })).toMatchObject({
-      valid: 'unknown',
-      reason: expect.stringContaining('no violation of PRAM found, but it can only be confirmed through'),
-    });
+    const result = checkListAppend(history, { consistencyModels: ['PRAM'] });
+    expect(result.valid).toBe('unknown');
+    expect(result.reason).toMatchSnapshot();
   });
 
   it('hold for a process that sees everything in order', () => {
@@ -216,18 +192,14 @@ describe('transactions of unknown outcome', () => {
 
 describe('the verdict is unknown', () => {
   it.each([
-    ['nothing', [], 'no committed transaction read anything'],
-    ['appends alone', inSequence('ax1', 'ax2'), 'no committed transaction read anything'],
-    ['reads of keys that were never written', inSequence('rx', 'ry'), 'no transaction read or overwrote'],
-    [
-      'an element appended twice',
-      inSequence('1:ax1', '2:ax1', '3:rx1'),
-      '1 was appended to x more than once (T1 and T3)',
-    ],
-  ])('%s', (_, history, reason) => {
+    ['nothing', []],
+    ['appends alone', inSequence('ax1', 'ax2')],
+    ['reads of keys that were never written', inSequence('rx', 'ry')],
+    ['an element appended twice', inSequence('1:ax1', '2:ax1', '3:rx1')],
+  ])('%s', (_, history) => {
     const result = checkListAppend(history);
     expect(result.valid).toBe('unknown');
-    expect(result.reason).toContain(reason);
+    expect(result.reason).toMatchSnapshot();
   });
 
   it('for one key, which does not hide anomalies of others', () => {
@@ -236,9 +208,7 @@ describe('the verdict is unknown', () => {
 
   it('for a register whose initial value was also written', () => {
     const history = inSequence('wx1rx1', 'wx2rx2', 'wz1rx1');
-    expect(checkRwRegister(history, { initial: 1 }).reason).toContain(
-      '1 was written to x, but is also its initial value',
-    );
+    expect(checkRwRegister(history, { initial: 1 }).reason).toMatchSnapshot();
     expect(checkRwRegister(history, { initial: 1 }).valid).toBe('unknown');
   });
 });
@@ -311,9 +281,9 @@ describe('keys and values', () => {
 
   it('in malformed transactions are errors', () => {
     const options = (value: unknown) => () => checkListAppend([{ index: 7, type: 'ok', process: 0, f: 'txn', value }]);
-    expect(options('x')).toThrow('operation 7 (txn): expected an array of micro-operations, found "x"');
+    expect(options('x')).toThrowErrorMatchingSnapshot();
     expect(options([['w', 'x', 1]])).toThrow('expected ["append", key, value] or ["r", key, value]');
-    expect(options([['r', 'x', 1]])).toThrow('a read must return a list or null');
+    expect(options([['r', 'x', 1]])).toThrowErrorMatchingSnapshot();
     expect(options([['append', 'x', null]])).toThrow('writes null');
     expect(options([['append']])).toThrow('expected ["append", key, value]');
   });
@@ -322,11 +292,11 @@ describe('keys and values', () => {
 describe('a witness', () => {
   it('names the observations behind each edge', () => {
     const history = atOnce('ax1ay1', 'ax2ry', 'rx12');
-    expect(checkListAppend(history, { consistencyModels: ['serializable'] }).anomalies).toEqual([
+    const { anomalies } = checkListAppend(history, { consistencyModels: ['serializable'] });
+    expect(anomalies).toMatchSnapshot();
+    expect(anomalies).toMatchObject([
       {
         kind: 'G-single',
-        sentence:
-          "T4 and T3 form a cycle: T4 read y = [] and so did not see T3's append of 1; T4 appended 2 to x after T3 appended 1.",
         operations: [0, 1, 3, 4],
         details: {
           transactions: [
@@ -334,8 +304,8 @@ describe('a witness', () => {
             { transaction: 3, invocation: 0, completion: 3 },
           ],
           edges: [
-            { from: 4, to: 3, kind: 'rw', reason: "T4 read y = [] and so did not see T3's append of 1" },
-            { from: 3, to: 4, kind: 'ww', reason: 'T4 appended 2 to x after T3 appended 1' },
+            { from: 4, to: 3, kind: 'rw' },
+            { from: 3, to: 4, kind: 'ww' },
           ],
           componentSize: 2,
         },

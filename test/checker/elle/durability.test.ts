@@ -61,9 +61,8 @@ describe('an acknowledged append missing from every final read', () => {
   it('is reported in the first sentence, with the share of lost writes', () => {
     const history = run(load, ['3:rx1ry12']);
     const { summary } = analyzeHistory(history, { append: (operations) => checkListAppend(operations, untimed) });
-    expect(summary).toBe(
-      '1 of 4 acknowledged writes was lost. T5 was acknowledged, but its write of 2 to x is lost: T11, a final read, returned x = [1].',
-    );
+    expect(summary).toMatch(/^1 of 4 /);
+    expect(summary).toMatchSnapshot();
   });
 
   it('is reported in the first sentence if all writes are lost', () => {
@@ -92,7 +91,8 @@ describe('there is no false positive', () => {
 
   it('does not check keys without a final read, and says so', () => {
     const { valid, reason } = checkListAppend(run(load, ['3:ry12']), untimed);
-    expect([valid, reason]).toEqual([true, expect.stringContaining('no final read covers 2 acknowledged writes')]);
+    expect(valid).toBe(true);
+    expect(reason).toMatchSnapshot();
   });
 });
 

@@ -120,7 +120,7 @@ describe('the anomaly that defines a weak isolation level', () => {
     expect(checkListAppend(history, { consistencyModels: ['prefix'] }).valid).toBe(true);
     const { valid, anomalies } = checkListAppend(history, { consistencyModels: ['parallel-snapshot-isolation'] });
     expect([valid, anomalies.map(({ kind }) => kind)]).toEqual([false, ['G-single']]);
-    expect(anomalies[0]?.sentence).toContain('no read shows their order, but every order creates a cycle');
+    expect(anomalies[0]?.sentence).toMatchSnapshot();
     const lostUpdate = atOnce('ay1rzaz1', 'az2ry');
     expect(checkListAppend(lostUpdate, { consistencyModels: ['monotonic-view'] }).valid).toBe(true);
     expect(checkListAppend(lostUpdate, { consistencyModels: ['consistent-view'] }).valid).toBe(false);
@@ -163,15 +163,11 @@ it('finds appends of one transaction in reverse order, even if no read ends with
   const history = atOnce('info ax2ax3', 'info ax1', 'rx321');
   const result = checkListAppend(history, serializable);
   expect([result.valid, kindsOf(result)]).toEqual([false, ['cyclic-versions']]);
-  expect(result.anomalies[0]?.sentence).toBe(
-    'T5 read x = [3 2 1], with 3 before 2, though T3 appended 2 first and then 3.',
-  );
+  expect(result.anomalies[0]?.sentence).toMatchSnapshot();
   expect(checkListAppend(atOnce('info ax2ax3', 'info ax1', 'rx231'), serializable).valid).toBe(true);
   const halfShown = checkListAppend(atOnce('ax2ax3', 'rx3'), { consistencyModels: ['read-committed'] });
-  expect([halfShown.valid, halfShown.anomalies[0]?.sentence]).toEqual([
-    false,
-    'T3 read x = [3], with 3 but without 2, though T2 appended 2 first and then 3.',
-  ]);
+  expect([halfShown.valid, halfShown.anomalies[0]?.kind]).toEqual([false, 'cyclic-versions']);
+  expect(halfShown.anomalies[0]?.sentence).toMatchSnapshot();
 });
 
 it('uses the first of several contradicting lists of the same length', () => {

@@ -110,23 +110,16 @@ test('a transaction need not know the writer of an earlier version', () => {
 });
 
 test.each([
-  ['read-your-writes', ['1:wx1', '1:rxwy1'], 'Process 1 wrote 1 to x in T1, then read the initial value of x in T3.'],
-  [
-    'monotonic-reads',
-    ['1:wx1', '2:rx1wy1', '2:rxwy2'],
-    'Process 2 read x = 1 in T3, then read the initial value of x in T5.',
-  ],
-  [
-    'monotonic-reads',
-    ['1:wx1', '2:wx2', '3:rx1wy1', '3:rx2wy2', '3:rx1wy3'],
-    'Process 3 read x = 1 in T5, then read x = 2 in T7, then read x = 1 in T9.',
-  ],
-])('%s can be violated whatever the order of the writes', (model, lines, sentence) => {
+  ['read-your-writes', ['1:wx1', '1:rxwy1'], 'missing-your-writes'],
+  ['monotonic-reads', ['1:wx1', '2:rx1wy1', '2:rxwy2'], 'non-monotonic-reads'],
+  ['monotonic-reads', ['1:wx1', '2:wx2', '3:rx1wy1', '3:rx2wy2', '3:rx1wy3'], 'non-monotonic-reads'],
+])('%s is violated by %j whatever the order of the writes', (model, lines, kind) => {
   const history = inSequence(...lines);
   for (const name of [model, 'PRAM', 'sequential', 'linearizable']) {
     const { valid, anomalies } = checkRwRegister(history, { consistencyModels: [name] });
     expect(valid).toBe(false);
-    expect(anomalies[0]?.sentence).toBe(sentence);
+    expect(anomalies[0]?.kind).toBe(kind);
+    expect(anomalies[0]?.sentence).toMatchSnapshot(name);
   }
   const others = ['monotonic-reads', 'read-your-writes'].filter((name) => name !== model);
   expect(checkRwRegister(history, { consistencyModels: others }).valid).not.toBe(false);
@@ -141,12 +134,8 @@ test('reports a revision that contradicts a write', () => {
       ),
     );
   expect(stated(13).valid).toBe(true);
-  expect(stated(12)).toMatchObject({
-    valid: false,
-    anomalies: [
-      { kind: 'version-mismatch', sentence: 'T3 wrote x = 2 at version 13, but T5 read x = 2 at version 12.' },
-    ],
-  });
+  expect(stated(12)).toMatchObject({ valid: false, anomalies: [{ kind: 'version-mismatch' }] });
+  expect(stated(12).anomalies[0]?.sentence).toMatchSnapshot();
 });
 
 function readOf(value: number, version: number): Operation[] {

@@ -49,9 +49,7 @@ describe('the register workload', () => {
 
   it('explains in one sentence what a failed cas contradicts', () => {
     const history = recorded(ok('write', 1), failed('cas', [1, 2]));
-    expect(checkRegister(history).anomalies[0]?.sentence).toBe(
-      'Cas by process 1 found a value other than 1 (operation #3), but write of 1 by process 0 (operation #1) had completed before it began.',
-    );
+    expect(checkRegister(history).anomalies[0]?.sentence).toMatchSnapshot();
   });
 });
 
@@ -122,25 +120,22 @@ describe('budgets', () => {
     const budget = { ...unlimited, workLimitReached: () => --checks < 0 };
     const result = checkLinearizability(hard(), register, { budget });
     expect(result).toMatchObject({ valid: 'unknown', anomalies: [], stats: { undecided: 1 } });
-    expect(result.reason).toMatch(
-      /^the time limit was reached: the first \d+ operations of 302 are linearizable, read of \d+ \(operation #\d+\) could not be linearized yet; indeterminate operations: .* more$/,
-    );
+    expect(result.reason).toMatchSnapshot();
   });
 
   it('a timeout gives unknown even if no operations overlap', () => {
     const budget = { ...unlimited, workLimitReached: () => true };
     const writes = Array.from({ length: 10_000 }, (_, value) => ok('write', value % 5));
     const result = checkLinearizability(recorded(...writes, ok('cas', [4, 0])), register, { budget });
-    expect(result.reason).toMatch(
-      /^the time limit was reached: the first \d{4} operations of 10001 are linearizable, write of /,
-    );
+    expect(result.valid).toBe('unknown');
+    expect(result.reason).toMatchSnapshot();
   });
 
   it('the memory limit gives unknown', () => {
     const budget = { ...unlimited, memoryBytes: 1e6 };
     const result = checkLinearizability(hard(), register, { budget });
     expect(result.valid).toBe('unknown');
-    expect(result.reason).toMatch(/^the memory limit was reached \(limit: 1 MB\): the first \d+ operations/);
+    expect(result.reason).toMatchSnapshot();
   });
 
   it('an undecided key does not hide an anomaly on another key', () => {

@@ -39,9 +39,7 @@ describe('a user-defined model', () => {
     expect(checkLinearizability(recorded(ok('offer', 3), ok('offer', 2), ok('read', 3)), maximum).valid).toBe(true);
     const result = checkLinearizability(recorded(ok('offer', 3), ok('offer', 2), ok('read', 2)), maximum);
     expect(result).toMatchObject({ valid: false, anomalies: [{ kind: 'nonlinearizable', operations: [0, 1, 4, 5] }] });
-    expect(result.anomalies[0]?.sentence).toBe(
-      'Read by process 2 returned 2 (operation #5), but offer of 3 by process 0 (operation #1) had completed before it began.',
-    );
+    expect(result.anomalies[0]?.sentence).toMatchSnapshot();
   });
 
   it('treats operations that never returned as optional', () => {

@@ -30,34 +30,18 @@ const pairs = 2000;
 const numbers = Array.from({ length: pairs }, (_, number) => number + 1);
 
 /** Long histories, most of which the general search could not decide without the fast path. */
-const long: readonly [model: string, operations: readonly OperationSpec[], wrong: OperationSpec, sentence: RegExp][] = [
-  [
-    'register',
-    numbers.flatMap((number) => [ok('write', number), ok('read', number)]),
-    ok('read', 7),
-    /^Read by process 4000 returned 7 \(operation #8001\), which process 12 had written \(operation #25\), but read of \d+ by process \d+ \(operation #\d+\) had completed before it began\.$/,
-  ],
+const long: readonly [model: string, operations: readonly OperationSpec[], wrong: OperationSpec][] = [
+  ['register', numbers.flatMap((number) => [ok('write', number), ok('read', number)]), ok('read', 7)],
   [
     'fifo-queue',
     [...numbers.map((number) => ok('enqueue', number)), ...numbers.map((number) => took('dequeue', number))],
     took('dequeue', 7),
-    /^Dequeue by process 4000 returned 7 \(operation #8001\), but dequeue of 7 by process \d+ \(operation #\d+\) had completed before it began\.$/,
   ],
-  [
-    'log',
-    [...numbers.map((number) => ok('append', number)), took('read', numbers)],
-    took('read', numbers.slice(1)),
-    /^Read by process 2001 returned \[\d+\] among 1999 values \(operation #4003\), but /,
-  ],
-  [
-    'set',
-    [...numbers.map((number) => ok('add', number)), took('read', numbers)],
-    took('read', numbers.slice(1)),
-    /^Read by process 2001 returned \{\} among 1999 elements \(operation #4003\), but /,
-  ],
+  ['log', [...numbers.map((number) => ok('append', number)), took('read', numbers)], took('read', numbers.slice(1))],
+  ['set', [...numbers.map((number) => ok('add', number)), took('read', numbers)], took('read', numbers.slice(1))],
 ];
 
-describe.each(long)('%s with unique values', (name, operations, wrong, sentence) => {
+describe.each(long)('%s with unique values', (name, operations, wrong) => {
   const model = getModel(name);
 
   it('is decided for long histories', () => {
@@ -69,7 +53,8 @@ describe.each(long)('%s with unique values', (name, operations, wrong, sentence)
     const { valid, anomalies } = checkLinearizability(history, model, { budget: unlimited });
     expect([valid, anomalies.length]).toEqual([false, 1]);
     expect(anomalies[0]?.operations.length).toBeLessThanOrEqual(6);
-    expect(anomalies[0]?.sentence).toMatch(sentence);
+    expect(anomalies[0]?.details?.['unplaced']).toBe(history.length - 1);
+    expect(anomalies[0]?.sentence).toMatchSnapshot();
   });
 });
 

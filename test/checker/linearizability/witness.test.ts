@@ -10,7 +10,7 @@ import { numberedCalls, prefixUpTo, toProblem } from '../../../src/checker/linea
 import { findWitness } from '../../../src/checker/linearizability/witness.ts';
 import { scaled } from '../../support/scale.ts';
 import { eventsOfProblem, linearizableByBruteForce, linearizableByPlainSearch } from './brute-force.ts';
-import { type OperationSpec, ok, pending, recorded, unlimited } from './histories.ts';
+import { ok, pending, recorded, unlimited } from './histories.ts';
 import { randomHistory } from './random-histories.ts';
 import { lockedTwice } from './witness.fixtures.ts';
 
@@ -108,55 +108,23 @@ it('are non-linearizable from every state if they start from the wildcard state'
 });
 
 describe('messages', () => {
-  const sentences = (name: string, history: readonly OperationSpec[]): (readonly [string, string])[] =>
-    checkLinearizability(recorded(...history), getModel(name)).anomalies.map(({ kind, sentence }) => [kind, sentence]);
-
   it.each([
     [
       'a stale read',
       'register',
       [ok('write', 1), ok('write', 2), { ...ok('read', 1), node: 'n3', key: 'x' }].map((op) => ({ key: 'x', ...op })),
-      [
-        'stale-read',
-        'Read of "x" by n3 returned 1 (operation #5), which process 0 had written (operation #1), but write of 2 by process 1 (operation #3) had completed before it began.',
-      ],
+      'stale-read',
     ],
-    [
-      'a thin-air read',
-      'register',
-      [ok('write', 1), ok('read', 7)],
-      ['thin-air-read', 'Read by process 1 returned 7 (operation #3), but that value was never written.'],
-    ],
-    [
-      'a thin-air read as the first operation',
-      'register',
-      [ok('read', 7)],
-      ['thin-air-read', 'Read by process 0 returned 7 (operation #1), but that value was never written.'],
-    ],
+    ['a thin-air read', 'register', [ok('write', 1), ok('read', 7)], 'thin-air-read'],
+    ['a thin-air read as the first operation', 'register', [ok('read', 7)], 'thin-air-read'],
     [
       'a value that reverts',
       'cas-register',
       [ok('write', 1), pending('write', 2), ok('read', 2), ok('read', 1)],
-      [
-        'stale-read',
-        'Read by process 3 returned 1 (operation #6), which process 0 had written (operation #1), but read of 2 by process 2 (operation #4) had completed before it began.',
-      ],
+      'stale-read',
     ],
-    [
-      'a lock held twice',
-      'mutex',
-      [ok('acquire', null), ok('acquire', null)],
-      ['nonlinearizable', 'The lock went to process 1, while process 0 held it.'],
-    ],
-    [
-      'a lost append',
-      'kv-append',
-      [ok('append', 'a'), ok('append', 'b'), ok('get', 'a')],
-      [
-        'nonlinearizable',
-        'Get by process 2 returned "a" (operation #5), but append of "b" by process 1 (operation #3) had completed before it began.',
-      ],
-    ],
+    ['a lock held twice', 'mutex', [ok('acquire', null), ok('acquire', null)], 'nonlinearizable'],
+    ['a lost append', 'kv-append', [ok('append', 'a'), ok('append', 'b'), ok('get', 'a')], 'nonlinearizable'],
     [
       'a fractured transaction',
       'multi-register',
@@ -170,21 +138,18 @@ describe('messages', () => {
           ['read', 'y', 0],
         ]),
       ],
-      [
-        'nonlinearizable',
-        'Txn by process 1 executed read x=1, read y=0 (operation #3), but txn (write x=1, write y=1) by process 0 (operation #1) had completed before it began.',
-      ],
+      'nonlinearizable',
     ],
-  ] as const)('%s', (_, name, operations, expected) => {
-    expect(sentences(name, [...operations])).toEqual([expected]);
+  ] as const)('%s', (_, name, operations, kind) => {
+    const { anomalies } = checkLinearizability(recorded(...operations), getModel(name));
+    expect(anomalies).toMatchObject([{ kind }]);
+    expect(anomalies[0]?.sentence).toMatchSnapshot();
   });
 
   it('names the operations that make another one impossible', () => {
     const history = recorded(ok('write', 4), pending('write', 2), ok('read', 2), ok('write', 4), ok('read', 2));
     const [anomaly] = checkLinearizability(history, getModel('register')).anomalies;
-    expect(anomaly?.sentence).toBe(
-      'Read by process 4 returned 2 (operation #8), which process 1 had begun to write (operation #2), but no order explains that together with read of 2 (operation #4) and write of 4 (operation #6).',
-    );
+    expect(anomaly?.sentence).toMatchSnapshot();
     expect(anomaly?.details).toMatchObject({ linearizablePrefix: 3, unplaced: 8, possibleStates: null });
   });
 });
