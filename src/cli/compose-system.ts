@@ -1,3 +1,7 @@
+// Writes the first system.ts of a Compose project, for `raft-chaos init`. A Compose file does not
+// say which services clients use, so much of this is a guess, which the generated comments ask to
+// review.
+
 import { basename, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { UsageError } from '../base/errors.ts';
@@ -16,6 +20,7 @@ export function generateSystemSource(path: string, source: string, environment: 
   const { name, services } = parseCompose(path, source, environment);
   const isDependency = ({ name, isDataStore }: ComposeService): boolean =>
     isDataStore || services.some((other) => other.name !== name && other.dependsOn.includes(name));
+
   // Assume that clients talk to the services that no other service depends on, such as an API but
   // not its database. If every service is a dependency of another, assume that clients talk to all
   // that are not databases.
@@ -27,19 +32,22 @@ export function generateSystemSource(path: string, source: string, environment: 
   const dependencies = services.filter((service) => !frontends.includes(service));
   const port = frontends.find((service) => service.port !== null)?.port ?? null;
   const health = frontends.find(({ healthPath }) => healthPath !== null)?.healthPath ?? null;
+  const systemName = name.replace(/[^a-z\d]+/g, '-').replace(/^-|-$/g, '') || 'services';
+
   return `import { defineSystem } from 'raft-chaos';
 
 /** The services of ${basename(path)}. Start them first: docker-compose up -d */
 export default defineSystem({
-  name: ${quote(name.replace(/[^a-z\d]+/g, '-').replace(/^-|-$/g, '') || 'services')},
+  name: ${quote(systemName)},
   image: { compose: ${quote(name)}, services: ${arrayLiteral(services.flatMap(({ nodes }) => nodes))} },
 ${dependenciesField(dependencies)}
   // The port inside the containers${port === null ? '. This is a guess: the Compose file names no port' : ''}.
   port: ${port ?? 8080},
 ${health === null ? '' : `  ready: { node: (node) => node.get(${quote(health)}) },\n`}
   clients: {
-    // Replace these with calls to your service: a request that must take effect exactly once, and a read of the keys that took effect. Each key is
-    // a unique string. Throw \`new Refused(reason)\` only if a request certainly had no effect. Other workloads: docs/reference/workloads.md.
+    // Replace these with calls to your service: a request that must take effect exactly once, and a
+    // read of the keys that took effect. Each key is a unique string. Throw \`new Refused(reason)\`
+    // only if a request certainly had no effect. Other workloads: docs/reference/workloads.md.
     // Headers come last: node.post('/orders', { item: 'tea' }, { 'idempotency-key': key }).
     requests: (node) => ({
       request: (key) => node.post('/orders', { key }),
@@ -58,8 +66,9 @@ function dependenciesField(services: readonly ComposeService[]): string {
   const entries = services.flatMap(({ nodes, isDurable }) =>
     nodes.map((node) => `    ${quote(node)}: ${isDurable ? "{ survives: ['kill'] }" : '{}'},\n`),
   );
-  return `  // Clients do not connect to these; remove any that yours do. Faults partition them from the services that depend on them.
-  // Faults kill only those with \`survives: ['kill']\`, which must then keep every acknowledged write.
+  return `  // Clients do not connect to these; remove any that yours do.
+  // Faults partition them from the services that depend on them. Faults kill only those with
+  // \`survives: ['kill']\`, which must then keep every acknowledged write.
   dependencies: {\n${entries.join('')}  },\n`;
 }
 
@@ -100,26 +109,39 @@ function parseCompose(path: string, source: string, environment: NodeJS.ProcessE
   if (!isRecord(file) || !isRecord(file['services'])) {
     throw invalid('no services are defined');
   }
+
   const services = Object.entries(file['services']).flatMap(([name, service]): [string, Fields][] =>
     isRecord(service) ? [[name, service]] : [],
   );
-  const oneShotServices = services.flatMap(([, { depends_on: dependsOn }]) =>
-    isRecord(dependsOn)
-      ? Object.entries(dependsOn).flatMap(([name, dependency]) =>
-          isRecord(dependency) && dependency['condition'] === 'service_completed_successfully' ? [name] : [],
-        )
-      : [],
-  );
+  const oneShotServices = services.flatMap(([, service]) => awaitedToComplete(service));
   const running = services.filter(([name, { profiles }]) => !isTexts(profiles) && !oneShotServices.includes(name));
   if (running.length === 0) {
     throw invalid('no long-running service is defined outside a profile');
   }
+
+  // Compose names a project after its folder, unless the environment or the file names it.
   const folder = basename(resolve(path, '..'))
     .toLowerCase()
     .replace(/[^a-z\d_-]/g, '');
   const name = environment['COMPOSE_PROJECT_NAME'] || (typeof file['name'] === 'string' ? file['name'] : folder);
   return { name, services: running.map(([service, fields]) => parseService(service, fields)) };
 }
+
+/** The services that must have exited before this one starts, such as a migration. */
+function awaitedToComplete({ depends_on: dependsOn }: Fields): string[] {
+  if (!isRecord(dependsOn)) {
+    return [];
+  }
+  return Object.entries(dependsOn)
+    .filter(([, dependency]) => isRecord(dependency) && dependency['condition'] === 'service_completed_successfully')
+    .map(([name]) => name);
+}
+
+/** Captures the host of each URL, such as `db` in `postgres://user:secret@db:5432/shop`. */
+const urlHostPattern = /:\/\/(?:[^@/"]*@)?([\w.-]+)/g;
+
+/** Captures the port and the path of a URL such as `http://localhost:3000/health`. */
+const localUrlPattern = /https?:\/\/(?:localhost|127\.0\.0\.1)(?::(\d+))?(\/[^\s"',\]|]*)?/;
 
 /** Matches the usual names of databases and queues, also as images such as `bitnami/redis:7`. */
 const dataStorePattern =
@@ -129,23 +151,23 @@ const sqlImagePattern = /(^|\/)(postgres(ql)?|mysql|mariadb)([:@]|$)/;
 
 function parseService(name: string, fields: Fields): ComposeService {
   const { image, environment = {}, deploy, scale, depends_on, ports, expose, healthcheck } = fields;
-  const hosts = [...JSON.stringify(environment).matchAll(/:\/\/(?:[^@/"]*@)?([\w.-]+)/g)].map(([, host = '']) => host);
+  const hosts = [...JSON.stringify(environment).matchAll(urlHostPattern)].map(([, host = '']) => host);
   const count = Number((isRecord(deploy) ? deploy['replicas'] : scale) ?? 1);
-  const health = /https?:\/\/(?:localhost|127\.0\.0\.1)(?::(\d+))?(\/[^\s"',\]|]*)?/.exec(
-    isRecord(healthcheck) ? JSON.stringify(healthcheck['test'] ?? '') : '',
-  );
-  const [port = null] = [...asArray(ports).map(containerPort), health?.[1], ...asArray(expose).map(containerPort)]
-    .map(Number)
-    .filter((number) => number > 0);
+  const declaredDependencies = isRecord(depends_on) ? Object.keys(depends_on) : asArray(depends_on).map(String);
+
+  const healthCommand = isRecord(healthcheck) ? JSON.stringify(healthcheck['test'] ?? '') : '';
+  const [healthUrl, healthPort, healthPath = '/'] = localUrlPattern.exec(healthCommand) ?? [];
+  const portCandidates = [...asArray(ports).map(containerPort), healthPort, ...asArray(expose).map(containerPort)];
+  const port = portCandidates.map(Number).find((candidate) => candidate > 0) ?? null;
   return {
     name,
     nodes: count > 1 ? Array.from({ length: count }, (_, index) => `${name}-${index + 1}`) : [name],
-    dependsOn: [...(isRecord(depends_on) ? Object.keys(depends_on) : asArray(depends_on).map(String)), ...hosts],
+    dependsOn: [...declaredDependencies, ...hosts],
     isDataStore: dataStorePattern.test(name) || dataStorePattern.test(String(image)),
     isDurable:
       sqlImagePattern.test(String(image)) && !('command' in fields) && !JSON.stringify(fields).includes('tmpfs'),
     port,
-    healthPath: health === null ? null : (health[2] ?? '/'),
+    healthPath: healthUrl === undefined ? null : healthPath,
   };
 }
 

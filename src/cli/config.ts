@@ -1,3 +1,6 @@
+// An option of a command comes from the first of these that has it: a flag, an environment
+// variable, the command's section of the configuration file, and the top level of that file.
+
 import { existsSync, statSync } from 'node:fs';
 import type { Command, Option } from 'commander';
 import { UsageError, unknownNameError } from '../base/errors.ts';
@@ -19,51 +22,64 @@ export function addConfigHook(program: Command): void {
     const path = program.opts<{ config?: string }>().config ?? readEnv('config');
     const config = await loadConfig(path);
     const { parent } = command;
-    if (parent !== null && parent !== program) {
+    const isSubcommand = parent !== null && parent !== program;
+    if (isSubcommand) {
       inheritOptions(command, parent);
     }
-    const commandName = (parent === program ? command : (parent ?? command)).name();
+
+    // A subcommand, such as `nightly merge`, uses the section of its parent.
+    const commandName = isSubcommand ? parent.name() : command.name();
     const shared = sharedConfig(config, commandName, command.args[0]);
     const section = recordOf(config[commandName]);
     if (path === undefined) {
       folderOptions.set(command, { ...shared, ...section });
     }
+
     for (const option of command.options) {
       const name = option.attributeName();
-      const envValue = readEnv(option.name());
       // `shrink` is both a section and an option of `run`.
-      const value = section[name] ?? (name === 'shrink' && isRecord(shared[name]) ? undefined : shared[name]);
-      if (command.getOptionValueSource(name) === 'cli') {
-        if (name === 'option' && isRecord(value)) {
-          command.setOptionValue(name, addPairs(command.getOptionValue(name), value));
-        }
-      } else if (envValue !== undefined) {
-        command.setOptionValueWithSource(name, parseEnvValue(option, envValue), 'env');
-      } else if (value !== undefined) {
-        command.setOptionValueWithSource(name, value, 'config');
-      }
+      const isSection = name === 'shrink' && isRecord(shared[name]);
+      const sharedValue = isSection ? undefined : shared[name];
+      fillOption(command, option, section[name] ?? sharedValue);
     }
   });
 }
 
+function fillOption(command: Command, option: Option, configured: unknown): void {
+  const name = option.attributeName();
+  const envValue = readEnv(option.name());
+  if (command.getOptionValueSource(name) === 'cli') {
+    if (name === 'option' && isRecord(configured)) {
+      command.setOptionValue(name, addPairs(command.getOptionValue(name), configured));
+    }
+  } else if (envValue !== undefined) {
+    command.setOptionValueWithSource(name, parseEnvValue(option, envValue), 'env');
+  } else if (configured !== undefined) {
+    command.setOptionValueWithSource(name, configured, 'config');
+  }
+}
+
 /**
- * The top-level options that apply to a command. One that reads a stored run takes only the modules
- * among them, and one that reads a history none.
+ * The top-level options that apply to a command. A stored run names its own system, workload and
+ * nemeses, so a command that reads one takes these only if they are the user's code, which the run
+ * does not store. A command that reads a history file takes none of the three.
  */
 function sharedConfig(config: Fields, command: string, input = ''): Fields {
   if (!['check', 'replay', 'shrink'].includes(command)) {
     return config;
   }
+
   const isRun =
     command === 'replay' ||
     /\.html?$/i.test(input) ||
     statSync(input, { throwIfNoEntry: false })?.isDirectory() === true;
   const isModule = (value: unknown): boolean =>
     typeof value === 'string' ? /\.[cm]?[jt]s\b/.test(value) : isRecord(value) && !isText(value['nemesis']);
-  const entries = Object.entries(config).filter(
-    ([name, value]) => !['system', 'workload', 'nemesis'].includes(name) || (isRun && [value].flat().some(isModule)),
-  );
-  return Object.fromEntries(entries);
+  const applies = (name: string, value: unknown): boolean => {
+    const describesTest = ['system', 'workload', 'nemesis'].includes(name);
+    return !describesTest || (isRun && [value].flat().some(isModule));
+  };
+  return Object.fromEntries(Object.entries(config).filter(([name, value]) => applies(name, value)));
 }
 
 /**
@@ -132,6 +148,8 @@ async function loadConfig(path = configFiles.find((name) => existsSync(name))): 
   if (path === undefined || path === 'none') {
     return {};
   }
+
+  // These are slow to load, and needed only if there is a file.
   const { loadModule } = await import('../controller/spec/load-module.ts');
   const { configNames, configSections } = await import('./config-names.ts');
   const config = await loadModule('--config', path);
@@ -139,10 +157,13 @@ async function loadConfig(path = configFiles.find((name) => existsSync(name))): 
     const remedy = 'End it with `export default defineConfig({ ... })`.';
     throw new UsageError('bad-config', `${path} does not export an object`, { remedy });
   }
+
   for (const [name, value] of Object.entries(config)) {
-    if (configNames.includes(name) && !(name in configSections && isRecord(value))) {
+    const isSection = name in configSections && isRecord(value);
+    if (configNames.includes(name) && !isSection) {
       continue;
     }
+
     const knownNames = Object.hasOwn(configSections, name) ? configSections[name] : undefined;
     if (knownNames === undefined) {
       throw unknownNameError('bad-config', `option in ${path} named`, name, [

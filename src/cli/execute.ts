@@ -15,6 +15,7 @@ export default async function execute(args: readonly string[]): Promise<number> 
       }
     });
   }
+
   const status = await new Promise<number>((resolve, reject) => {
     // Without this handler, an uncaught error would make Node exit with status 1, which is reserved
     // for "anomaly found". Exiting without cleanup is safe, because a separate watchdog removes any
@@ -26,6 +27,8 @@ export default async function execute(args: readonly string[]): Promise<number> 
     });
     runCommandLine(args).then(resolve, reject);
   }).catch((error: unknown) => reportError(args, error));
+
+  // An empty write calls back once all earlier output has been written, or has failed.
   const error = await new Promise<NodeJS.ErrnoException | null | undefined>((done) => process.stdout.write('', done));
   const isWriteFailed = error != null && error.code !== 'EPIPE';
   return isWriteFailed ? reportError(args, asChaosError(error, 'cannot write to standard output')) : status;

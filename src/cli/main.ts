@@ -27,6 +27,7 @@ async function executeInSubprocess(): Promise<number> {
       subprocess.abortIfBlocked();
     });
   }
+
   // Ctrl-Z suspends both. When the shell resumes this process, it continues here and resumes the
   // subprocess.
   process.on('SIGTSTP', () => {
@@ -38,6 +39,7 @@ async function executeInSubprocess(): Promise<number> {
     }
     process.kill(-child.pid, 'SIGCONT');
   });
+
   try {
     return await subprocess.call<number>(new URL('./execute.js', import.meta.url), args);
   } catch (error) {
@@ -47,7 +49,13 @@ async function executeInSubprocess(): Promise<number> {
   }
 }
 
-// A debugger is attached to this process, so the code to debug must run here.
+async function executeInProcess(): Promise<number> {
+  const { default: execute } = await import('./execute.ts');
+  return execute(args);
+}
+
 const command = args.find((arg, index) => !arg.startsWith('-') && args[index - 1] !== '--config');
-const isIsolated = ['run', 'replay', 'shrink'].includes(command ?? '') && debuggerUrl() === undefined;
-exit(isIsolated ? await executeInSubprocess() : await (await import('./execute.ts')).default(args));
+const runsTestedCode = ['run', 'replay', 'shrink'].includes(command ?? '');
+// If a debugger is attached to this process, the code to debug must run here.
+const isIsolated = runsTestedCode && debuggerUrl() === undefined;
+exit(isIsolated ? await executeInSubprocess() : await executeInProcess());

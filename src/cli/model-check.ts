@@ -15,8 +15,12 @@ import {
 import { type CheckReport, reportJson, reportLines, vacuityWarnings } from './model-report.ts';
 import { Terminal, withInterrupt } from './terminal.ts';
 
+/** The depth limit for an exhaustive search of the Raft model, as in raft-lite. */
+const defaultRaftDepth = 10;
+
 export type CheckArguments = ModelArguments & SearchArguments & { readonly diagram?: string; readonly json?: boolean };
 
+/** Executes `raft-chaos model check`: searches, prints the result, and returns the exit status. */
 export async function checkModel(args: CheckArguments): Promise<number> {
   const terminal = new Terminal();
   const { model, source } = await resolveModel(args);
@@ -27,14 +31,15 @@ export async function checkModel(args: CheckArguments): Promise<number> {
     checkWritable(args.diagram);
   }
   const hasDefaultDepth = args.model === undefined && args.search !== 'simulation';
-  const settings = resolveSearch(args, hasDefaultDepth ? 10 : null);
+  const settings = resolveSearch(args, hasDefaultDepth ? defaultRaftDepth : null);
+
   const startedMs = Date.now();
   const elapsedSeconds = (): number => (Date.now() - startedMs) / 1000;
   const { strategy, depth, workers, walks, seed } = settings;
   const result = await withInterrupt(terminal, (interrupt) => {
     interrupt.onForce(() => process.exit(exitStatus.unknown));
     return searchInParallel(model, source, {
-      ...(depth === null ? {} : { depth }),
+      depth: depth ?? undefined,
       strategy,
       workers,
       walks,
@@ -43,6 +48,7 @@ export async function checkModel(args: CheckArguments): Promise<number> {
       stop: createStopCheck(settings, elapsedSeconds, interrupt),
     });
   });
+
   const seconds = elapsedSeconds();
   const report = { model, result, settings, seconds };
   if (args.json) {
@@ -55,6 +61,7 @@ export async function checkModel(args: CheckArguments): Promise<number> {
   for (const line of vacuityWarnings(report)) {
     terminal.logText(line);
   }
+
   const diagramStatuses = args.diagram === undefined ? [] : [drawDiagram(terminal, report, args.diagram)];
   return mergeStatuses([statusOfSearch(result, settings), ...diagramStatuses]);
 }
@@ -77,6 +84,7 @@ function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: Se
   return isComplete || !outcomes.includes('open') ? exitStatus.valid : exitStatus.unknown;
 }
 
+/** Logs the progress at most once per second. */
 function progressLogger(terminal: Terminal, elapsedSeconds: () => number): (progress: SearchProgress) => void {
   let lastLogSeconds = 0;
   return ({ states, unique, depth }) => {
@@ -124,6 +132,7 @@ function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: s
     terminal.log('no diagram written: no example or counterexample was found');
     return exitStatus.valid;
   }
+
   const title = `${finding.property.name}: ${finding.property.expectation === 'sometimes' ? 'example' : 'counterexample'}`;
   try {
     writeOutput(file, [sequenceDiagram(model, finding.path, title)]);

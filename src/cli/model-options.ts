@@ -18,6 +18,7 @@ export interface ModelArguments extends ScopeArguments {
 
 export interface ResolvedModel {
   readonly model: Model<unknown, unknown>;
+  /** Tells the search threads how to create the same model. */
   readonly source: ModelSource;
 }
 
@@ -31,6 +32,7 @@ export interface SearchArguments {
   readonly seed: string;
 }
 
+/** The parsed `SearchArguments`. Null means no limit. */
 export interface SearchSettings {
   readonly strategy: Strategy;
   readonly depth: number | null;
@@ -55,6 +57,7 @@ export async function resolveModel(args: ModelArguments): Promise<ResolvedModel>
     const source = { module: builtModule(userModelModule), factory: loadUserModel.name, parameters: { file } };
     return { model: await loadUserModel({ file }), source };
   }
+
   const parameters: RaftParameters = { scope: resolveScope(args), bug };
   const source = { module: builtModule(raftModule), factory: createRaftModel.name, parameters };
   return { model: createRaftModel(parameters) as Model<unknown, unknown>, source };
@@ -64,12 +67,15 @@ export function resolveSearch(args: SearchArguments, defaultDepth: number | null
   const { search, depth, workers, time, memory, walks, seed } = args;
   return {
     strategy: search,
-    depth:
-      depth === undefined ? defaultDepth : depth === 'none' ? null : parseIntegerOption('--depth', depth, 1, 1_000_000),
+    depth: depth === undefined ? defaultDepth : parseDepth(depth),
     workers: workers === undefined ? availableParallelism() : parseIntegerOption('--workers', workers, 1, 256),
     timeMs: time === undefined ? null : parseDurationMs(time, '--time'),
     memoryBytes: memory === undefined ? Math.floor(freemem() * 0.75) : parseMemoryBytes(memory),
     walks: parseIntegerOption('--walks', walks, 1, 1_000_000_000),
     seed: parseIntegerOption('--seed', seed, 0, 0xffffffff),
   };
+}
+
+function parseDepth(text: string): number | null {
+  return text === 'none' ? null : parseIntegerOption('--depth', text, 1, 1_000_000);
 }

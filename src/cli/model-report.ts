@@ -1,3 +1,5 @@
+// The output of `raft-chaos model check`, as text and as JSON.
+
 import { unreachable } from '../base/assert.ts';
 import type { Model } from '../model/model.ts';
 import { fingerprintsOf, type Path, statesAlong } from '../model/path.ts';
@@ -29,12 +31,12 @@ export function reportLines(report: CheckReport): string[] {
  * search was too small to be meaningful.
  */
 export function vacuityWarnings({ result, settings }: CheckReport): string[] {
-  const [extent, remedy] =
-    settings.strategy === 'simulation'
-      ? ['on these walks', 'more --walks or a greater --depth']
-      : ['up to this depth', 'a greater --depth'];
+  const isRandom = settings.strategy === 'simulation';
+  const extent = isRandom ? 'on these walks' : 'up to this depth';
+  const remedy = isRandom ? 'more --walks or a greater --depth' : 'a greater --depth';
   const unreached = unreachedProperties(result);
   const warnings = unreached.map((name) => `no example of ${name} ${extent}: the check may be vacuous; try ${remedy}`);
+
   // Users of raft-lite expect this example at its default depth of 10.
   const isTooShallow = unreached.includes('Log Liveness') && (settings.depth ?? Number.POSITIVE_INFINITY) < 14;
   const hint = 'Log Liveness needs --depth 14 by default, as disk syncs are steps; or use --compat raft-lite';

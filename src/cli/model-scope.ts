@@ -1,3 +1,6 @@
+// The flags that set the *scope* of the Raft model: how many nodes it has, and how much may happen
+// to them. `model check` and `model explore` share them.
+
 import { Command, Option } from 'commander';
 import { UsageError } from '../base/errors.ts';
 import { nodeNames } from '../base/node-names.ts';
@@ -16,16 +19,16 @@ import { collectValues } from './options.ts';
  * The model's numeric limits, each with a description and its minimum and maximum allowed values.
  */
 const limits = {
-  broadcasts: ['number of client broadcasts', 0, 20],
-  reads: ['number of client reads', 0, 10],
-  retries: ['number of client messages that may be sent again', 0, 10],
-  snapshots: ['number of snapshots', 0, 10],
-  keptEntries: ['number of entries retained in memory before a snapshot', 0, 20],
-  transfers: ['maximum leadership transfers per term', 0, 10],
-  crashes: ['maximum number of crashes', 0, 100],
-  maxTerm: ['last term in which an election may start', 1, 100],
-  heartbeats: ['maximum heartbeats per leader and term', 0, 100],
-} as const satisfies { readonly [name in keyof RaftScope]?: readonly [help: string, min: number, max: number] };
+  broadcasts: { description: 'number of client broadcasts', min: 0, max: 20 },
+  reads: { description: 'number of client reads', min: 0, max: 10 },
+  retries: { description: 'number of client messages that may be sent again', min: 0, max: 10 },
+  snapshots: { description: 'number of snapshots', min: 0, max: 10 },
+  keptEntries: { description: 'number of entries retained in memory before a snapshot', min: 0, max: 20 },
+  transfers: { description: 'maximum leadership transfers per term', min: 0, max: 10 },
+  crashes: { description: 'maximum number of crashes', min: 0, max: 100 },
+  maxTerm: { description: 'last term in which an election may start', min: 1, max: 100 },
+  heartbeats: { description: 'maximum heartbeats per leader and term', min: 0, max: 100 },
+} as const satisfies { readonly [name in keyof RaftScope]?: { description: string; min: number; max: number } };
 
 /**
  * The options that limit what can happen in the Raft model, such as the number of nodes and
@@ -58,10 +61,12 @@ export function addScopeOptions(command: Command): Command {
       new Option('--network <kind>', 'network semantics (default: unordered-nonduplicating)').choices(networks),
     )
     .option('--lossy', 'messages may be lost');
-  for (const [name, [description]] of Object.entries(limits)) {
+
+  for (const [name, { description }] of Object.entries(limits)) {
     const defaultValue = defaultScope[name as keyof typeof limits];
     command.option(`${flagOf(name)} <count>`, `${description} (default: ${defaultValue})`);
   }
+
   return command
     .option(
       '--change <members>',
@@ -96,7 +101,8 @@ export function resolveScope(args: ScopeArguments): RaftScope {
     rejectOptionsExcept(['nodes', 'network', 'symmetry', 'compat'], args, reason);
     return withSymmetry(raftLiteScope(nodes, network, false), args.symmetry ?? defaultScope.symmetry);
   }
-  const overrides = Object.entries(limits).flatMap(([name, [, min, max]]) => {
+
+  const overrides = Object.entries(limits).flatMap(([name, { min, max }]) => {
     const value = args[name as keyof typeof limits];
     return value === undefined ? [] : [[name, parseIntegerOption(flagOf(name), String(value), min, max)] as const];
   });
@@ -113,6 +119,7 @@ export function resolveScope(args: ScopeArguments): RaftScope {
     preVote: args.prevote ?? defaultScope.preVote,
     checkQuorum: args.checkQuorum ?? defaultScope.checkQuorum,
   };
+
   const inputCount = inputsOf(scope).length;
   if (inputCount > maxInputs) {
     throw new UsageError('bad-option', `too many client requests: ${inputCount} (the maximum is ${maxInputs})`);
@@ -138,15 +145,15 @@ function withSymmetry(scope: RaftScope, symmetry: boolean): RaftScope {
   return { ...scope, symmetry };
 }
 
+/** Parses the value of `--change`, such as `n2,n3~`, in which `~` marks a learner. */
 function parseMembers(text: string, nodes: number): Configuration {
   const names = nodeNames(nodes);
   const members = text.split(',').map((token) => {
     const id = token.replace(/~$/, '');
     return { id, address: '', role: token.endsWith('~') ? ('learner' as const) : ('voter' as const) };
   });
-  const areValid = members.every(
-    ({ id }, index) => names.includes(id) && members.findIndex((m) => m.id === id) === index,
-  );
+  const ids = members.map(({ id }) => id);
+  const areValid = new Set(ids).size === ids.length && ids.every((id) => names.includes(id));
   if (areValid && members.some(({ role }) => role === 'voter')) {
     return sortById(members);
   }
@@ -162,7 +169,9 @@ function parseMembers(text: string, nodes: number): Configuration {
 export function rejectOptionsExcept(allowed: readonly string[], args: ScopeArguments, reason: string): void {
   const unsupported = addScopeOptions(new Command()).options.filter((option) => {
     const name = option.attributeName() as keyof ScopeArguments;
-    return !allowed.includes(name) && args[name] !== (option.negate || undefined);
+    // Commander sets the value of a `--no-...` flag to true if the flag is absent.
+    const valueIfAbsent = option.negate ? true : undefined;
+    return !allowed.includes(name) && args[name] !== valueIfAbsent;
   });
   if (unsupported.length > 0) {
     throw new UsageError('bad-option', `${unsupported.map(({ long }) => long).join(', ')}: ${reason}`);

@@ -24,6 +24,7 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
     }
     ended = null;
   };
+
   return (event) => {
     switch (event.type) {
       case 'log':
@@ -35,8 +36,11 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
       case 'phase':
         printEnded();
         // A swarm repeats some of its runs only to store them.
-        printPhase(terminal, event, event.phase !== phase && !isSwarm);
-        ({ phase } = event);
+        if (event.phase !== phase && !isSwarm) {
+          announcePhase(terminal, event);
+        }
+        terminal.setStatus(describeStatus(event));
+        phase = event.phase;
         return;
       case 'run':
         printEnded();
@@ -62,21 +66,26 @@ function printRunError(terminal: Terminal, run: RunResult): void {
   }
 }
 
-function printPhase(terminal: Terminal, event: Extract<ProgressEvent, { type: 'phase' }>, isNewPhase: boolean): void {
-  const { phase, detail, counts, fault, lastError, runsDirectory } = event;
-  if (isNewPhase) {
-    terminal.log(`${phase}${detail === '' ? '' : `: ${detail}`}`);
-  }
-  if (isNewPhase && phase === 'running' && event.backend === 'docker') {
+type PhaseEvent = Extract<ProgressEvent, { type: 'phase' }>;
+
+function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirectory }: PhaseEvent): void {
+  terminal.log(detail === '' ? phase : `${phase}: ${detail}`);
+  if (phase === 'running' && backend === 'docker') {
     const flag = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellQuote(runsDirectory)}`;
     terminal.log(`  to watch live at http://127.0.0.1:${defaultServePort}/, run: raft-chaos serve${flag}`);
   }
+}
+
+/** Such as `running 12 of 30 s: 950 ok, 3 failed, 1 unknown`, followed by the active fault. */
+function describeStatus(event: PhaseEvent): string {
+  const { phase, counts, fault, lastError } = event;
   const elapsedS = Math.round(event.elapsedMs / 1000);
   const time = phase === 'running' ? `${elapsedS} of ${event.timeLimitMs / 1000} s` : `${elapsedS} s`;
   // If nothing succeeds, the client is usually wrong. Its error says why, long before the run gives
   // up.
   const outcomes = counts.ok > 0 ? describeOutcomes(counts) : lastError;
-  terminal.setStatus(`${phase} ${time}${outcomes === '' ? '' : `: ${outcomes}`}${fault === '' ? '' : `, ${fault}`}`);
+  const status = outcomes === '' ? `${phase} ${time}` : `${phase} ${time}: ${outcomes}`;
+  return fault === '' ? status : `${status}, ${fault}`;
 }
 
 export function describeCounts({

@@ -1,3 +1,6 @@
+// Prints the final result of a command that executes runs: a series, a swarm, a shrink or a nightly
+// run. print-run.ts prints a single run, and print-verdict.ts the verdict within it.
+
 import type { RunsResult, SeriesResult } from '../api/run.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
@@ -28,9 +31,8 @@ export function printRuns(terminal: Terminal, result: RunsResult): void {
 export function printSeries(terminal: Terminal, result: SeriesResult, others: readonly Note[] = []): void {
   const { runs } = result;
   const last = runs.at(-1);
-  // Only what no run reached is listed, and only if nothing was found.
-  const lists = result.status === exitStatus.valid ? runs.map((run) => ('folder' in run && run.notTried) || []) : [];
-  const missed = lists[0]?.filter((line) => lists.every((list) => list.includes(line))) ?? [];
+  // Gaps in the coverage matter only if nothing was found.
+  const missed = result.status === exitStatus.valid ? notTriedByAnyRun(result) : [];
   const notes: readonly Note[] = missed.length === 0 ? others : [['not tried', missed.join('\n')], ...others];
   if (last !== undefined) {
     printRun(terminal, last, runs.length === 1 ? notes : []);
@@ -38,6 +40,7 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   if (runs.length < 2) {
     return;
   }
+
   const count = (status: number): number => runs.filter((run) => run.status === status).length;
   const valid = count(exitStatus.valid);
   const invalid = count(exitStatus.invalid);
@@ -52,6 +55,11 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   }
 }
 
+function notTriedByAnyRun({ runs }: SeriesResult): string[] {
+  const [first = [], ...others] = runs.map((run) => ('folder' in run ? run.notTried : undefined));
+  return first.filter((situation) => others.every((notTried) => notTried?.includes(situation)));
+}
+
 const maxPrintedSeeds = 10;
 
 /**
@@ -59,9 +67,7 @@ const maxPrintedSeeds = 10;
  * there is one.
  */
 function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
-  const { status, firstSeed, livenessChecked, verified, shrunk, notValid, runs } = swarm;
-  const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
-  const seeds = abbreviate(unknown, maxPrintedSeeds, String).join(', ');
+  const { status } = swarm;
   const counts = `${describeCounts(swarm)}${swarm.interrupted ? '; interrupted' : ''}`;
   if (status === exitStatus.valid) {
     terminal.printVerdict(true, counts);
@@ -70,6 +76,15 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   } else {
     terminal.printText('', counts);
   }
+
+  printNotes(terminal, swarmNotes(swarm));
+  if (status !== exitStatus.valid) {
+    printSwarmFailures(terminal, swarm);
+  }
+}
+
+function swarmNotes(swarm: SwarmResult): Note[] {
+  const { status, firstSeed, livenessChecked, verified, notValid } = swarm;
   const notes: Note[] = [
     [
       'seeds',
@@ -77,18 +92,27 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
     ],
     ...swarm.servers.map((server): Note => ['server', server]),
   ];
+
+  const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
   if (unknown.length > 0) {
+    const seeds = abbreviate(unknown, maxPrintedSeeds, String).join(', ');
     notes.push(['unknown', `seeds ${seeds}; ${swarm.unknownReason ?? 'too few to affect the exit status'}`]);
   }
   for (const { sentence, runs: count, seed } of swarm.warnings) {
     notes.push(['warning', `${sentence} (${plural(count, 'run')}, such as seed ${seed})`]);
   }
+
   // Coverage matters only if nothing was found.
   const coverage = status === exitStatus.invalid ? [] : describeCoverage(swarm);
-  printNotes(terminal, coverage.length === 0 ? notes : [...notes, ['coverage', coverage.join('\n')]]);
-  if (status === exitStatus.valid) {
-    return;
+  if (coverage.length > 0) {
+    notes.push(['coverage', coverage.join('\n')]);
   }
+  return notes;
+}
+
+function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, notValid, runs }: SwarmResult): void {
+  // One failure is shown in full, if possible a stored one, which has a report. The others get a
+  // line each.
   const failures = notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
   const stored = runs.find((run) => run.status === status && 'folder' in run && run.error === undefined);
   const shown = stored ?? failures.find(({ valid }) => valid === false) ?? failures[0];
@@ -98,6 +122,7 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   if (shown === undefined) {
     return;
   }
+
   terminal.print('');
   if (!('status' in shown)) {
     terminal.printVerdict(
@@ -106,10 +131,10 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
     );
     printVerbatim(terminal, 'reproduce', shown.command);
   } else {
-    printRun(terminal, shrunk?.run ?? shown, [
-      ['failed', `run ${((shown.seed - firstSeed) >>> 0) + 1}, with seed ${shown.seed}`],
-      ...(shrunk === null ? [] : describeShrinking(shrunk, '--shrink')),
-    ]);
+    // Seeds wrap around at 2^32.
+    const runNumber = ((shown.seed - firstSeed) >>> 0) + 1;
+    const shrinkNotes = shrunk === null ? [] : describeShrinking(shrunk, '--shrink');
+    printRun(terminal, shrunk?.run ?? shown, [['failed', `run ${runNumber}, with seed ${shown.seed}`], ...shrinkNotes]);
   }
 }
 

@@ -19,6 +19,7 @@ export function printRun(terminal: Terminal, run: RunResult, notes: readonly Not
     printDetached(terminal, run.detached);
     return;
   }
+
   terminal.printVerdict(run.valid, headlineOf(run));
   printResults(terminal, run);
   if (run.profile !== undefined) {

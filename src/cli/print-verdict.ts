@@ -17,7 +17,7 @@ import type { Terminal } from './terminal.ts';
 /** A fact below the checks, such as `['outage', 'from 3 s to 8 s']`. */
 export type Note = readonly [label: string, text: string];
 
-/** The report has all faults, outages and lines. */
+/** How many faults, outages and line numbers are printed. The report has all of them. */
 const maxListed = 3;
 const maxLines = 8;
 
@@ -56,7 +56,7 @@ export function headlineOf({ valid, findings, checkers, summary }: Results): str
  * that led to the first finding.
  */
 export function printResults(terminal: Terminal, results: Results & { readonly cause?: string }): void {
-  const { valid, summary, findings, checkers, faults, outages, servers = [], warnings = [], cause } = results;
+  const { valid, summary, findings, checkers, cause } = results;
   for (const [index, finding] of findings.entries()) {
     if (index > 0) {
       terminal.print('');
@@ -65,27 +65,37 @@ export function printResults(terminal: Terminal, results: Results & { readonly c
     printNotes(terminal, describeFinding(results, finding, index === 0 ? cause : undefined));
   }
   terminal.print('');
+
   const width = Math.max(...Object.keys(checkers).map((name) => name.length));
   for (const [name, check] of Object.entries(checkers)) {
     const isInHeadline = valid === 'unknown' && check.valid === 'unknown' && summary.includes(check.reason);
     terminal.printCheck(checkOutcome(check), name.padEnd(width), isInHeadline ? 'no verdict' : check.reason);
   }
+
   terminal.print('');
+  printNotes(terminal, [...describeStats(results.stats), ...describeCircumstances(results)]);
+}
+
+/** The servers, the outages, the faults without a proven effect, and the warnings. */
+function describeCircumstances({ faults, outages, servers = [], warnings = [] }: Results): Note[] {
+  const notes = servers.map((server): Note => ['server', server]);
+
   const periods = abbreviate(outages, maxListed, (outage) => {
     const during = outage.faults.flatMap((index) => faults[index]?.nemesis ?? []);
     return `${describeOutage(outage)} (${formatList([...new Set(during)]) || 'no fault'})`;
   });
-  printNotes(terminal, [
-    ...describeStats(results.stats),
-    ...servers.map((server): Note => ['server', server]),
-    ...(periods.length === 0 ? [] : [['outages', periods.join('\n')] as const]),
-    ...abbreviate(
-      faults.filter(({ effective }) => !effective),
-      maxListed,
-      (fault) => `${describeFault(fault)}: ${describeEffect(fault)}`,
-    ).map((text): Note => ['unproven', text]),
-    ...warnings.map((sentence): Note => ['warning', sentence]),
-  ]);
+  if (periods.length > 0) {
+    notes.push(['outages', periods.join('\n')]);
+  }
+
+  const unproven = faults.filter(({ effective }) => !effective);
+  for (const text of abbreviate(unproven, maxListed, (fault) => `${describeFault(fault)}: ${describeEffect(fault)}`)) {
+    notes.push(['unproven', text]);
+  }
+  for (const warning of warnings) {
+    notes.push(['warning', warning]);
+  }
+  return notes;
 }
 
 function describeFinding({ anomalies, faults }: Results, finding: Finding, cause: string | undefined): Note[] {
@@ -96,6 +106,7 @@ function describeFinding({ anomalies, faults }: Results, finding: Finding, cause
     const where = `${lines.length === 1 ? 'line' : 'lines'} ${formatList(abbreviate(lines, maxLines, String))}`;
     notes.push(['example', `${kind}: ${sentence}${lines.length === 0 ? '' : ` See ${where}.`}`]);
   }
+
   const related = finding.anomalies.flatMap((index) => anomalies[index] ?? []);
   const violation = related.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
   if (cause !== undefined) {
@@ -103,6 +114,7 @@ function describeFinding({ anomalies, faults }: Results, finding: Finding, cause
   } else if (violation !== undefined) {
     notes.push(['violation', violation.sentence]);
   }
+
   const active = abbreviate(
     finding.faults.flatMap((index) => faults[index] ?? []),
     maxListed,

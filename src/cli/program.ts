@@ -1,3 +1,7 @@
+// The command line as a whole. Each command is a module in commands/, with the same name and a line
+// in `summaries` below. This file loads the one that is needed, and turns errors into exit
+// statuses.
+
 import { Command, CommanderError } from 'commander';
 import { errorToJson, exitStatus, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
@@ -46,38 +50,10 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   const exit = (value: number): void => {
     status = value;
   };
-  const program = new Command('raft-chaos')
-    .description('injects faults into replicated systems and checks whether they keep their guarantees')
-    .version(packageVersion())
-    .exitOverride()
-    .configureOutput({
-      writeOut: (text) => process.stdout.write(escapeControlLines(text)),
-      writeErr: (text) => process.stderr.write(escapeControlLines(text)),
-      // `reportError` prints errors, with better suggestions.
-      outputError: () => undefined,
-      getOutHelpWidth: helpWidth,
-      getErrHelpWidth: helpWidth,
-    })
-    .configureHelp({ minWidthToWrap: 20 })
-    .showSuggestionAfterError()
-    .addHelpText('after', examplesOf(''))
-    .addHelpText('after', helpText(statusHelp));
-  const stubs = new Map(
-    Object.entries(summaries).map(([name, summary]) => [
-      name,
-      program.command(name).description(summary).addHelpText('after', examplesOf(name)),
-    ]),
-  );
-  const load = async (names: readonly string[]): Promise<void> => {
-    for (const name of names) {
-      const command = stubs.get(name);
-      if (command === undefined || !stubs.delete(name)) {
-        continue;
-      }
-      const module = (await import(`./commands/${name}.ts`)) as CommandModule;
-      module.configure(command, exit);
-    }
-  };
+  const program = createProgram();
+  const load = addLazyCommands(program, exit);
+
+  // Shell completion needs the options of every command. Otherwise, `complete` is only in the help.
   if (args[0] === 'complete') {
     await load(Object.keys(summaries));
     const { default: addCompletion } = await import('@bomb.sh/tab/commander');
@@ -89,6 +65,7 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   program.commands.at(-1)?.description('print a shell completion script');
   addConfigHook(program);
   rejectRepeatedOptions(program);
+
   try {
     await program.parseAsync([...args], { from: 'user' });
   } catch (error) {
@@ -105,6 +82,47 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   return status;
 }
 
+function createProgram(): Command {
+  return new Command('raft-chaos')
+    .description('injects faults into replicated systems and checks whether they keep their guarantees')
+    .version(packageVersion())
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => process.stdout.write(escapeControlLines(text)),
+      writeErr: (text) => process.stderr.write(escapeControlLines(text)),
+      // `reportError` prints errors, with better suggestions.
+      outputError: () => undefined,
+      getOutHelpWidth: helpWidth,
+      getErrHelpWidth: helpWidth,
+    })
+    .configureHelp({ minWidthToWrap: 20 })
+    .showSuggestionAfterError()
+    .addHelpText('after', examplesOf(''))
+    .addHelpText('after', helpText(statusHelp));
+}
+
+/**
+ * Adds every command with only its description. The returned function loads the options and actions
+ * of the named commands, each once, and skips words that name none.
+ */
+function addLazyCommands(program: Command, exit: Exit): (names: readonly string[]) => Promise<void> {
+  const unloaded = new Map<string, Command>();
+  for (const [name, summary] of Object.entries(summaries)) {
+    unloaded.set(name, program.command(name).description(summary).addHelpText('after', examplesOf(name)));
+  }
+
+  return async (names) => {
+    for (const name of names) {
+      const command = unloaded.get(name);
+      if (command !== undefined) {
+        unloaded.delete(name);
+        const module = (await import(`./commands/${name}.ts`)) as CommandModule;
+        module.configure(command, exit);
+      }
+    }
+  };
+}
+
 /**
  * Points to a subcommand with the name that was given, such as `model check` for
  * `check --depth 10`, if that would accept the command line.
@@ -116,10 +134,12 @@ function suggestSubcommand(program: Command, error: CommanderError): CommanderEr
     const command = ['raft-chaos', ...args.map(shellQuote)].join(' ');
     return new CommanderError(error.exitCode, error.code, `${problem}\n(Did you mean \`${command}\`?)`);
   };
+
   const translated = name?.startsWith('-') ? translateRaftLite(program.args) : null;
   if (translated !== null) {
     return suggest(...translated);
   }
+
   const meant = program.commands.flatMap(({ commands }) => commands).find((command) => command.name() === name);
   const isAccepted =
     error.code === 'commander.unknownOption'
@@ -150,11 +170,11 @@ export function reportError(args: readonly string[], thrown: unknown): number {
   const isFromParser = thrown instanceof CommanderError;
   const error = isFromParser ? new UsageError(thrown.code, thrown.message) : asChaosError(thrown, 'internal error');
   const status = statusOfError(error);
+
   if (!isFromParser) {
     terminal.printError(error);
-  }
-  // Without a command, the help has been printed instead of an error.
-  else if (thrown.code !== 'commander.help') {
+  } else if (thrown.code !== 'commander.help') {
+    // That code means that no command was given, and the help has been printed instead.
     terminal.log(thrown.message);
   }
   if (args.includes('--json')) {

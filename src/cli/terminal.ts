@@ -56,10 +56,8 @@ export class Terminal {
   printRow(valid: Validity | null, name: string, summary: string): void {
     const word = valid === null ? '-' : styled(valid, 'word');
     const label = `  ${word}${' '.repeat('INVALID'.length - widthOf(word))}  ${escapeControl(name)}  `;
-    this.#writeLine(
-      process.stdout,
-      `${label}${truncate(escapeControl(summary.replace(/\r?\n.*/s, '')), terminalWidth() - widthOf(label))}`,
-    );
+    const firstLine = escapeControl(summary.replace(/\r?\n.*/s, ''));
+    this.#writeLine(process.stdout, label + truncate(firstLine, terminalWidth() - widthOf(label)));
   }
 
   /**
@@ -176,6 +174,7 @@ function truncate(text: string, width: number): string {
 
 const widthOf = (text: string): number => stripVTControlCharacters(text).length;
 
+/** Wraps text after a label, with a hanging indent. */
 function hang(label: string, text: string): string {
   const indent = widthOf(label);
   return label + wrap(escapeControlLines(text), terminalWidth() - indent).join(`\n${' '.repeat(indent)}`);

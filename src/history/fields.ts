@@ -1,3 +1,7 @@
+// Validates the fields of one record of a history file, and turns them into an `Operation`.
+// A record is either an *event* (an invocation or a completion, perhaps with a `time`) or a
+// *call record* (both in one, with `start` and `end`). *Native* fields are those that a run writes.
+
 import type { Fields } from '../base/value-checks.ts';
 import { bigintReplacer } from './formats/json.ts';
 import { isError, normalizeError, quoteValue } from './formats/values.ts';
@@ -10,38 +14,20 @@ const completionTypes: readonly unknown[] = ['ok', 'fail', 'info'] satisfies Ope
 
 /** Describes what is wrong with an operation's fields. Returns null if they are valid. */
 export function validateFields(fields: Fields): string | null {
-  const { type, process, f, value, time, start, end, node, version } = fields;
-  if (isMissing(start)) {
-    if (!operationTypes.includes(type)) {
-      return `${formatMismatch('type', 'invoke, ok, fail or info', type)}${isMissing(type) ? '; a call record needs start and end' : '; --rename success=ok translates a word'}`;
-    }
-    if (!isMissing(time) && parseTimestamp(time) === null) {
-      return formatMismatch('time', timeDescription, time);
-    }
-  } else {
-    if (!isMissing(type) && !completionTypes.includes(type)) {
-      return formatMismatch('type', 'ok, fail or info for a call record', type);
-    }
-    if (parseTimestamp(start) === null) {
-      return formatMismatch('start', timeDescription, start);
-    }
-    if (!isMissing(end) && parseTimestamp(end) === null) {
-      return formatMismatch('end', timeDescription, end);
-    }
-    if (isMissing(end) && type === 'ok') {
-      return formatMismatch('end', 'a time, because the call is ok', end);
-    }
+  const problem = isMissing(fields['start']) ? validateEvent(fields) : validateCallRecord(fields);
+  if (problem !== null) {
+    return problem;
   }
+
+  const { process, f, node, version } = fields;
   if (!isMissing(process) && !isName(process)) {
     return formatMismatch('process', 'an integer or a name', process);
   }
   if (!isMissing(f) && (typeof f !== 'string' || f === '')) {
-    return `${formatMismatch('f', 'a name', f)}${typeof f === 'number' ? `; --rename ${f}=get assigns a name` : ''}`;
+    const hint = typeof f === 'number' ? `; --rename ${f}=get assigns a name` : '';
+    return formatMismatch('f', 'a name', f) + hint;
   }
-  // An operation without `f` is treated as a transaction, so its value must be a list.
-  const isUnnamed = isMissing(f) && !Array.isArray(value);
-  const isTransaction = isMissing(start) && (type !== 'invoke' || isMissing(value));
-  if (isUnnamed && !isTransaction) {
+  if (isMissing(f) && !mayOmitName(fields)) {
     return missingNameMessage;
   }
   if (!isMissing(node) && !isName(node)) {
@@ -52,6 +38,44 @@ export function validateFields(fields: Fields): string | null {
   }
   return null;
 }
+
+function validateEvent({ type, time }: Fields): string | null {
+  if (!operationTypes.includes(type)) {
+    const hint = isMissing(type) ? 'a call record needs start and end' : typeHint;
+    return `${formatMismatch('type', 'invoke, ok, fail or info', type)}; ${hint}`;
+  }
+  if (!isMissing(time) && parseTimestamp(time) === null) {
+    return formatMismatch('time', timeDescription, time);
+  }
+  return null;
+}
+
+function validateCallRecord({ type, start, end }: Fields): string | null {
+  if (!isMissing(type) && !completionTypes.includes(type)) {
+    return `${formatMismatch('type', 'ok, fail or info for a call record', type)}; ${typeHint}`;
+  }
+  if (parseTimestamp(start) === null) {
+    return formatMismatch('start', timeDescription, start);
+  }
+  if (!isMissing(end) && parseTimestamp(end) === null) {
+    return formatMismatch('end', timeDescription, end);
+  }
+  if (isMissing(end) && type === 'ok') {
+    return formatMismatch('end', 'a time, because the call is ok', end);
+  }
+  return null;
+}
+
+/**
+ * An operation without `f` is a transaction, whose value is a list. Its invocation may have no
+ * value yet, and a completion takes its name from its invocation.
+ */
+function mayOmitName({ type, value, start }: Fields): boolean {
+  const isEvent = isMissing(start);
+  return Array.isArray(value) || (isEvent && (type !== 'invoke' || isMissing(value)));
+}
+
+const typeHint = 'translate other words as in --rename success=ok,timeout=info';
 
 export const missingNameMessage = 'f: expected the name of the operation, found nothing';
 
@@ -68,13 +92,16 @@ export function toOperation(fields: Fields, index: number): DraftOperation {
   if (fields['index'] === index && isNativeOperation(fields)) {
     return fields as unknown as DraftOperation;
   }
+
   const { type, process, f, key, value, error, node, version } = fields;
+  const defaultName = type === 'invoke' ? 'txn' : '';
   const operation: DraftOperation = {
     index,
     type: type as OperationType,
-    process: isMissing(process) ? 0 : typeof process === 'bigint' ? `${process}` : (process as Operation['process']),
-    f: isMissing(f) ? (type === 'invoke' ? 'txn' : '') : (f as string),
+    process: typeof process === 'bigint' ? `${process}` : ((process ?? 0) as Operation['process']),
+    f: (f ?? defaultName) as string,
   };
+
   if (!isMissing(key)) {
     operation.key = normalizeKey(key);
   }
@@ -128,6 +155,7 @@ export function isNativeOperation(fields: Fields): boolean {
   if (!isExact) {
     return false;
   }
+
   for (const name in fields) {
     if (!nativeFields.has(name)) {
       return false;

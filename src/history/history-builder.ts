@@ -1,3 +1,11 @@
+// The part of reading a history that all formats share. A parser passes each record to `add`, which
+// renames and validates its fields and makes one or two operations of it.
+//
+// While the file is in time order, `drain` hands the operations on, so that a long history need not
+// fit into memory. Once it is not, they are held back, and `end` sorts them. If some have been
+// handed on by then, an `OutOfOrderError` makes the reader start over. Either way, the result has
+// dense indices, and each client process has at most one pending call.
+
 import { UsageError } from '../base/errors.ts';
 import { type Fields, isRecord } from '../base/value-checks.ts';
 import {
@@ -71,6 +79,7 @@ interface BuilderOptions extends ReadOptions {
 export class HistoryBuilder {
   /** Maps each operation's index to its line in the file. */
   lines = new LineMap();
+
   readonly #renamer: Renamer;
   readonly #isPartial: boolean;
   readonly #clockErrorNs: number;
@@ -85,6 +94,7 @@ export class HistoryBuilder {
   readonly #invokedProcesses = new Set<unknown>();
   readonly #file: string;
   readonly #remedy: string;
+
   readonly #orderCheck = new OrderCheck();
   #operations: DraftOperation[] = [];
   #count = 0;
@@ -121,6 +131,7 @@ export class HistoryBuilder {
     if (!isRecord(fields)) {
       throw this.parseError(`expected an operation, found ${quoteValue(fields)}`, location);
     }
+
     const normalized = this.#renamer.apply(fields);
     // Most lines of this package's own files need neither a search for unknown fields nor a copy.
     const isNative =
@@ -132,8 +143,10 @@ export class HistoryBuilder {
     if (problem !== null) {
       throw this.parseError(problem, location);
     }
+
     if (isMissing(normalized['start'])) {
-      this.#addEvent(normalized, isNative, location);
+      const operation = isNative ? (normalized as unknown as DraftOperation) : toOperation(normalized, this.#count);
+      this.#addEvent(operation, normalized, location);
     } else {
       this.#addCall(normalized, location);
     }
@@ -167,17 +180,20 @@ export class HistoryBuilder {
       }
       warnings.push(`${this.#file}: ${where}, which is ignored`);
     }
+
+    // In a file of completions only, none of them has lost its invocation.
     if (!this.#hasInvocations && this.#orphanTypes.size > 0) {
       for (const [operation, type] of this.#orphanTypes) {
         operation.type = type;
       }
       this.#isInOrder = false;
     }
+
     warnings.push(...this.#fieldWarnings());
     warnings.push(...(this.#isInOrder ? this.#collectWarnings() : this.#sortOperations()));
     return {
       operations: this.#mayHaveKeys
-        ? splitIndependentKeys(this.#operations, this.#splitCompletions.size > 0)
+        ? splitIndependentKeys(this.#operations, { hasCallRecords: this.#splitCompletions.size > 0 })
         : this.#operations,
       warnings,
     };
@@ -243,18 +259,19 @@ export class HistoryBuilder {
     ];
   }
 
-  #addEvent(fields: Fields, isNative: boolean, location: FileLocation): void {
+  #addEvent(operation: DraftOperation, fields: Fields, location: FileLocation): void {
     const { process, index } = fields;
     if (!isMissing(process) && process !== 'nemesis') {
       this.#hasProcessField = true;
     }
-    const operation = isNative ? (fields as unknown as DraftOperation) : toOperation(fields, this.#count);
+
     if (this.#isPartial && operation.type === 'invoke') {
       this.#invokedProcesses.add(operation.process);
     } else if (this.#isPartial && !this.#invokedProcesses.has(operation.process)) {
       this.#orphanTypes.set(operation, operation.type);
       operation.type = 'info';
     }
+
     // Some programs put a completion's result in `result` instead of `value`.
     if (fields['result'] !== undefined && operation.type !== 'invoke') {
       operation.value = fields['result'];
@@ -268,21 +285,14 @@ export class HistoryBuilder {
    * adds both.
    */
   #addCall(fields: Fields, location: FileLocation): void {
-    const { start, end, type, value, result, error, version, process, index } = fields;
+    const { start, end, process, index } = fields;
     const hasReturned = !isMissing(end);
     const normalized = { ...fields, process: process ?? `line ${location.line}`, f: fields['f'] ?? 'txn' };
     const invocation = toOperation({ ...normalized, type: 'invoke', error: null, version: null }, this.#count);
     this.#setTime(invocation, start);
     this.#add(invocation, location, index);
-    // If a transaction's `result` is null, use its `value` as the result, unless the value has
-    // reads that are all still unanswered. A write-only transaction, for example, has nothing to
-    // return.
-    const hasResult = result !== undefined && (result !== null || normalized.f !== 'txn' || hasOnlyPendingReads(value));
-    const output = hasResult ? result : value;
-    // Some programs set `error` to an empty string on success.
-    const hasFailed = !isMissing(error) && error !== '';
-    const outcome = type ?? (hasReturned && !hasFailed ? 'ok' : 'info');
-    const completion = toOperation({ ...normalized, type: outcome, value: output, error, version }, this.#count);
+
+    const completion = toOperation({ ...normalized, ...outcomeOfCall(normalized) }, this.#count);
     // A call that never returned has no end time, so use its start time. This does not limit when
     // the call may take effect, because an `info` call may do so at any later time.
     this.#setTime(completion, hasReturned ? end : start);
@@ -303,6 +313,7 @@ export class HistoryBuilder {
     }
     this.#splitCompletions.add(this.#count);
     this.#add(completion, location, index);
+
     // Records of whole calls always need sorting at the end, even if their times are in order. A
     // call that starts exactly when another ends counts as overlapping it, so its invocation must
     // move before the other's completion.
@@ -319,6 +330,7 @@ export class HistoryBuilder {
       }
       this.#mayHaveKeys ??= mayHaveKeys(operation);
     }
+
     if (!isMissing(fileIndex) && fileIndex !== index) {
       this.#renumbered ??= { fileIndex, index };
     }
@@ -327,6 +339,7 @@ export class HistoryBuilder {
     } else {
       this.#fileIndices = null;
     }
+
     this.lines.add(index, line);
     this.#operations.push(operation);
     if (this.#isInOrder && (this.#clockErrorNs > 0 || !this.#orderCheck.accept(operation))) {
@@ -387,17 +400,20 @@ export class HistoryBuilder {
         operation,
         line: this.lines.get(index),
         index: this.#fileIndices?.get(index),
-        ...(invocation === undefined ? {} : { invocation }),
+        invocation,
       });
     }
+
     const hasCompletions = entries.some(({ operation: { process, type } }) => process !== 'nemesis' && type !== 'info');
     const hasOnlyCompletions = hasCompletions && !this.#hasInvocations;
-    this.#renumber(hasOnlyCompletions ? this.#orderCompletions(entries) : this.#sortByTime(entries));
-    return hasOnlyCompletions
-      ? [
-          `${this.#file}: there are no invocations, so the real-time order of calls is unknown. Check transactions with a model that does not need it, such as --consistency-models serializable`,
-        ]
-      : [];
+    if (!hasOnlyCompletions) {
+      this.#renumber(this.#sortByTime(entries));
+      return [];
+    }
+    this.#renumber(this.#orderCompletions(entries));
+    return [
+      `${this.#file}: there are no invocations, so the real-time order of calls is unknown. Check transactions with a model that does not need it, such as --consistency-models serializable`,
+    ];
   }
 
   #sortByTime(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
@@ -426,6 +442,9 @@ export class HistoryBuilder {
     return isTimed ? entries.toSorted((a, b) => (a.operation.time ?? 0) - (b.operation.time ?? 0)) : entries;
   }
 
+  /**
+   * Gives sorted operations their final indices, and shifts their times so that none is negative.
+   */
   #renumber(entries: readonly HistoryEntry[]): void {
     const origin = entries.reduce((min, { operation }) => Math.min(min, operation.time ?? 0), 0);
     this.lines = new LineMap();
@@ -444,4 +463,14 @@ export class HistoryBuilder {
       return operation;
     });
   }
+}
+
+/** The `type` and `value` of the completion in a record that describes a whole call. */
+function outcomeOfCall({ f, type, value, result, error, end }: Fields): Fields {
+  // A transaction that only writes has nothing to return, so a null `result` stands for its
+  // `value`. So it does if that has the reads filled in.
+  const isResultInValue = result === undefined || (result === null && f === 'txn' && !hasOnlyPendingReads(value));
+  // Some programs set `error` to an empty string on success.
+  const hasSucceeded = !isMissing(end) && (isMissing(error) || error === '');
+  return { type: type ?? (hasSucceeded ? 'ok' : 'info'), value: isResultInValue ? value : result };
 }

@@ -8,6 +8,7 @@ import { type DraftOperation, matchCompletion } from './pairing.ts';
  * exempt.
  */
 export class OrderCheck {
+  /** Each process's pending invocation, or null while it is idle. */
   readonly #pending = new Map<Operation['process'], DraftOperation | null>();
   #time = 0;
   #calls = 0;
@@ -53,20 +54,31 @@ export class OrderCheck {
     if (process === 'nemesis') {
       return true;
     }
-    const invocation = this.#pending.get(process);
-    if (type === 'invoke') {
-      this.#pending.set(process, operation);
-      this.#calls++;
-      if (++this.#pendingCount > 1) {
-        this.#overlaps = true;
-      }
-      const last = this.#lastCompletion;
-      if (last !== null && time !== undefined && last.time === time && last.process !== process) {
-        this.#hasTiedCalls = true;
-      }
-      return invocation === undefined || invocation === null;
+    return type === 'invoke' ? this.#acceptInvocation(operation) : this.#acceptCompletion(operation);
+  }
+
+  #acceptInvocation(operation: DraftOperation): boolean {
+    const { time, process } = operation;
+    const wasIdle = !this.#pending.get(process);
+    this.#pending.set(process, operation);
+    this.#calls++;
+    this.#pendingCount++;
+
+    if (this.#pendingCount > 1) {
+      this.#overlaps = true;
     }
-    if (invocation === undefined || invocation === null) {
+    const last = this.#lastCompletion;
+    if (last !== null && time !== undefined && last.time === time && last.process !== process) {
+      this.#hasTiedCalls = true;
+    }
+    return wasIdle;
+  }
+
+  #acceptCompletion(operation: DraftOperation): boolean {
+    const { process, type } = operation;
+    const invocation = this.#pending.get(process);
+    if (!invocation) {
+      // Only a note needs no invocation.
       if (type !== 'info') {
         return false;
       }
@@ -75,6 +87,7 @@ export class OrderCheck {
       }
       return true;
     }
+
     this.#pendingCount--;
     this.#lastCompletion = operation;
     // A process usually makes no further calls after `info`, so stop tracking it.
@@ -87,4 +100,5 @@ export class OrderCheck {
   }
 }
 
+/** Fewer calls than this may well be sequential by chance. */
 const minSuspiciousCalls = 20;

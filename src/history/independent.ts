@@ -12,7 +12,10 @@ import { clientPairs, type Operation, type Pair } from './operation.ts';
  * `hasCallRecords` means that the file has one record per call. If such a file invokes a read with
  * `[k nil]`, its results need not repeat the key.
  */
-export function splitIndependentKeys(operations: readonly Operation[], hasCallRecords: boolean): readonly Operation[] {
+export function splitIndependentKeys(
+  operations: readonly Operation[],
+  { hasCallRecords }: { readonly hasCallRecords: boolean },
+): readonly Operation[] {
   const pairs = clientPairs(operations);
   const isRead = ({ invocation: { f, value } }: Pair): boolean =>
     /^(read|get)$/.test(f) && isTuple(value) && value[1] === null;
@@ -20,6 +23,7 @@ export function splitIndependentKeys(operations: readonly Operation[], hasCallRe
   if (!pairs.every((pair) => isPairIndependent(pair, hasKeyedReads))) {
     return operations;
   }
+
   const split = [...operations];
   for (const { invocation, completion } of pairs) {
     const [key, value] = invocation.value as Tuple;
@@ -60,5 +64,6 @@ function isTuple(value: unknown): value is Tuple {
 
 function withKey(completion: Operation, key: string | number): Operation {
   const { value } = completion;
-  return { ...completion, key, ...(isTuple(value) && value[0] === key ? { value: value[1] } : {}) };
+  const repeatsKey = isTuple(value) && value[0] === key;
+  return repeatsKey ? { ...completion, key, value: value[1] } : { ...completion, key };
 }

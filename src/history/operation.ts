@@ -1,3 +1,8 @@
+// A *history* is the list of operations of a test, in the order in which they happened. As in
+// Jepsen, a *call* is two operations of one process: its invocation and, later, its completion.
+// Checkers take real-time order from the indices: call A precedes call B if A completes before B is
+// invoked.
+
 import { UsageError } from '../base/errors.ts';
 import { recordOf } from '../base/value-checks.ts';
 
@@ -49,7 +54,7 @@ export interface Operation {
 export interface RecordedPosition {
   readonly position: number;
   readonly process: Operation['process'];
-  readonly node?: string;
+  readonly node?: string | undefined;
 }
 
 /**
@@ -138,6 +143,7 @@ export function pairOperations(history: readonly Operation[]): Pair[] {
       last.set(caller, pair);
       continue;
     }
+
     const pair = last.get(caller);
     if (pair !== undefined && pair.completion === null) {
       pair.completion = operation;

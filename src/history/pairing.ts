@@ -18,6 +18,7 @@ export function matchCompletion(invocation: DraftOperation, completion: DraftOpe
   } else if (completion.f !== invocation.f) {
     return `expected "${invocation.f}", found "${completion.f}"`;
   }
+
   if (invocation.key !== undefined) {
     if (completion.key === undefined) {
       completion.key = invocation.key;
@@ -25,6 +26,7 @@ export function matchCompletion(invocation: DraftOperation, completion: DraftOpe
       return `expected key ${quoteValue(invocation.key)}, found ${quoteValue(completion.key)}`;
     }
   }
+
   const mismatch = transactionMismatch(invocation.value, completion.value);
   if (mismatch === null || completion.type === 'ok') {
     return mismatch;
@@ -49,15 +51,21 @@ function transactionMismatch(invoked: unknown, completed: unknown): string | nul
   for (let index = 0; index < invoked.length; index++) {
     const before = invoked[index]!;
     const after = completed[index]!;
-    const isSame =
-      before[0] === after[0] &&
-      isEqual(before[1], after[1]) &&
-      (readNames.includes(before[0]) || before[2] === undefined || isEqual(before[2], after[2]));
-    if (!isSame) {
+    if (!isSameMicroOp(before, after)) {
       return `expected ${quoteValue(before)}, found ${quoteValue(after)}`;
     }
   }
   return null;
+}
+
+/**
+ * A micro-operation is `[name, key, value]`. The completion may fill in the value of a read, or an
+ * omitted one.
+ */
+function isSameMicroOp(invoked: readonly unknown[], completed: readonly unknown[]): boolean {
+  const hasSameNameAndKey = invoked[0] === completed[0] && isEqual(invoked[1], completed[1]);
+  const isValueOpen = readNames.includes(invoked[0]) || invoked[2] === undefined;
+  return hasSameNameAndKey && (isValueOpen || isEqual(invoked[2], completed[2]));
 }
 
 const readNames: readonly unknown[] = ['r', 'read'];

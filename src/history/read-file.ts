@@ -1,3 +1,6 @@
+// Reads a history file: bytes (source.ts) are decoded, passed to the parser of the file's format
+// (formats/), and made into operations (history-builder.ts).
+
 import { UsageError } from '../base/errors.ts';
 import { CsvParser } from './formats/csv.ts';
 import { decodeChunks, decodeLines } from './formats/decoding.ts';
@@ -64,6 +67,8 @@ export function streamHistory<T>(
         throw first.withLocation(thrown);
       }
     }
+
+    // The first pass saw the operations in the wrong order, so its result or error means nothing.
     const second = new FilePass(source, first.format, options);
     const { operations, warnings } = second.readAll();
     for (const warning of warnings) {
@@ -81,6 +86,7 @@ export function streamHistory<T>(
 
 type Parser = JsonlParser | CsvParser | JepsenLinesParser | EdnHistoryParser;
 
+/** The format is detected from this much of the file. */
 const sniffBytes = 1 << 16;
 
 /** One pass of reading and parsing a history file, from start to end. */
@@ -101,6 +107,7 @@ class FilePass {
     const chunks = source.chunks();
     const first = chunks.next().value ?? new Uint8Array();
     const head = new TextDecoder().decode(first.subarray(0, sniffBytes));
+
     this.#path = path;
     this.format = format === 'auto' ? detectFormat(head, path) : format;
     this.#parser = createParser(this.format, path, head, options);
@@ -115,6 +122,7 @@ class FilePass {
 
   readAll(): ParsedHistory {
     for (const _ of this.#parseSteps) {
+      // The parser keeps the operations, because nothing drains them.
     }
     return this.#parser.end();
   }
@@ -125,9 +133,7 @@ class FilePass {
       return thrown;
     }
     const { code, message, remedy, index } = thrown;
-    return new UsageError(code, `${this.#path}, line ${this.lineOf(index)}: ${message}`, {
-      ...(remedy === undefined ? {} : { remedy }),
-    });
+    return new UsageError(code, `${this.#path}, line ${this.lineOf(index)}: ${message}`, { remedy });
   }
 
   *#operations(warn: (warning: string) => void): Generator<Operation> {
@@ -165,6 +171,7 @@ function createParser(format: HistoryFormat, path: string, head: string, options
   return format === 'edn' || isEdn(head) ? new EdnHistoryParser(path, options) : new JepsenLinesParser(path, options);
 }
 
+/** Passes the file to a parser, as text or as lines, and pauses after each chunk. */
 function* feed(parser: Parser, path: string, bytes: Iterable<Uint8Array>): Generator<void> {
   if ('push' in parser) {
     for (const text of decodeChunks(path, bytes)) {

@@ -20,6 +20,7 @@ export class FileSource {
     this.#spoolFd = withReadError(path, () => (fstatSync(this.#fd).isFile() ? null : createAnonymousFile()));
   }
 
+  /** Yields the bytes from the start. For a pipe, the copy of what has been read comes first. */
   *chunks(): Generator<Uint8Array, undefined> {
     let position = 0;
     for (const file of this.#spoolFd === null ? [this.#fd] : [this.#spoolFd, this.#fd]) {

@@ -1,3 +1,10 @@
+// Orders the operations of a file whose lines are not in time order. The order must never claim
+// that one call preceded another unless the timestamps prove it, or a correct system could look
+// invalid.
+//
+// For example, if A's write runs from 1 to 2 and B's read from 2 to 3, the result is: A invokes,
+// B invokes, A completes, B completes. The calls overlap, so the read may miss the write.
+
 import { addToList, getOrCreate } from '../base/multimap.ts';
 import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
@@ -9,7 +16,7 @@ export interface HistoryEntry {
   /** The `index` field in the file, if there is one. */
   readonly index: number | undefined;
   /** For a completion, the matching invocation, if the file records both in one object. */
-  readonly invocation?: HistoryEntry;
+  readonly invocation?: HistoryEntry | undefined;
 }
 
 /** An operation ordering error, with a line number and a remedy. */
@@ -46,6 +53,7 @@ export function sortByTime(entries: readonly HistoryEntry[], clockErrorNs = 0): 
   for (const processEvents of processes.values()) {
     sequenceEvents(processEvents);
   }
+
   const recorded = groupByTimestamp(events).flatMap(breakTies);
   const ordered = clockErrorNs === 0 ? recorded : withClockError(recorded, clockErrorNs);
   splitOverlappingCalls(ordered);
@@ -79,6 +87,7 @@ function toEvents(entries: readonly HistoryEntry[]): Event[] {
       throw missingTimeError(line);
     }
     time = operation.time ?? time;
+
     const event: Event = {
       entry,
       timestamp: isTimed ? time : position,
@@ -138,12 +147,15 @@ function groupByProcess(events: readonly Event[]): Map<Operation['process'], Eve
  * numbers its events in order and stores the numbers in `sequence`.
  */
 function sequenceEvents(events: readonly Event[]): void {
+  // A call is its invocation, followed by its completion if it has one. Call records come paired.
   const calls = events.filter(({ invocation }) => invocation !== null).map((end) => [end.invocation!, end]);
   const pairedEvents = new Set(calls.flat());
   calls.push(...pairEvents(events.filter((event) => !pairedEvents.has(event))));
-  calls.sort((a, b) => timeOf(a, 0) - timeOf(b, 0) || timeOf(a, 1) - timeOf(b, 1));
+  calls.sort((a, b) => startTime(a) - startTime(b) || endTime(a) - endTime(b));
+
   const sequenced = calls.flat();
-  if (sequenced.some(({ timestamp }, index) => timestamp < (sequenced[index - 1]?.timestamp ?? 0))) {
+  const hasOverlap = sequenced.some(({ timestamp }, index) => timestamp < (sequenced[index - 1]?.timestamp ?? 0));
+  if (hasOverlap) {
     return;
   }
   for (const [sequence, event] of sequenced.entries()) {
@@ -152,8 +164,13 @@ function sequenceEvents(events: readonly Event[]): void {
 }
 
 /** A call's invocation time if `end` is 0, or its completion time if `end` is 1. */
-function timeOf(call: readonly Event[], end: 0 | 1): number {
-  return (call[end] ?? call[0]!).timestamp;
+function startTime(call: readonly Event[]): number {
+  return call[0]!.timestamp;
+}
+
+/** A call without a completion ends when it starts. */
+function endTime(call: readonly Event[]): number {
+  return call.at(-1)!.timestamp;
 }
 
 /**
@@ -169,6 +186,7 @@ function pairEvents(events: readonly Event[]): Event[][] {
     const completions = group.filter(({ isInvocation }) => !isInvocation).values();
     let begin = invocations.next().value;
     let end = completions.next().value;
+
     while (begin !== undefined || end !== undefined) {
       if (open === null && begin !== undefined) {
         open = begin;
@@ -189,6 +207,10 @@ function pairEvents(events: readonly Event[]): Event[][] {
   return calls;
 }
 
+/**
+ * Links a completion to its process's pending invocation. Throws if there is none, or if they
+ * differ.
+ */
 function match(open: Event | null, end: Event): void {
   const { operation, line } = end.entry;
   if (open === null) {
@@ -203,6 +225,7 @@ function match(open: Event | null, end: Event): void {
       'Write an invocation for each completion, with the same process. If the start of the history is missing, use --partial.',
     );
   }
+
   const mismatch = matchCompletion(open.entry.operation, operation);
   if (mismatch !== null) {
     throw new OrderError(
@@ -265,11 +288,12 @@ function withClockError(events: readonly Event[], errorNs: number): readonly Eve
       throw skewWithoutTimesError(line);
     }
     const node = operation.node ?? event.invocation?.entry.operation.node ?? nodes.get(event);
-    operation.recorded = { position, process: operation.process, ...(node === undefined ? {} : { node }) };
+    operation.recorded = { position, process: operation.process, node };
   }
-  const timeOf = (event: Event): number =>
+
+  const shiftedTime = (event: Event): number =>
     event.isInvocation && isClientEvent(event) ? event.timestamp - errorNs : event.timestamp;
-  return events.toSorted((a, b) => timeOf(a) - timeOf(b) || Number(b.isInvocation) - Number(a.isInvocation));
+  return events.toSorted((a, b) => shiftedTime(a) - shiftedTime(b) || Number(b.isInvocation) - Number(a.isInvocation));
 }
 
 /**
@@ -284,12 +308,13 @@ function splitOverlappingCalls(events: readonly Event[]): void {
     if (operation.process === 'nemesis' || begin === null) {
       continue;
     }
-    const lanes = getOrCreate(lanesByProcess, operation.process, () => []);
+
+    const isLaneBusy = getOrCreate(lanesByProcess, operation.process, () => []);
     if (event.isInvocation) {
-      const free = lanes.indexOf(false);
-      event.lane = free < 0 ? lanes.length : free;
+      const free = isLaneBusy.indexOf(false);
+      event.lane = free < 0 ? isLaneBusy.length : free;
     }
-    lanes[begin.lane] = event.isInvocation;
+    isLaneBusy[begin.lane] = event.isInvocation;
     if (begin.lane > 0) {
       operation.process = `${operation.process}#${begin.lane + 1}`;
     }

@@ -18,6 +18,7 @@ export function parseTimestamp(time: unknown): Timestamp | null {
   if (typeof time !== 'string') {
     return null;
   }
+
   const text = time.trim();
   if (/^-?\d+$/.test(text)) {
     return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text);
@@ -28,12 +29,16 @@ export function parseTimestamp(time: unknown): Timestamp | null {
   return parseIsoNs(text);
 }
 
+/**
+ * Such as `2026-01-31T12:00:00.123456+01:00`. The seconds, their fraction and the zone are
+ * optional.
+ */
+const isoDateTime =
+  /^(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9})\d*)?)?\s*(?:Z|([+-])(\d\d):?(\d\d)?)?$/i;
+
 /** Nanoseconds since the Unix epoch, or null if the text is not an ISO 8601 date and time. */
 function parseIsoNs(text: string): bigint | null {
-  const parts =
-    /^(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9})\d*)?)?\s*(?:Z|([+-])(\d\d):?(\d\d)?)?$/i.exec(
-      text,
-    );
+  const parts = isoDateTime.exec(text);
   if (parts === null) {
     return null;
   }
@@ -41,9 +46,11 @@ function parseIsoNs(text: string): bigint | null {
   if (Number(month) < 1 || Number(month) > 12 || Number(day) < 1 || Number(day) > 31) {
     return null;
   }
-  const zone = (sign === '-' ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes));
-  const minute = (daysSince1970(Number(year), Number(month), Number(day)) * 24 + Number(hours)) * 60 + Number(minutes);
-  return BigInt((minute - zone) * 60 + Number(seconds)) * 1_000_000_000n + BigInt(fraction.padEnd(9, '0'));
+
+  const offsetMinutes = (sign === '-' ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes));
+  const days = daysSince1970(Number(year), Number(month), Number(day));
+  const utcMinutes = (days * 24 + Number(hours)) * 60 + Number(minutes) - offsetMinutes;
+  return BigInt(utcMinutes * 60 + Number(seconds)) * 1_000_000_000n + BigInt(fraction.padEnd(9, '0'));
 }
 
 /**
@@ -53,8 +60,11 @@ function parseIsoNs(text: string): bigint | null {
 function daysSince1970(year: number, month: number, day: number): number {
   const shifted = month > 2 ? year : year - 1;
   const leapDays = Math.floor(shifted / 4) - Math.floor(shifted / 100) + Math.floor(shifted / 400);
-  const dayOfYear = Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1;
-  return 365 * shifted + leapDays + dayOfYear - 719_468;
+  const monthsSinceMarch = (month + 9) % 12;
+  // From March on, every five months have 153 days: 31, 30, 31, 30 and 31.
+  const dayOfYear = Math.floor((153 * monthsSinceMarch + 2) / 5) + day - 1;
+  const daysBefore1970 = 719_468;
+  return 365 * shifted + leapDays + dayOfYear - daysBefore1970;
 }
 
 /**

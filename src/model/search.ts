@@ -14,7 +14,7 @@ export interface SearchLimits {
    * The maximum path length, in states. An initial state has depth 1, as in the Stateright model
    * checker. Default: no limit.
    */
-  readonly depth?: number;
+  readonly depth?: number | undefined;
   /** Called periodically during a search. Returns a reason to stop, or null to continue. */
   stop?(progress: SearchProgress): 'time' | 'memory' | 'interrupt' | null;
   progress?(progress: SearchProgress): void;

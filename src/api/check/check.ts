@@ -13,6 +13,7 @@ import { type ErrorJson, exitStatus, exitStatusOf, mergeStatuses } from '../stat
 import type { CheckedHistory } from './folder.ts';
 import {
   type CheckOptions,
+  type CheckValues,
   checkOptions,
   checkRequestOf,
   fileOptions,
@@ -47,14 +48,17 @@ export async function checkRunOrFile(path: string, options: CheckOptions, contex
   if (report !== undefined) {
     requireReportPath(report, path);
   }
+
   const warn = loggerOf(context, 'warning');
   const { results, fileWarnings, renderPage } = isRun
-    ? await (await import('./folder.ts')).checkFolder(path, values, warn)
-    : checkFile(path, values, report !== undefined, warn);
+    ? await checkRunFolder(path, values, warn)
+    : checkFile(path, values, warn);
   const result = { status: exitStatusOf(results.valid), ...results, fileWarnings };
   if (report === undefined) {
     return result;
   }
+
+  // A report that cannot be written must not hide the verdict.
   try {
     writeOutput(report, [await renderPage()]);
     return result;
@@ -66,12 +70,17 @@ export async function checkRunOrFile(path: string, options: CheckOptions, contex
   }
 }
 
-function checkFile(
+/** Only a stored run needs the workloads and the rest of the harness, which are slow to load. */
+async function checkRunFolder(
   path: string,
-  values: HistoryValues,
-  hasReport: boolean,
+  values: CheckValues,
   warn: (message: string) => void,
-): CheckedHistory {
+): Promise<CheckedHistory> {
+  const { checkFolder } = await import('./folder.ts');
+  return checkFolder(path, values, warn);
+}
+
+function checkFile(path: string, values: CheckValues, warn: (message: string) => void): CheckedHistory {
   const request = checkRequestOf(values);
   const fileWarnings: string[] = [];
   const onWarning = (warning: string): void => {
@@ -81,12 +90,14 @@ function checkFile(
   if (basename(path) === 'history.jsonl' && existsSync(join(dirname(path), 'test.json'))) {
     warn(`the system's consistency model is not in this file. To apply it, pass the run folder: ${dirname(path)}`);
   }
+
   const check = ({ operations, format, lineOf }: HistoryStream): CheckedHistory => {
     // Only a report needs the operations in memory. Otherwise each is checked as it is read, so the
     // history can be arbitrarily long.
     const retainedOps: Operation[] = [];
-    const source = hasReport ? copyOperationsInto(operations, retainedOps) : operations;
+    const source = values.report === undefined ? operations : copyOperationsInto(operations, retainedOps);
     const results = addLineNumbers(checkHistory(source, { ...request, format }), lineOf);
+
     const renderPage = async (): Promise<string> => {
       const { renderHistoryReport } = await import('../../report/history-page.ts');
       const command = checkCommandOf(path, values);
@@ -101,6 +112,7 @@ function checkFile(
     };
     return { results, fileWarnings, renderPage };
   };
+
   return streamHistory(path, values.format ?? 'auto', onWarning, check, readOptionsOf(values));
 }
 

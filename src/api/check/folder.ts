@@ -1,5 +1,4 @@
 import { asChaosError } from '../../base/errors.ts';
-import type { ValuesOf } from '../../base/options.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
@@ -8,7 +7,7 @@ import { loadWorkload } from '../../controller/spec/user-module.ts';
 import { readRunHistory, readTestRecord, runFiles, writeRunJson } from '../../controller/store/run-folder.ts';
 import { readCrashOrigins, readNodeLogs } from '../../controller/store/stored-logs.ts';
 import { renderRunReport } from '../../report/write-report.ts';
-import { checkerOptions, type checkOptions, checkRequestOf } from './options.ts';
+import { type CheckValues, checkerOptions, checkRequestOf } from './options.ts';
 
 export interface CheckedHistory {
   readonly results: Results;
@@ -19,7 +18,7 @@ export interface CheckedHistory {
 /** Checks a stored run with its workload's checkers, unless the options select others. */
 export async function checkFolder(
   folder: string,
-  values: ValuesOf<typeof checkOptions>,
+  values: CheckValues,
   warn: (message: string) => void,
 ): Promise<CheckedHistory> {
   const loaded =
@@ -30,6 +29,7 @@ export async function checkFolder(
   for (const warning of fileWarnings) {
     warn(warning);
   }
+
   const hasCheckerOverride = Object.keys(checkerOptions).some((key) => key in request);
   const results = hasCheckerOverride
     ? checkHistory(operations, { ...request, format, logs: readNodeLogs(folder) })
@@ -38,6 +38,7 @@ export async function checkFolder(
         workload: loaded?.definition,
         crashOrigins: readCrashOrigins(folder),
       });
+
   // A run has no stored verdict if the harness died before checking it.
   if (!hasCheckerOverride && resolveFile(folder, runFiles.results) === null) {
     try {

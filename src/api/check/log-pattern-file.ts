@@ -26,10 +26,12 @@ function asPattern(pattern: unknown): LogPattern {
   if (typeof kind !== 'string' || typeof source !== 'string' || !['string', 'undefined'].includes(typeof except)) {
     throw new Error(`expected {"kind","pattern","except"}, all strings, found ${JSON.stringify(pattern)}`);
   }
+
+  // Compile the expressions now, so that the error for an invalid one names the file.
   for (const expression of [source, except]) {
     if (typeof expression === 'string') {
       new RegExp(expression, 'u');
     }
   }
-  return { kind, pattern: source, ...(typeof except === 'string' ? { except } : {}) };
+  return typeof except === 'string' ? { kind, pattern: source, except } : { kind, pattern: source };
 }

@@ -1,3 +1,6 @@
+// The options of `check`, most of which `shrink` shares. These tables give the flags, the types of
+// the API and docs/reference/options.md.
+
 import { statSync } from 'node:fs';
 import * as v from 'valibot';
 import { UsageError } from '../../base/errors.ts';
@@ -163,6 +166,7 @@ export const checkOptions = {
 } as const satisfies OptionTable;
 
 export type CheckOptions = InputOf<typeof checkOptions>;
+export type CheckValues = ValuesOf<typeof checkOptions>;
 
 /**
  * Converts options to a request for the checkers. The format is excluded, because it may depend on
@@ -170,11 +174,10 @@ export type CheckOptions = InputOf<typeof checkOptions>;
  */
 export function checkRequestOf(values: HistoryValues): Omit<CheckerOptions, 'format'> {
   const { logPatterns, ...others } = withDefaults({ ...checkerOptions, ...limitOptions }, values);
-  const enabled = Object.entries(others).filter(([key, value]) => value !== false || key === 'initial');
-  return {
-    ...Object.fromEntries(enabled),
-    ...(logPatterns !== undefined && { logPatterns: readLogPatterns(logPatterns) }),
-  };
+  // A flag that is off counts as not given, but `false` is a possible initial value.
+  const given = Object.entries(others).filter(([key, value]) => value !== false || key === 'initial');
+  const request = Object.fromEntries(given);
+  return logPatterns === undefined ? request : { ...request, logPatterns: readLogPatterns(logPatterns) };
 }
 
 export function readOptionsOf({ rename = [], partial = false, clockErrorMs = 0 }: HistoryValues): ReadOptions {

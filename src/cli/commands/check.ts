@@ -29,6 +29,7 @@ export function configure(command: Command, exit: Exit): void {
         }
       };
       const result = await checkRunOrFile(path, options, { interrupt: new Interrupt(), emit });
+
       if (result.error !== undefined) {
         terminal.printError(result.error);
       }
@@ -43,12 +44,14 @@ export function configure(command: Command, exit: Exit): void {
 
 function printCheck(terminal: Terminal, result: CheckResult, report: string | undefined): void {
   const { status, valid, summary, error } = result;
-  const verdict = valid === 'unknown' ? `of unknown validity: ${summary}` : 'valid';
   if (status !== exitStatus.failure) {
     terminal.printVerdict(valid, headlineOf(result));
   } else {
+    // An invalid history never gets here, because its exit status outranks a failure.
+    const verdict = valid === 'unknown' ? `of unknown validity: ${summary}` : 'valid';
     terminal.printVerdict(null, `The report was not written. The history is ${verdict}`);
   }
+
   printResults(terminal, result);
   if (report !== undefined && error === undefined) {
     printReportPath(terminal, report);

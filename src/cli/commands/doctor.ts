@@ -22,36 +22,42 @@ export function configure(command: Command, exit: Exit): void {
     if (args.json) {
       terminal.printJson({ checks });
     } else {
-      for (const { ok, name, detail, remedy } of checks) {
-        terminal.print(`${ok ? 'ok     ' : 'missing'}  ${name}: ${detail}`);
-        if (!ok && remedy !== undefined) {
-          terminal.print(`         ${remedy}`);
-        }
-      }
+      printChecks(terminal, checks);
     }
     exit(checks.every((check) => check.ok) ? exitStatus.valid : exitStatus.failure);
   });
+
   addOptions(command.command('clean'), {})
     .description('remove containers and networks left behind by earlier runs')
     .option('--all', 'also clean up runs that are still in progress')
-    .action(async ({ all = false, json }: WithJsonFlag<{ all?: boolean }>) => {
-      const terminal = new Terminal();
-      const { removed, kept } = await cleanDocker({ all });
-      if (json) {
-        terminal.printJson({ removed, kept });
-      } else {
-        for (const { kind, name } of removed) {
-          terminal.print(`removed ${kind} ${name}`);
-        }
-        for (const { run, reason } of kept) {
-          terminal.print(`kept run ${run}: ${reason}`);
-        }
-        if (removed.length === 0) {
-          terminal.print('nothing to remove');
-        }
-      }
-      exit(exitStatus.valid);
-    });
+    .action(clean);
+}
+
+function printChecks(terminal: Terminal, checks: readonly DoctorCheck[]): void {
+  for (const { ok, name, detail, remedy } of checks) {
+    terminal.print(`${ok ? 'ok     ' : 'missing'}  ${name}: ${detail}`);
+    if (!ok && remedy !== undefined) {
+      terminal.print(`         ${remedy}`);
+    }
+  }
+}
+
+async function clean({ all = false, json }: WithJsonFlag<{ all?: boolean }>): Promise<void> {
+  const terminal = new Terminal();
+  const { removed, kept } = await cleanDocker({ all });
+  if (json) {
+    return terminal.printJson({ removed, kept });
+  }
+
+  for (const { kind, name } of removed) {
+    terminal.print(`removed ${kind} ${name}`);
+  }
+  for (const { run, reason } of kept) {
+    terminal.print(`kept run ${run}: ${reason}`);
+  }
+  if (removed.length === 0) {
+    terminal.print('nothing to remove');
+  }
 }
 
 interface DoctorFlags {
@@ -63,6 +69,7 @@ async function runChecks({ kubernetes, system: module }: DoctorFlags, log: (line
   if (kubernetes === undefined && module !== undefined) {
     throw new UsageError('bad-option', '--system requires --kubernetes', { remedy: 'Omit it.' });
   }
+
   const loaded = await loadSystem(module);
   const system = loaded.definition;
   if (kubernetes === undefined) {
@@ -80,6 +87,7 @@ async function checkSimulator(): Promise<DoctorCheck> {
   const name = 'simulation';
   const nemeses = nodeNemesisKinds.map((kind) => nemesisSpec(kind.name, { every: 2, for: 1 }));
   const options = resolveSpec({ backend: 'sim', system: await loadSystem(), nemeses, timeLimitMs: 5000 }, 1);
+
   const startMs = performance.now();
   try {
     const { results, virtualNs } = await simulateRun(options);

@@ -19,15 +19,16 @@ export function configure(command: Command): void {
         remedy: 'Rename the existing files, or run init in another directory. No files were written.',
       });
     }
+
+    // In a Compose project, the system is its services. Elsewhere it is an example to adapt.
     const compose = composeFiles.find((name) => existsSync(name));
     const system =
       compose === undefined
         ? readTemplate(systemFile)
         : generateSystemSource(compose, readFileSync(compose, 'utf8'), process.env);
-    for (const [name, text] of [
-      [configFile, readTemplate(configFile)],
-      [systemFile, system],
-    ] as const) {
+    const files = { [configFile]: readTemplate(configFile), [systemFile]: system };
+
+    for (const [name, text] of Object.entries(files)) {
       try {
         writeFileSync(name, text, { flag: 'wx' });
       } catch (error) {

@@ -30,6 +30,7 @@ const systems: readonly ListItem[] = [
   { name: './FILE.ts', summary: 'any other system: a module with `export default defineSystem({ ... })`' },
 ];
 
+/** The items of each topic. */
 const lists: Readonly<Record<string, (runsDirectory: string) => readonly ListItem[]>> = {
   nemeses: () =>
     nemesisKinds.map(({ name, summary, options }) => ({ name, summary, options: { ...options, ...scheduleOptions } })),
@@ -68,9 +69,15 @@ export function configure(command: Command): void {
       if (args.json) {
         return terminal.printJson(Object.fromEntries(selected));
       }
-      const print = topic === undefined ? printNames : name === undefined ? printList : printDetails;
+
       for (const [title, items] of selected) {
-        print(terminal, title, items);
+        if (topic === undefined) {
+          printNames(terminal, title, items);
+        } else if (name === undefined) {
+          printList(terminal, title, items);
+        } else {
+          printDetails(terminal, items);
+        }
       }
       if (topic === undefined) {
         terminal.print('More: raft-chaos list TOPIC [NAME]');
@@ -105,6 +112,7 @@ function printList(terminal: Terminal, topic: string, items: readonly ListItem[]
     }
     return;
   }
+
   const width = Math.max(...items.map(({ name }) => name.length));
   for (const { name, summary } of items) {
     terminal.printText(`  ${name.padEnd(width)}  `, summary);
@@ -114,7 +122,7 @@ function printList(terminal: Terminal, topic: string, items: readonly ListItem[]
   }
 }
 
-function printDetails(terminal: Terminal, _topic: string, items: readonly ListItem[]): void {
+function printDetails(terminal: Terminal, items: readonly ListItem[]): void {
   for (const { name, summary, options = {} } of items) {
     terminal.print(name);
     terminal.printText('  ', summary);

@@ -39,50 +39,61 @@ A system that can be simulated also runs in swarms. --json prints nightly.json.
 Exit status: 0 all runs were valid, 1 a run was invalid, 2 a test had no verdict or the nightly run was stopped, 254 bad usage,
 255 the harness failed.`;
 
-const recordOf = ({ record }: NightlyResult) => record;
+const toJson = ({ record }: NightlyResult) => record;
 
 export function configure(command: Command, exit: Exit): void {
   addOptions(command, { ...nightlyOptions, ...dryRunOption })
     .addHelpText('after', helpText(help))
-    .action(async ({ json, dryRun, ...options }: WithJsonFlag<NightlyOptions> & { dryRun?: boolean }) => {
-      const entries = Object.entries(options);
-      const optionsFrom = (isConfig: boolean): NightlyOptions =>
-        Object.fromEntries(entries.filter(([name]) => (command.getOptionValueSource(name) === 'config') === isConfig));
-      if (wantsJob({ ...options, dryRun })) {
-        const prepare = (context: Context) => prepareNightlyJob(optionsFrom(false), context, optionsFrom(true));
-        return exit(await executeJob({ json, dryRun }, prepare));
-      }
-      exit(
-        await callAndPrint(
-          json,
-          (context) => runNightly(optionsFrom(false), context, optionsFrom(true)),
-          printNightly,
-          recordOf,
-        ),
-      );
-    });
+    .action(async (flags: NightlyFlags) => exit(await executeNightly(command, flags)));
+  addShardCommands(command, exit);
+  addFailureCommands(command, exit);
+}
+
+type NightlyFlags = WithJsonFlag<NightlyOptions> & { readonly dryRun?: boolean };
+
+/** Runs the tests on this machine or as a Kubernetes Job. Resolves to the exit status. */
+function executeNightly(command: Command, { json, dryRun, ...options }: NightlyFlags): Promise<number> {
+  const entries = Object.entries(options);
+  const isConfigured = (name: string): boolean => command.getOptionValueSource(name) === 'config';
+  const explicit: NightlyOptions = Object.fromEntries(entries.filter(([name]) => !isConfigured(name)));
+  const configured: NightlyOptions = Object.fromEntries(entries.filter(([name]) => isConfigured(name)));
+
+  if (wantsJob({ ...options, dryRun })) {
+    return executeJob({ json, dryRun }, (context) => prepareNightlyJob(explicit, context, configured));
+  }
+  return callAndPrint(json, (context) => runNightly(explicit, context, configured), printNightly, toJson);
+}
+
+/** Adds the subcommands for a nightly run that is spread over several machines. */
+function addShardCommands(command: Command, exit: Exit): void {
   addOptions(command.command('merge'), nightlyOutputOptions)
     .description('merge the shards of a nightly run from several machines')
     .argument('<folders...>', 'the shard folders')
     .action(async (folders: readonly string[], { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const output = withDefaults(nightlyOutputOptions, parseOptions(nightlyOutputOptions, options));
       const merge = async (context: Context) => mergeShards(folders.map(readNightly), output, context);
-      exit(await callAndPrint(json, merge, printNightly, recordOf));
+      exit(await callAndPrint(json, merge, printNightly, toJson));
     });
+
   addOptions(command.command('collect'), collectOptions)
     .description('wait for a Kubernetes Job that was made from --dry-run, and merge its shards')
     .argument('<job>', 'the name of the Job, which is not deleted')
     .action(async (name: string, { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const values = withDefaults(collectOptions, parseOptions(collectOptions, options));
       const kubectl = new Kubectl(values.kubernetes ?? '');
-      exit(await callAndPrint(json, (context) => collectJob(kubectl, name, values, context), printNightly, recordOf));
+      exit(await callAndPrint(json, (context) => collectJob(kubectl, name, values, context), printNightly, toJson));
     });
+
   command
     .command('shard', { hidden: true })
     .description('execute one shard, in a pod of a Kubernetes Job')
     .action(async () =>
       exit(await callAndPrint(false, runShard, (_, { lines }) => process.stdout.write(`\n${lines.join('\n')}\n`))),
     );
+}
+
+/** Adds the subcommands that follow up on the failures of a nightly run. */
+function addFailureCommands(command: Command, exit: Exit): void {
   addOptions(command.command('issues'), {})
     .description('open or update a GitHub issue for each failure of a nightly run')
     .argument('<folder>', 'the folder of the nightly run')
@@ -91,6 +102,7 @@ export function configure(command: Command, exit: Exit): void {
       helpText('\nGITHUB_REPOSITORY names the repository (owner/name), and GITHUB_TOKEN allows writing its issues.'),
     )
     .action(openIssues);
+
   addOptions(command.command('bisect'), {})
     .description('find the commit of the tested system that introduced the failure of a stored run')
     .argument('<folder>', 'the folder of the failed run')
@@ -116,6 +128,7 @@ async function openIssues(folder: string, { json }: WithJsonFlag<object>): Promi
   const { GITHUB_API_URL: api = 'https://api.github.com', GITHUB_SERVER_URL: server, GITHUB_RUN_ID: run } = process.env;
   const runUrl = server === undefined || run === undefined ? null : `${server}/${name}/actions/runs/${run}`;
   const issues = await reportFailures(findings, { api, name, token: requireEnv('GITHUB_TOKEN') }, runUrl);
+
   if (json) {
     return terminal.printJson({ issues });
   }
@@ -162,6 +175,7 @@ async function bisectRun(folder: string, { good, bad, build, times }: BisectOpti
       },
     );
   }
+
   const { interrupt } = context;
   const result = await bisect({
     // Pass all of the system's options explicitly, because a swarm would randomize any that are

@@ -23,6 +23,7 @@ export function configure(command: Command): void {
         terminal.print(`${path} has ${describeRecovery(content)}`);
       }
     });
+
   addOptions(command.command('recover'), {})
     .description('start a new cluster from a backup, or from a node of a lost cluster')
     .argument('<backup>', 'a backup, or the data directory of a stopped node')

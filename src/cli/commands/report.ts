@@ -18,30 +18,34 @@ export function configure(command: Command): void {
     .argument('<folder>', 'a run folder')
     .option('--system <file>', "the system's module, whose observer interprets the node traces")
     .option('--json', 'print one JSON document instead of text')
-    .action(async (folder: string, args: { readonly system?: string; readonly json?: boolean }) => {
-      const terminal = new Terminal();
-      const test = readTestRecord(folder);
-      const system =
-        args.system === undefined
-          ? undefined
-          : systemOf(test.options, { system: (await loadSystem(args.system)).definition });
-      const { operations, warnings } = readRunHistory(folder);
-      for (const warning of warnings) {
-        terminal.log(`warning: ${warning}`);
-      }
-      const stored = readResults(folder);
-      const results = stored ?? checkRun(test.options, operations);
-      if (stored === null) {
-        writeRunJson(folder, runFiles.results, results);
-      }
-      await writeReport(folder, { test, results, operations, observer: system?.observer });
-      const [report, junit, summary] = [runFiles.report, runFiles.junit, runFiles.summary].map((name) =>
-        join(folder, name),
-      );
-      if (args.json) {
-        terminal.printJson({ report, junit, summary });
-      } else {
-        terminal.print(join(folder, runFiles.report));
-      }
-    });
+    .action(regenerateReport);
+}
+
+async function regenerateReport(
+  folder: string,
+  args: { readonly system?: string; readonly json?: boolean },
+): Promise<void> {
+  const terminal = new Terminal();
+  const test = readTestRecord(folder);
+  const loaded = args.system === undefined ? undefined : await loadSystem(args.system);
+  const system = loaded && systemOf(test.options, { system: loaded.definition });
+  const { operations, warnings } = readRunHistory(folder);
+  for (const warning of warnings) {
+    terminal.log(`warning: ${warning}`);
+  }
+
+  // A run has no stored verdict if the harness died before checking it.
+  const stored = readResults(folder);
+  const results = stored ?? checkRun(test.options, operations);
+  if (stored === null) {
+    writeRunJson(folder, runFiles.results, results);
+  }
+
+  await writeReport(folder, { test, results, operations, observer: system?.observer });
+  const report = join(folder, runFiles.report);
+  if (args.json) {
+    terminal.printJson({ report, junit: join(folder, runFiles.junit), summary: join(folder, runFiles.summary) });
+  } else {
+    terminal.print(report);
+  }
 }

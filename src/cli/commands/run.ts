@@ -26,15 +26,6 @@ workloads set, append and broadcast detect that best, and --nodes 1 keeps replic
 const secondsPerPoint = 30;
 
 export function configure(command: Command, exit: Exit): void {
-  const run = async (
-    { json, backend = 'auto', ...options }: WithJsonFlag<ChaosOptions>,
-    from: Command,
-  ): Promise<void> => {
-    const configured = folderOptions.get(from);
-    exit(
-      await callAndPrint(json, (context) => executeRuns({ backend, ...options }, context, { configured }), printRuns),
-    );
-  };
   addOptions(command, { ...swarmJobOptions, ...dryRunOption })
     .addHelpText('after', helpText(help))
     .action(async ({ dryRun, ...options }: WithJsonFlag<ChaosOptions> & { dryRun?: boolean }) => {
@@ -44,25 +35,45 @@ export function configure(command: Command, exit: Exit): void {
         const { executeJob } = await import('../job.ts');
         return exit(await executeJob({ json, dryRun }, (context) => prepareSwarmJob(swarm, context)));
       }
+
       // `shrink` from the configuration or the environment applies only to swarms.
       const isFromConfig = command.getOptionValueSource('shrink') !== 'cli';
       const isSwarm = Number(options.seeds ?? 1) > 1 && options.backend !== 'docker';
-      return run(isFromConfig && !isSwarm ? { ...options, shrink: undefined } : options, command);
+      exit(await runAndPrint(command, isFromConfig && !isSwarm ? { ...options, shrink: undefined } : options));
     });
+  addCrashPointsCommand(command, exit);
+}
+
+/**
+ * `run crash-points` is a run whose only nemesis cuts the power before one disk call after another.
+ */
+function addCrashPointsCommand(command: Command, exit: Exit): void {
   const { nemeses: _, timeLimitMs, ...commonOptions } = runOptions;
   const timeLimit = { ...timeLimitMs, defaultDescription: `${secondsPerPoint} for each point` };
+
   const crashPoints = command.command('crash-points');
   addOptions(crashPoints, { ...commonOptions, timeLimit, ...runsDirOption })
     .description('cut the power before each write and sync in turn, and check that no acknowledged write is lost')
     .option('--points <count>', 'number of crash points to test, one per disk call', '30')
     .option('--cut <nodes>', 'the nodes that lose power, such as db or n2+n3 (default: all)')
     .addHelpText('after', helpText(crashPointsHelp))
-    .action(({ points, cut, ...options }: WithJsonFlag<ChaosOptions> & { points: string; cut?: string }) => {
+    .action(async ({ points, cut, ...options }: WithJsonFlag<ChaosOptions> & { points: string; cut?: string }) => {
       const times = parseIntegerOption('--points', points, 1, 10_000);
       const target = cut === undefined ? { target: 'all' } : { nodes: cut };
       const nemesis = { nemesis: 'power', ...target, call: 1, every: 'write', for: '10ms', times };
+
       // A time limit from the configuration or the environment does not apply to crash points.
       const hasLimit = crashPoints.getOptionValueSource('timeLimit') === 'cli';
-      return run({ ...options, nemesis, ...(!hasLimit && { timeLimit: times * secondsPerPoint }) }, crashPoints);
+      const limit = hasLimit ? options.timeLimit : times * secondsPerPoint;
+      exit(await runAndPrint(crashPoints, { ...options, nemesis, timeLimit: limit }));
     });
+}
+
+/** Resolves to the exit status. */
+function runAndPrint(
+  command: Command,
+  { json, backend = 'auto', ...options }: WithJsonFlag<ChaosOptions>,
+): Promise<number> {
+  const configured = folderOptions.get(command);
+  return callAndPrint(json, (context) => executeRuns({ backend, ...options }, context, { configured }), printRuns);
 }

@@ -30,6 +30,7 @@ export function renderIndex({ runs, nightly }: Directories): string {
       .map((path) => runRow('nightly', nightly, path)),
     ...paths.slice(0, maxListedRuns).map((path) => runRow('runs', runs, path)),
   ];
+
   const table = html`<table class="stack"><thead><tr><th>verdict</th><th>run</th><th>summary</th></tr></thead><tbody>${rows}</tbody></table>`;
   return renderDocument({
     title: 'raft-chaos runs',

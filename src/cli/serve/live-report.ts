@@ -29,11 +29,13 @@ export function renderLiveReport(folder: string): Promise<string> {
   const test = readTestRecord(folder);
   const { operations } = readRunHistory(folder);
   const live = isRunning(folder) ? 'running' : 'silent';
+
   const reason =
     live === 'running'
       ? 'the history is checked when the run has ended'
       : `the run has stopped writing its history. If it was killed, \`raft-chaos report ${shellQuote(folder)}\` checks it`;
   const unchecked = () => analyzeHistory(operations, { run: () => ({ valid: 'unknown', reason, anomalies: [] }) });
-  const results = (live === 'silent' ? readResults(folder) : null) ?? unchecked();
+  const stored = live === 'silent' ? readResults(folder) : null;
+  const results = stored ?? unchecked();
   return renderRunReport(folder, { test, operations, results, live }, null);
 }

@@ -46,6 +46,7 @@ async function respond(pathname: string, directories: Directories): Promise<Loop
   if (pathname === '/') {
     return { status: 200, type: htmlType, body: renderIndex(directories), policy: "frame-ancestors 'none'" };
   }
+
   const [, root, encodedPath = ''] = /^\/([^/]*)\/(.*)$/s.exec(pathname) ?? [];
   if (root !== 'runs' && root !== 'nightly') {
     throw notFound(pathname);
@@ -61,6 +62,7 @@ async function readBody(directory: string, path: string): Promise<LoopbackRespon
   if (file !== null) {
     return { path: file, bytes: lstatSync(file).size };
   }
+
   const isReport = posix.basename(path) === runFiles.report;
   const testFile = isReport ? resolveFile(directory, posix.join(path, '..', runFiles.test)) : null;
   if (testFile === null) {

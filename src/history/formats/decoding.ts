@@ -8,16 +8,18 @@ import { UsageError } from '../../base/errors.ts';
 export function* decodeChunks(path: string, source: Iterable<Uint8Array>): Generator<string> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
   let line = 1;
-  const decode = (bytes: Uint8Array, stream: boolean): string => {
+  const decode = (bytes: Uint8Array, options: { stream: boolean }): string => {
     try {
-      return decoder.decode(bytes, { stream });
+      return decoder.decode(bytes, options);
     } catch {
+      // A lenient decoder marks the first invalid byte, which gives its line.
       const [valid = ''] = new TextDecoder().decode(bytes).split('\ufffd', 1);
       throw new UsageError('bad-history', `${path}, line ${line + countNewlines(valid)}: not UTF-8`, {
         remedy: 'Convert the file to UTF-8; decompress it first if it is compressed.',
       });
     }
   };
+
   let rest: Uint8Array = new Uint8Array();
   for (const chunk of source) {
     const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
@@ -25,11 +27,13 @@ export function* decodeChunks(path: string, source: Iterable<Uint8Array>): Gener
     // fast as streaming mode.
     const end = bytes.findLastIndex((byte) => byte < 0x80) + 1;
     rest = bytes.subarray(end);
-    const text = decode(bytes.subarray(0, end), false);
+    const text = decode(bytes.subarray(0, end), { stream: false });
     line += countNewlines(text);
     yield text;
   }
-  yield decode(rest, true);
+
+  // In streaming mode, an incomplete last character is not an error.
+  yield decode(rest, { stream: true });
 }
 
 function countNewlines(text: string): number {

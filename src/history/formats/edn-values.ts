@@ -1,3 +1,5 @@
+// Turns the tokens that edn.ts finds into JavaScript values: numbers, names, strings and maps.
+
 import { bigintReplacer } from './json.ts';
 
 /**
@@ -72,6 +74,7 @@ export function parseToken(token: string, location: EdnLocation): EdnValue {
   if (isDigit || /^[+-]\d/.test(token)) {
     return parseNumber(token, location);
   }
+
   const name = code === colon ? token.slice(token.startsWith('::') ? 2 : 1) : token;
   if (name === '') {
     throw new EdnError(`expected a name after ${token}`, location);
@@ -109,11 +112,12 @@ function intern(name: string): string {
 const internedNames = new Map<string, string>();
 const maxInternedNames = 10_000;
 
+/** V8 copies a slice up to this length. A longer one points into the original string. */
+const maxCopiedSliceLength = 12;
+
 /** Copies a string so that it does not retain the file chunk it was sliced from. */
 export function copyString(text: string): string {
-  // A short slice needs no copy, because JavaScript engines store it separately from the original
-  // string.
-  return text.length <= 12 ? text : decoder.decode(encoder.encode(text));
+  return text.length <= maxCopiedSliceLength ? text : decoder.decode(encoder.encode(text));
 }
 
 const encoder = new TextEncoder();
@@ -137,6 +141,7 @@ export function taggedValue(tag: string, form: EdnValue): EdnValue {
 }
 
 function parseNumber(token: string, location: EdnLocation): EdnValue {
+  // An integer, in decimal or hexadecimal. Clojure marks a big one with N.
   if (/^[+-]?(\d+|0[xX][0-9a-fA-F]+)N?$/.test(token)) {
     const digits = token.replace(/N$/, '');
     const isShort = digits.length < 16 && !/x/i.test(digits);
@@ -146,9 +151,13 @@ function parseNumber(token: string, location: EdnLocation): EdnValue {
     const exact = digits.startsWith('-') ? -BigInt(digits.slice(1)) : BigInt(digits.replace('+', ''));
     return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
   }
+
+  // A decimal number. Clojure marks an exact one with M.
   if (/^[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?$/.test(token)) {
     return Number(token.replace('M', ''));
   }
+
+  // A ratio such as 1/3 stays a string, because a number would round it.
   if (/^[+-]?\d+\/\d+$/.test(token)) {
     return token;
   }
@@ -160,7 +169,7 @@ const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b
 /** Unescapes a string literal. `raw` excludes the quotes. */
 export function unescapeString(raw: string): string {
   if (!raw.includes('\\')) {
-    return raw.length <= 12 ? intern(raw) : copyString(raw);
+    return raw.length <= maxCopiedSliceLength ? intern(raw) : copyString(raw);
   }
   return raw.replace(/\\(?:u([0-9a-fA-F]{4})|([\s\S]))/g, (_, code: string | undefined, character: string) =>
     code === undefined ? (escapes[character] ?? character) : String.fromCharCode(Number.parseInt(code, 16)),

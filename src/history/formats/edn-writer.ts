@@ -22,23 +22,35 @@ export function isIndependent(operations: readonly Operation[]): boolean {
 
 function formatEdnOperation(operation: Operation, isKeyed: boolean): string {
   const { index, time, type, process, f, key, value, error, node, version, final } = operation;
-  const isPair = isKeyed && key !== undefined;
-  const fields = [
-    `:index ${index}`,
-    ...(time === undefined ? [] : [`:time ${time}`]),
-    `:type :${type}`,
-    `:process ${process === 'nemesis' ? ':nemesis' : process}`,
-    `:f ${formatKeyword(f)}`,
-    ...(key === undefined || isPair ? [] : [`:key ${formatEdn(key)}`]),
-    ...(isPair ? [`:value [${formatEdn(key)} ${formatEdn(value)}]`] : []),
-    ...(value === undefined || isPair
-      ? []
-      : [`:value ${isTransaction(value) ? formatMicroOps(value) : formatEdn(value)}`]),
-    ...(error === undefined ? [] : [`:error ${formatError(error)}`]),
-    ...(node === undefined ? [] : [`:node ${formatEdn(node)}`]),
-    ...(version === undefined ? [] : [`:version ${formatEdn(version)}`]),
-    ...(final === undefined ? [] : [':final? true']),
-  ];
+  const fields = [`:index ${index}`];
+  if (time !== undefined) {
+    fields.push(`:time ${time}`);
+  }
+  fields.push(`:type :${type}`, `:process ${process === 'nemesis' ? ':nemesis' : process}`, `:f ${formatKeyword(f)}`);
+
+  if (isKeyed && key !== undefined) {
+    fields.push(`:value [${formatEdn(key)} ${formatEdn(value)}]`);
+  } else {
+    if (key !== undefined) {
+      fields.push(`:key ${formatEdn(key)}`);
+    }
+    if (value !== undefined) {
+      fields.push(`:value ${isTransaction(value) ? formatMicroOps(value) : formatEdn(value)}`);
+    }
+  }
+
+  if (error !== undefined) {
+    fields.push(`:error ${formatError(error)}`);
+  }
+  if (node !== undefined) {
+    fields.push(`:node ${formatEdn(node)}`);
+  }
+  if (version !== undefined) {
+    fields.push(`:version ${formatEdn(version)}`);
+  }
+  if (final !== undefined) {
+    fields.push(':final? true');
+  }
   return `{${fields.join(', ')}}`;
 }
 
@@ -82,8 +94,13 @@ function isTransaction(value: unknown): value is readonly MicroOp[] {
   );
 }
 
+/** Such as `[[:append "x" 1] [:r "y" nil]]`. */
 function formatMicroOps(microOps: readonly MicroOp[]): string {
-  return `[${microOps.map(([name, ...rest]) => `[:${name}${rest.map((part) => ` ${formatEdn(part)}`).join('')}]`).join(' ')}]`;
+  const vectors = microOps.map(([name, ...args]) => {
+    const parts = [`:${name}`, ...args.map(formatEdn)];
+    return `[${parts.join(' ')}]`;
+  });
+  return `[${vectors.join(' ')}]`;
 }
 
 function formatError({ code, message }: NonNullable<Operation['error']>): string {

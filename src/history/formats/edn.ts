@@ -1,3 +1,10 @@
+// A streaming reader for EDN, the Clojure data format of Jepsen's histories. A *form* is one value,
+// such as `:read` or `[1 2]`. The reader keeps a stack with a frame for each form that is still
+// open, and adds each finished form to the frame on top.
+//
+// A chunk may end in the middle of a token. The `#read...` methods then return false and leave the
+// offset at the token's start, so that it is read again with the next chunk.
+
 import {
   buildMap,
   copyString,
@@ -67,6 +74,8 @@ export class EdnReader {
   readonly #emitsElements: boolean;
   readonly #isJson: boolean;
   readonly #stack: Frame[] = [];
+  /** Whether no chunk will follow, so that the end of the text also ends a token. */
+  #isLastChunk = false;
   #text = '';
   #offset = 0;
   #line = 1;
@@ -96,7 +105,7 @@ export class EdnReader {
     this.#lineStart -= this.#offset;
     this.#text = this.#text.slice(this.#offset) + text;
     this.#offset = 0;
-    while (this.#readNext(false)) {}
+    while (this.#readNext()) {}
   }
 
   /**
@@ -104,15 +113,17 @@ export class EdnReader {
    * chunk.
    */
   end(): EdnLocation | null {
-    while (this.#readNext(true)) {}
+    this.#isLastChunk = true;
+    while (this.#readNext()) {}
     if (this.#offset < this.#text.length) {
       return this.#location();
     }
-    return this.#stack.findLast(({ kind }) => !kind.startsWith('spread'))?.location ?? this.#stack[0]?.location ?? null;
+    const innermost = this.#stack.findLast(({ kind }) => !kind.startsWith('spread')) ?? this.#stack[0];
+    return innermost?.location ?? null;
   }
 
   /** Parses the next token. Returns false if the text does not contain a complete token. */
-  #readNext(isLast: boolean): boolean {
+  #readNext(): boolean {
     this.#skipWhitespace();
     const character = this.#text[this.#offset];
     if (character === undefined) {
@@ -122,9 +133,10 @@ export class EdnReader {
     if (this.#isJson && this.#readSeparator(character, location)) {
       return true;
     }
+
     switch (character) {
       case '"':
-        return this.#readString(location, false);
+        return this.#readString(location, '"');
       case '[':
       case '{':
         this.#offset++;
@@ -136,14 +148,14 @@ export class EdnReader {
         this.#close(character, location);
         return true;
       default:
-        return this.#isJson ? this.#readToken(location, isLast) : this.#readEdnSyntax(character, location, isLast);
+        return this.#isJson ? this.#readToken(location) : this.#readEdnSyntax(character, location);
     }
   }
 
-  #readEdnSyntax(character: string, location: EdnLocation, isLast: boolean): boolean {
+  #readEdnSyntax(character: string, location: EdnLocation): boolean {
     switch (character) {
       case ';':
-        return this.#skipComment(isLast);
+        return this.#skipComment();
       case '(':
         this.#offset++;
         this.#open('list', location);
@@ -157,11 +169,11 @@ export class EdnReader {
         this.#push({ kind: 'skip', location, items: [] });
         return true;
       case '\\':
-        return this.#readCharacter(location, isLast);
+        return this.#readCharacter(location);
       case '#':
-        return this.#readDispatch(location, isLast);
+        return this.#readDispatch(location);
       default:
-        return this.#readToken(location, isLast);
+        return this.#readToken(location);
     }
   }
 
@@ -182,6 +194,7 @@ export class EdnReader {
     } else if (isSeparator || (isClosing && this.#previous === 'separator')) {
       throw new EdnError(`expected a value, found ${character}`, location);
     }
+
     if (!isSeparator) {
       return false;
     }
@@ -210,17 +223,18 @@ export class EdnReader {
     this.#lineStart = offset + 1;
   }
 
-  #skipComment(isLast: boolean): boolean {
+  #skipComment(): boolean {
     const end = this.#text.indexOf('\n', this.#offset);
-    if (end < 0 && !isLast) {
+    if (end < 0 && !this.#isLastChunk) {
       return false;
     }
     this.#offset = end < 0 ? this.#text.length : end;
     return true;
   }
 
-  #readString(location: EdnLocation, isPattern: boolean): boolean {
-    const start = this.#offset + (isPattern ? 2 : 1);
+  /** Reads a string, or a regular expression (`#"..."`), which keeps its backslashes. */
+  #readString(location: EdnLocation, opening: '"' | '#"'): boolean {
+    const start = this.#offset + opening.length;
     const end = endOfString(this.#text, start);
     if (end > start + maxStringLength) {
       throw new EdnError(`string exceeds ${maxStringLength} characters; its closing quote may be missing`, location);
@@ -235,17 +249,18 @@ export class EdnReader {
     ) {
       this.#advanceLine(offset);
     }
+
     const raw = this.#text.slice(start, end);
     this.#offset = end + 1;
-    this.#deliver(isPattern ? copyString(raw) : unescapeString(raw), location);
+    this.#deliver(opening === '#"' ? copyString(raw) : unescapeString(raw), location);
     return true;
   }
 
-  #readCharacter(location: EdnLocation, isLast: boolean): boolean {
+  #readCharacter(location: EdnLocation): boolean {
     // The character after the backslash is part of the token even if it is normally a delimiter, as
     // in `\(`.
     const end = this.#tokenEnd(this.#offset + 2);
-    if (end >= this.#text.length && !isLast) {
+    if (end >= this.#text.length && !this.#isLastChunk) {
       return false;
     }
     const name = this.#text.slice(this.#offset + 1, end);
@@ -254,10 +269,11 @@ export class EdnReader {
     return true;
   }
 
-  #readDispatch(location: EdnLocation, isLast: boolean): boolean {
+  /** Reads what begins with `#`: a set, a discarded form, a regular expression or a tag. */
+  #readDispatch(location: EdnLocation): boolean {
     const next = this.#text[this.#offset + 1];
     if (next === undefined) {
-      if (isLast) {
+      if (this.#isLastChunk) {
         throw new EdnError('expected a form after #', location);
       }
       return false;
@@ -272,15 +288,15 @@ export class EdnReader {
         this.#push({ kind: 'skip', location, items: [] });
         return true;
       case '"':
-        return this.#readString(location, true);
+        return this.#readString(location, '#"');
       default:
-        return this.#readTag(location, isLast);
+        return this.#readTag(location);
     }
   }
 
-  #readTag(location: EdnLocation, isLast: boolean): boolean {
+  #readTag(location: EdnLocation): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
-    if (end >= this.#text.length && !isLast) {
+    if (end >= this.#text.length && !this.#isLastChunk) {
       return false;
     }
     const tag = this.#text.slice(this.#offset + 1, end);
@@ -297,9 +313,9 @@ export class EdnReader {
     return true;
   }
 
-  #readToken(location: EdnLocation, isLast: boolean): boolean {
+  #readToken(location: EdnLocation): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
-    if (end >= this.#text.length && !isLast) {
+    if (end >= this.#text.length && !this.#isLastChunk) {
       return false;
     }
     const token = this.#text.slice(this.#offset, end);
@@ -326,6 +342,8 @@ export class EdnReader {
       this.#push({ kind, location, items: [] });
       return;
     }
+
+    // A tag on the collection that holds the operations is dropped.
     this.#stack.length = 0;
     this.#stack.push({ kind: `spread ${kind}`, location, items: [] });
   }
@@ -371,6 +389,8 @@ export class EdnReader {
         frame.items.push(form);
         return;
       }
+
+      // The frame is a prefix, which applies to this one form.
       this.#stack.pop();
       if (frame.kind === 'skip') {
         return;

@@ -13,47 +13,62 @@ export const historyFormats = ['jsonl', 'json', 'edn', 'txt', 'porcupine', 'csv'
 export type HistoryFormat = (typeof historyFormats)[number];
 
 /**
+ * Such as `INFO jepsen.util - 0 :invoke ...` in Porcupine's tests. Newer logs have `:` for ` -`.
+ */
+const jepsenLogLine = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m;
+/** Such as `0 :invoke :read nil`. */
+const historyTxtLine = /^\s*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/;
+const leadingSpaceAndComments = /^(?:[\s,\ufeff]|;.*(?:\n|$))+/;
+/** At least three names, such as `process,f,value`. */
+const csvHeader = /^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/;
+/** Such as `{"type":` or `[{"type":`. */
+const jsonObjectStart = /^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/;
+const pythonDictStart = /^\[?\s*\{\s*'/;
+/** Such as `{"ind`, with nothing after it. */
+const truncatedFirstField = /^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/;
+
+/**
  * Detects a file's format from its first bytes and its name. Unrecognized files are treated as
  * `jsonl`, so that the JSONL parser reports the error.
  */
 export function detectFormat(head: string, path: string): HistoryFormat {
-  const log = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m.exec(head);
+  const log = jepsenLogLine.exec(head);
   if (log !== null) {
     return log[1] === ':' ? 'txt' : 'porcupine';
   }
-  if (/^\s*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/.test(head)) {
+  if (historyTxtLine.test(head)) {
     return 'txt';
   }
-  const text = head.replace(/^(?:[\s,\ufeff]|;.*(?:\n|$))+/, '');
-  if (/^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/.test(text.split('\n', 1)[0] ?? '')) {
+
+  const text = head.replace(leadingSpaceAndComments, '');
+  const [firstLine = ''] = text.split('\n', 1);
+  if (csvHeader.test(firstLine)) {
     return 'csv';
   }
-  if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) {
+  if (jsonObjectStart.test(text)) {
     return isJsonLines(text) ? 'jsonl' : 'json';
   }
+
   // Python prints dicts with single quotes, which is not valid JSON. Choose `jsonl` anyway, because
   // that parser's error message explains the mistake.
-  if (/^\[?\s*\{\s*'/.test(text)) {
+  if (pythonDictStart.test(text)) {
     return 'jsonl';
   }
   // A file that ends inside its first field name is probably a truncated history written by this
   // package.
-  if (/^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/.test(text)) {
+  if (truncatedFirstField.test(text)) {
     return 'jsonl';
   }
-  if (!/^[[({#]/.test(text)) {
+
+  const mayBeJson = /\.jsonl?$/i.test(path) && !hasKeyword(text);
+  if (!isEdn(text) || mayBeJson) {
     return 'jsonl';
   }
-  if (/\.jsonl?$/i.test(path) && !hasKeyword(text)) {
-    return 'jsonl';
-  }
-  const [firstLine = ''] = text.split('\n', 1);
   return isKeyValue(firstLine) ? 'porcupine' : 'edn';
 }
 
 /**
- * Whether a Porcupine test file is in EDN. Porcupine's other test files consist of Jepsen log
- * lines.
+ * Whether the text begins like EDN. Porcupine's test files are either that or Jepsen's log lines.
  */
 export function isEdn(head: string): boolean {
   return /^\s*[[({#]/.test(head);
@@ -69,6 +84,7 @@ function hasKeyword(text: string): boolean {
   return /[\s,[({]:[a-z]/i.test(text);
 }
 
+/** Whether a line is from one of Porcupine's key-value tests. */
 function isKeyValue(line: string): boolean {
   return /^\{.*\}\s*$/.test(line) && /:f\s+:(?:get|put|append)\b/.test(line) && /:key\s/.test(line);
 }

@@ -2,6 +2,11 @@ import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history
 import { parseEdn } from './edn.ts';
 import { EdnError, type EdnValue } from './edn-values.ts';
 
+/** Captures the logger's prefix and the message. */
+const logLine = /^(.*?\bjepsen\.util(?: -|:) )(.*)$/;
+/** Captures the process, type, f, value and, after a tab, the error. */
+const operationLine = /^(\S+)\s+:(\S+)\s+:(\S+)\s+([^\t]*[^\t\s])(?:\s*\t\s*(.*?))?\s*$/;
+
 /**
  * Parses Jepsen's `history.txt`. Each line contains a tab-separated process, type, f, value and
  * optional error. Also parses Jepsen's log, where the same lines have a prefix such as
@@ -26,10 +31,12 @@ export class JepsenLinesParser {
     if (text.trim() === '') {
       return;
     }
-    const [, logPrefix, content = text] = /^(.*?\bjepsen\.util(?: -|:) )(.*)$/.exec(text) ?? [];
-    const parts = /^(\S+)\s+:(\S+)\s+:(\S+)\s+([^\t]*[^\t\s])(?:\s*\t\s*(.*?))?\s*$/.exec(content);
+
+    const [, logPrefix, content = text] = logLine.exec(text) ?? [];
+    const parts = operationLine.exec(content);
     if (parts === null) {
-      if (logPrefix !== undefined || /^(?:\d+|:nemesis)\t/.test(content)) {
+      const looksLikeOperation = logPrefix !== undefined || /^(?:\d+|:nemesis)\t/.test(content);
+      if (looksLikeOperation) {
         throw this.history.parseError('expected process, :type, :f and value, with tabs between them', {
           line: this.#line,
         });
@@ -37,6 +44,7 @@ export class JepsenLinesParser {
       this.#skippedLines++;
       return;
     }
+
     const [, process = '', type = '', f = '', value = '', error] = parts;
     this.#count++;
     this.history.add(
@@ -70,7 +78,7 @@ export class JepsenLinesParser {
     if (isError) {
       return { error: value.slice(1) };
     }
-    return { value: this.#parseValue(value), ...(error === undefined ? {} : { error: parseError(error) }) };
+    return { value: this.#parseValue(value), error: error && parseOperationError(error) };
   }
 
   #parseValue(text: string): EdnValue {
@@ -90,7 +98,7 @@ export class JepsenLinesParser {
  * Parses a completion's error. Jepsen prints error strings without quotes, so anything that is not
  * valid EDN is returned unchanged.
  */
-function parseError(text: string): EdnValue {
+function parseOperationError(text: string): EdnValue {
   try {
     return parseEdn(text);
   } catch {

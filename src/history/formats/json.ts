@@ -1,3 +1,6 @@
+// `JSON.parse` and `JSON.stringify` for histories. These keep 64-bit integers exact, as bigints,
+// because rounding could make two different values equal, and they limit the nesting of input.
+
 /**
  * The maximum nesting depth for arrays and objects. No real history reaches it, and serializing
  * deeper values could overflow the stack.

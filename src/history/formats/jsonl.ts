@@ -58,12 +58,14 @@ export class JsonlParser {
       if (thrown instanceof NestingDepthError) {
         throw this.history.parseError(thrown.message, { line, column: thrown.column });
       }
+
       const { message } = thrown as SyntaxError;
       const position = / at position (\d+)/.exec(message)?.[1];
       const location = position === undefined ? { line } : { line, column: Number(position) + 1 };
       if (/^\s*\{\s*'/.test(text)) {
         throw this.history.parseError('expected JSON, found a Python dict', location, pythonRemedy);
       }
+
       const error = this.history.parseError(`not JSON: ${message}`, location);
       // After a crash, the last line may be truncated or filled with NUL bytes. Anything else is an
       // error.

@@ -1,7 +1,9 @@
 import { binarySearch } from '../../base/binary-search.ts';
+
 /**
  * Stores each operation's line number. Uses little memory when most lines contain exactly one
- * operation.
+ * operation: lines 1, 2, 3, 7 and 8 are two ranges, one from index 0 with the offset 1, and one
+ * from index 3 with the offset 4.
  */
 export class LineMap {
   /**
