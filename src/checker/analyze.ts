@@ -1,3 +1,7 @@
+// Runs checkers on a history and combines their results into one `Results`: the verdict, its
+// summary, the findings and the figures. One more checker always runs, `guards`, so that a history
+// in which nothing was tested is never valid.
+
 import { recordOf } from '../base/value-checks.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
@@ -55,6 +59,7 @@ export function analyzeStream(history: Iterable<Operation>, name: string, checke
     }
     return step;
   };
+
   // The iterator has no `return` method, so a loop that exits early does not close the source.
   const result = checkSafely(() => checker({ [Symbol.iterator]: () => ({ next }) }));
   // If the checker failed early, read the rest of the history anyway to collect its faults and
@@ -75,6 +80,7 @@ function buildResults(
   const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, overview);
   const allResults = { ...checked, guards: sanityResult };
   const valid = mergeValidity(Object.values(allResults).map((result) => result.valid));
+
   const results = Object.fromEntries(
     Object.entries(allResults).map(([name, result]) => [name, withRefusals(result, overview)]),
   );
@@ -84,13 +90,18 @@ function buildResults(
     all.addAll(result);
   }
   const findings = groupFindings(anomalies, all, faults, overview);
+
+  // The summary shortens its example before it adds the refusal, so it needs the original
+  // sentences.
   const plainAnomalies = sortRootCausesFirst(Object.values(allResults).flatMap((result) => result.anomalies));
+  const summary =
+    valid === false && findings.length > 0
+      ? summarizeFindings(findings, plainAnomalies, overview)
+      : summarizeReasons(allResults, valid, overview, machine);
+
   return {
     valid,
-    summary:
-      valid === false && findings.length > 0
-        ? summarizeFindings(findings, plainAnomalies, overview)
-        : summarizeReasons(allResults, valid, overview, machine),
+    summary,
     checkers: results,
     anomalies,
     findings,
@@ -98,7 +109,7 @@ function buildResults(
     outages: findOutages(overview.requests, faults),
     stats: {
       ...overview.stats(),
-      ...(machine === undefined ? {} : { machineTooBusyNs: machine.stalledNs() }),
+      machineTooBusyNs: machine?.stalledNs(),
     },
   };
 }
@@ -127,6 +138,7 @@ function describeRefusal({ operations }: Anomaly, { refusals }: Overview): strin
   if (refusal === undefined) {
     return '';
   }
+
   const { name, node, error } = refusal;
   const by = node === undefined ? '' : ` by ${node}`;
   const code = error.code === error.message ? '' : ` (${error.code})`;
@@ -164,9 +176,9 @@ function summarizeReasons(
  */
 function summarizeFindings(findings: readonly Finding[], anomalies: readonly Anomaly[], overview: Overview): string {
   const [first, ...others] = findings as readonly [Finding, ...Finding[]];
-  const own = first.anomalies.flatMap((index) => anomalies[index] ?? []);
-  const cause = own.find(({ kind }) => isProtocolRule(kind));
-  const example = cause ?? own[0];
+  const examples = first.anomalies.flatMap((index) => anomalies[index] ?? []);
+  const cause = examples.find(({ kind }) => isProtocolRule(kind));
+  const example = cause ?? examples[0];
   const parts = [
     asSentence(first.title),
     cause?.sentence ?? firstSentence(example?.sentence ?? ''),
@@ -211,17 +223,20 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
     withoutEffect: ineffective,
   };
   const result = (valid: true | 'unknown', reason: string) => ({ valid, reason, anomalies: [], stats });
+
   if (!overview.hasSucceededBeforeHeal) {
     return result('unknown', 'no operation succeeded before the faults were healed, except reads of deliveries');
   }
-  // A swarm adds these without knowing whether the workload writes with SQL or reaches a stub. The
-  // results warn if it does not.
+
+  // A swarm adds these two faults without knowing whether the workload writes with SQL or reaches a
+  // stub. The results warn if it does not.
   const needsEffect = faults.some(({ nemesis }) => nemesis !== lateWritesName && nemesis !== httpErrorsName);
   if (ineffective.length > 0 && effective.length === 0 && needsEffect) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);
     const problem = isTruncated ? 'the run ended before any fault was seen to take effect' : 'no fault took effect';
     return result('unknown', `${problem}: ${formatList(ineffective)}`);
   }
+
   const ineffectiveNote = ineffective.length === 0 ? '' : `; without effect: ${formatList(ineffective)}`;
   const count = `${succeeded} of ${attempted}${overview.describeAttempted()}${ineffectiveNote}`;
   if (progress !== undefined && progress.valid !== true) {

@@ -1,3 +1,6 @@
+// Builds checkers from checkers, as Jepsen does: `compose` runs several on one history, and
+// `independently` runs one on each key.
+
 import { asChaosError, ChaosError, UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { getOrCreate } from '../base/multimap.ts';
@@ -36,7 +39,7 @@ function mergeResults(parts: readonly (readonly [name: string, CheckerResult])[]
 
 /** Strips the anomalies from a result, because the combined result already lists them. */
 function withoutAnomalies({ valid, reason, stats }: CheckerResult): Readonly<Record<string, unknown>> {
-  return { valid, reason, ...(stats === undefined ? {} : { stats }) };
+  return { valid, reason, stats };
 }
 
 /**
@@ -91,9 +94,12 @@ export function independently(checker: Checker): Checker {
     if (parts.size === 0) {
       return checkSafely(() => checker(history));
     }
-    const results = [...parts].map(([key, part]): KeyResult => [key, checkSafely(() => checker(part))]);
-    const idleKeys = new Set([...parts].filter(([, part]) => !part.some(isAcknowledgement)).map(([key]) => key));
-    return mergeKeyResults(results, idleKeys);
+    const results = [...parts].map(([key, part]) => ({
+      key,
+      result: checkSafely(() => checker(part)),
+      isIdle: !part.some(isAcknowledgement),
+    }));
+    return mergeKeyResults(results);
   };
 }
 
@@ -102,7 +108,13 @@ function isAcknowledgement({ process, type, f }: Operation): boolean {
 }
 
 type Key = string | number;
-type KeyResult = readonly [Key, CheckerResult];
+
+interface KeyResult {
+  readonly key: Key;
+  readonly result: CheckerResult;
+  /** Whether no write to the key was acknowledged. */
+  readonly isIdle: boolean;
+}
 
 /** Splits a history by key. Keys are ordered by their first operation. */
 export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]> {
@@ -123,41 +135,57 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
     keylessCounts.set(key, keyless.length);
     part.push(operation);
   }
+
+  // Add the keyless operations that follow each key's last operation.
   for (const [key, part] of parts) {
     part.push(...keyless.slice(keylessCounts.get(key)));
   }
   return parts;
 }
 
-/** Combines the per-key results. `idleKeys` holds the keys with no acknowledged operations. */
-function mergeKeyResults(all: readonly KeyResult[], idleKeys: ReadonlySet<Key>): CheckerResult {
-  const relevant = all.filter(([key, result]) => result.valid !== 'unknown' || !idleKeys.has(key));
-  const ignoredCount = relevant.length === 0 ? 0 : all.length - relevant.length;
-  const rest = ignoredCount === 0 ? '' : `; nothing was acknowledged on ${plural(ignoredCount, 'other key')}`;
-  const withValidity = (validity: Validity) => all.filter(([, result]) => result.valid === validity);
-  const valid = mergeValidity((ignoredCount === 0 ? all : relevant).map(([, result]) => result.valid));
-  const statOf = ([, { stats }]: KeyResult, name: string): number => Number(stats?.[name] ?? 0);
-  // The summary quotes the key whose replicas converged last, because the whole history has
-  // converged only once that key has.
-  const [first] = withValidity(valid).sort((a, b) => statOf(b, 'convergedAfterNs') - statOf(a, 'convergedAfterNs'));
-  const missing = all.reduce((sum, entry) => sum + statOf(entry, 'missing'), 0);
+/** Combines the results of one or more keys. */
+function mergeKeyResults(all: readonly KeyResult[]): CheckerResult {
+  const informative = all.filter(({ result, isIdle }) => result.valid !== 'unknown' || !isIdle);
+  const deciding = informative.length > 0 ? informative : all;
+  const valid = mergeValidity(deciding.map(({ result }) => result.valid));
+
   const findings = new AnomalyCollector();
-  for (const [key, result] of all) {
+  for (const { key, result } of all) {
     findings.addAll({ ...result, anomalies: result.anomalies.map((anomaly) => withKey(key, anomaly)) });
   }
-  const parts = all.toSorted(([, a], [, b]) => rank[`${a.valid}`] - rank[`${b.valid}`]).slice(0, maxListedKeys);
+
+  const ignoredCount = all.length - deciding.length;
+  const ignoredNote = ignoredCount === 0 ? '' : `; nothing was acknowledged on ${plural(ignoredCount, 'other key')}`;
+  return { valid, reason: describeKeys(all, valid) + ignoredNote, ...findings.result(), stats: keyStats(all) };
+}
+
+const verdictPhrases = { true: 'are valid', false: 'are invalid', unknown: 'could not be checked' };
+
+/** Says how many keys have the overall verdict, and quotes the reason of one. */
+function describeKeys(all: readonly KeyResult[], valid: Validity): string {
+  const matching = all.filter(({ result }) => result.valid === valid);
+  // Quote the key that converged last, because the history has converged only once that key has.
+  const { key, result } = matching.toSorted(
+    (a, b) => numericStat(b, 'convergedAfterNs') - numericStat(a, 'convergedAfterNs'),
+  )[0]!;
+  const count = `${matching.length} of ${plural(all.length, 'key')}`;
+  return `${count} ${verdictPhrases[`${valid}`]}; key ${JSON.stringify(key)}: ${result.reason}`;
+}
+
+function keyStats(all: readonly KeyResult[]): Record<string, unknown> {
+  const missing = all.reduce((sum, entry) => sum + numericStat(entry, 'missing'), 0);
+  const listed = all.toSorted((a, b) => rank[`${a.result.valid}`] - rank[`${b.result.valid}`]).slice(0, maxListedKeys);
   return {
-    valid,
-    reason: `${describeKeyCount(valid, withValidity(valid).length, all.length)}${first === undefined ? '' : `; key ${JSON.stringify(first[0])}: ${first[1].reason}`}${rest}`,
-    ...findings.result(),
-    stats: {
-      keys: all.length,
-      ...(missing === 0 ? {} : { missing }),
-      invalid: withValidity(false).length,
-      unknown: withValidity('unknown').length,
-      parts: Object.fromEntries(parts.map(([key, result]) => [key, withoutAnomalies(result)])),
-    },
+    keys: all.length,
+    missing: missing === 0 ? undefined : missing,
+    invalid: all.filter(({ result }) => result.valid === false).length,
+    unknown: all.filter(({ result }) => result.valid === 'unknown').length,
+    parts: Object.fromEntries(listed.map(({ key, result }) => [key, withoutAnomalies(result)])),
   };
+}
+
+function numericStat({ result }: KeyResult, name: string): number {
+  return Number(result.stats?.[name] ?? 0);
 }
 
 /** The sort order of verdicts when results are listed. */
@@ -166,9 +194,4 @@ const rank = { false: 0, unknown: 1, true: 2 } as const;
 function withKey(key: Key, anomaly: Anomaly): Anomaly {
   const { sentence, details } = anomaly;
   return { ...anomaly, sentence: `Key ${JSON.stringify(key)}: ${sentence}`, details: { ...details, key } };
-}
-
-function describeKeyCount(valid: Validity, count: number, keys: number): string {
-  const verdict = valid === 'unknown' ? 'could not be checked' : valid ? 'are valid' : 'are invalid';
-  return `${count} of ${plural(keys, 'key')} ${verdict}`;
 }

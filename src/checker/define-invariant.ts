@@ -1,7 +1,8 @@
 import { UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { foundText, isRecord, isText } from '../base/value-checks.ts';
-import { clientPairs, indicesOf, type Operation } from '../history/operation.ts';
+import { clientPairs, indicesOf, type Operation, type Pair } from '../history/operation.ts';
+import type { Anomaly } from './verdict.ts';
 import { type CheckerResult } from './verdict.ts';
 
 /** A client call, with everything known about it. */
@@ -49,42 +50,16 @@ export function defineInvariant(
   findViolations: (calls: readonly ClientCall[]) => readonly InvariantViolation[],
 ): (history: readonly Operation[]) => CheckerResult {
   return (history) => {
-    const operations = new Map<ClientCall, readonly number[]>();
-    for (const { invocation, completion } of clientPairs(history)) {
-      const { f, key, process, node, value } = invocation;
-      const type = completion?.type ?? 'info';
-      const call: ClientCall = {
-        f,
-        key,
-        node,
-        client: process,
-        input: value,
-        output: type === 'ok' ? completion?.value : undefined,
-        outcome: type === 'ok' ? 'ok' : type === 'fail' ? 'failed' : 'unknown',
-        startMs: (invocation.time ?? 0) / 1e6,
-        endMs: completion === null ? Infinity : (completion.time ?? 0) / 1e6,
-      };
-      operations.set(call, [...new Set(indicesOf({ invocation, completion }))]);
-    }
-    const calls = [...operations.keys()];
+    const pairByCall = new Map(clientPairs(history).map((pair) => [toClientCall(pair), pair]));
+    const calls = [...pairByCall.keys()];
+
+    // The function may be untyped JavaScript, so its result is validated.
     const violations: unknown = findViolations(calls);
     if (!Array.isArray(violations)) {
       throw badResultError('the result', 'a list of violations', violations);
     }
-    const anomalies = violations.map((violation: unknown, index) => {
-      if (!isRecord(violation)) {
-        throw badResultError(`item ${index}`, '{ kind, sentence, calls }', violation);
-      }
-      const { kind, sentence, calls: evidence } = violation;
-      if (!isText(kind) || !isText(sentence)) {
-        throw badResultError(`item ${index}`, '{ kind, sentence }', violation);
-      }
-      const isValidEvidence = Array.isArray(evidence) && evidence.every((call) => operations.has(call as ClientCall));
-      if (!isValidEvidence) {
-        throw badResultError(`calls of item ${index}`, 'a subset of the input calls', evidence);
-      }
-      return { kind, sentence, operations: evidence.flatMap((call) => operations.get(call as ClientCall) ?? []) };
-    });
+    const anomalies = violations.map((violation: unknown, index) => toAnomaly(violation, `item ${index}`, pairByCall));
+
     const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
     if (anomalies.length > 0) {
       return { valid: false, reason: plural(anomalies.length, 'invariant violation'), anomalies };
@@ -98,6 +73,41 @@ export function defineInvariant(
       anomalies,
     };
   };
+}
+
+const outcomeByType = { ok: 'ok', fail: 'failed', info: 'unknown', invoke: 'unknown' } as const;
+
+function toClientCall({ invocation, completion }: Pair): ClientCall {
+  const { f, key, process, node, value } = invocation;
+  const outcome = outcomeByType[completion?.type ?? 'info'];
+  return {
+    f,
+    key,
+    node,
+    client: process,
+    input: value,
+    output: outcome === 'ok' ? completion?.value : undefined,
+    outcome,
+    startMs: (invocation.time ?? 0) / 1e6,
+    endMs: completion === null ? Infinity : (completion.time ?? 0) / 1e6,
+  };
+}
+
+function toAnomaly(violation: unknown, location: string, pairByCall: ReadonlyMap<unknown, Pair>): Anomaly {
+  if (!isRecord(violation)) {
+    throw badResultError(location, '{ kind, sentence, calls }', violation);
+  }
+  const { kind, sentence, calls } = violation;
+  if (!isText(kind) || !isText(sentence)) {
+    throw badResultError(location, '{ kind, sentence }', violation);
+  }
+  if (!Array.isArray(calls) || !calls.every((call) => pairByCall.has(call))) {
+    throw badResultError(`calls of ${location}`, 'a subset of the input calls', calls);
+  }
+
+  // In a history without invocations, both ends of a call are the same operation.
+  const operations = calls.flatMap((call) => [...new Set(indicesOf(pairByCall.get(call)!))]);
+  return { kind, sentence, operations };
 }
 
 function badResultError(location: string, expected: string, found: unknown): UsageError {

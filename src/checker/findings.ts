@@ -1,3 +1,9 @@
+// One bug usually causes many anomalies of several kinds: a leader that loses its log gives `lost`
+// writes, `split-brain` positions and a violation of `leader-completeness`. This file groups them
+// into one *finding*, named after the kind that users notice, here `lost`.
+//
+// The *mark* of an anomaly is the one operation at which a timeline shows it.
+
 import { formatCount, plural } from '../base/format.ts';
 import { faultsAt, faultsNear } from './health/outages.ts';
 import type { Overview } from './overview.ts';
@@ -16,17 +22,22 @@ const families: Readonly<Record<string, readonly string[]>> = {
   order: ['split-brain', 'reordered', 'wrong-ack', 'realtime', 'gap'],
   staleness: ['stale-read', 'stale', 'not-converged', 'nonlinearizable'],
   isolation: [
-    ...['incompatible-order', 'cyclic-versions', 'G1a', 'dirty-update', 'G1b', 'G0', 'G1c', 'lost-update'],
-    ...[
-      'G-cursor',
-      'G-single',
-      'G-nonadjacent',
-      'G2-item',
-      'internal',
-      'fractured-read',
-      'causality-violation',
-      'long-fork',
-    ],
+    'incompatible-order',
+    'cyclic-versions',
+    'G1a',
+    'dirty-update',
+    'G1b',
+    'G0',
+    'G1c',
+    'lost-update',
+    'G-cursor',
+    'G-single',
+    'G-nonadjacent',
+    'G2-item',
+    'internal',
+    'fractured-read',
+    'causality-violation',
+    'long-fork',
   ],
   sessions: [
     'read-your-writes',
@@ -97,44 +108,72 @@ export function groupFindings(
   faults: readonly FaultRecord[],
   overview: Overview,
 ): Finding[] {
-  const timesOf = (kind: string): number[] => all.marks(kind).flatMap((index) => overview.times[index] ?? []);
-  const indicesOf = (kinds: readonly string[]): number[] =>
-    listed.flatMap(({ kind }, index) => (kinds.includes(kind) ? [index] : []));
-  const precedesFaults = (index: number): boolean =>
-    faults.length > 0 && faults.every(({ startTime }) => (overview.times[index] ?? startTime) < startTime);
-  // If no read shows a loss, as in a queue, only the end of the history proves it.
-  const proofOf = ({ kind, operations }: Anomaly): readonly number[] =>
-    kind === 'lost' && all.marks(kind).includes(operations.at(-1) ?? -1)
-      ? [...operations, overview.times.length - 1]
-      : operations;
-  return groupKinds(all.kinds, timesOf).map(([kind = '', ...others]) => {
-    // Each transaction anomaly is a wrong result of its own, rather than another view of the same
-    // one.
-    const counted = [kind, ...others.filter((other) => isIsolation(kind) && isIsolation(other))];
-    const count = counted.reduce((sum, each) => sum + all.count(each), 0);
-    const total = counted.length === 1 ? '' : `, among ${formatCount(count)} transaction anomalies`;
-    // A later fault can lose or repeat an earlier write, so the whole proof must precede the
-    // faults. That of a stale read ends with its mark.
-    const proofs = indicesOf(counted).map((index) => proofOf(listed[index]!));
-    if (kind === 'stale-read') {
-      proofs.push(...all.marks(kind).map((mark) => [mark]));
-    }
-    const active = faultsAt(faults, counted.flatMap(timesOf));
-    const exampleNs = (proofs[0] ?? []).flatMap((index) => overview.times[index] ?? []);
-    const nearby = active.length === 0 ? faultsNear(faults, exampleNs) : undefined;
-    const related = Object.fromEntries(others.map((other) => [other, all.count(other)]));
-    return {
-      kind,
-      title: titleOf(kind, all.count(kind), overview.acknowledged) + total,
-      count,
-      ...(others.length === 0 ? {} : { related }),
-      anomalies: [...indicesOf([kind]), ...indicesOf(others)],
-      operations: counted.flatMap((each) => all.marks(each)),
-      faults: active,
-      ...(nearby && { nearby }),
-      ...(proofs.some((proof) => proof.length > 0 && proof.every(precedesFaults)) && { precedesFaults: true }),
-    };
-  });
+  const groups = groupKinds(all.kinds, (kind) => timesAt(all.marks(kind), overview));
+  return groups.map((kinds) => toFinding(kinds, { listed, all, faults, overview }));
+}
+
+interface Evidence {
+  readonly listed: readonly Anomaly[];
+  readonly all: AnomalyCollector;
+  readonly faults: readonly FaultRecord[];
+  readonly overview: Overview;
+}
+
+function toFinding([kind = '', ...others]: readonly string[], evidence: Evidence): Finding {
+  const { listed, all, faults, overview } = evidence;
+
+  // Each transaction anomaly is a wrong result of its own, rather than another view of the same
+  // one.
+  const countedKinds = isIsolation(kind) ? [kind, ...others.filter(isIsolation)] : [kind];
+  const count = countedKinds.reduce((sum, counted) => sum + all.count(counted), 0);
+  const totalNote = countedKinds.length === 1 ? '' : `, among ${formatCount(count)} transaction anomalies`;
+
+  const marks = countedKinds.flatMap((counted) => all.marks(counted));
+  const activeFaults = faultsAt(faults, timesAt(marks, overview));
+  const proofs = collectProofs(countedKinds, evidence);
+
+  return {
+    kind,
+    title: titleOf(kind, all.count(kind), overview.acknowledged) + totalNote,
+    count,
+    related: others.length === 0 ? undefined : Object.fromEntries(others.map((other) => [other, all.count(other)])),
+    anomalies: [...indicesOfKinds(listed, [kind]), ...indicesOfKinds(listed, others)],
+    operations: marks,
+    faults: activeFaults,
+    nearby: activeFaults.length === 0 ? faultsNear(faults, timesAt(proofs[0] ?? [], overview)) : undefined,
+    precedesFaults: proofs.some((proof) => precedesFaults(proof, evidence)) ? true : undefined,
+  };
+}
+
+/** For each anomaly of these kinds, the indices of the operations that prove it. */
+function collectProofs(kinds: readonly string[], { listed, all, overview }: Evidence): (readonly number[])[] {
+  const proofs = listed
+    .filter(({ kind }) => kinds.includes(kind))
+    .map(({ kind, operations }) => {
+      // If no read shows a loss, as in a queue, only the end of the history proves it.
+      const isUnreadLoss = kind === 'lost' && all.marks(kind).includes(operations.at(-1) ?? -1);
+      return isUnreadLoss ? [...operations, overview.times.length - 1] : operations;
+    });
+  // The proof of a stale read ends with its mark, which the unlisted ones have too.
+  const staleReads = kinds.includes('stale-read') ? all.marks('stale-read') : [];
+  return [...proofs, ...staleReads.map((mark) => [mark])];
+}
+
+/**
+ * A later fault can lose or repeat an earlier write, so the whole proof must precede the faults.
+ */
+function precedesFaults(proof: readonly number[], { faults, overview }: Evidence): boolean {
+  const isBeforeFaults = (index: number): boolean =>
+    faults.every(({ startTime }) => (overview.times[index] ?? Number.POSITIVE_INFINITY) < startTime);
+  return faults.length > 0 && proof.length > 0 && proof.every(isBeforeFaults);
+}
+
+function timesAt(indices: readonly number[], { times }: Overview): number[] {
+  return indices.flatMap((index) => times[index] ?? []);
+}
+
+function indicesOfKinds(anomalies: readonly Anomaly[], kinds: readonly string[]): number[] {
+  return anomalies.flatMap(({ kind }, index) => (kinds.includes(kind) ? [index] : []));
 }
 
 /**
@@ -150,6 +189,8 @@ function groupKinds(kinds: readonly string[], timesOf: (kind: string) => readonl
     // Violations of Raft's invariants stay in the order in which they happened.
     groups.set(family, family === 'protocol' ? members : members.sort((a, b) => rank(a) - rank(b)));
   }
+
+  // Merge each family into the one that causes it.
   const beginNs = (family: string): number =>
     (groups.get(family) ?? []).flatMap(timesOf).reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
   const merge = (into: string, family: string): void => {
@@ -166,11 +207,13 @@ function groupKinds(kinds: readonly string[], timesOf: (kind: string) => readonl
       }
     }
   }
+
   // A violated safety invariant is the cause of the wrong results that clients saw.
   const seenByClients = [...groups.keys()].find((family) => !['protocol', 'crash', 'liveness'].includes(family));
   if (seenByClients !== undefined) {
     merge(seenByClients, 'protocol');
   }
+
   return [...groups].sort(([a], [b]) => Number(a === 'liveness') - Number(b === 'liveness')).map(([, group]) => group);
 }
 
@@ -207,7 +250,8 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
     return `${plural(count, 'cycle')} of transactions (${kind})`;
   }
   const title = Object.hasOwn(titles, kind) ? titles[kind] : undefined;
-  return plural(count, ...(title ?? ([`${kind} anomaly`, `${kind} anomalies`] as const)));
+  const [one, several] = title ?? [`${kind} anomaly`, `${kind} anomalies`];
+  return plural(count, one, several);
 }
 
 /**

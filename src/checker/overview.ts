@@ -93,6 +93,7 @@ export class Overview {
   hasSucceededBeforeHeal = false;
   /** See `HistoryStats.acknowledged`. */
   acknowledged = 0;
+
   /** The timestamp of each operation, by index. */
   readonly times: number[] = [];
   readonly requests: RequestTimes = { began: [], ended: [], served: [], unserved: [] };
@@ -104,12 +105,14 @@ export class Overview {
   #clientsFromNs: number | undefined;
   #clientsToNs: number | undefined;
   #okUnderLoad = 0;
+
   /** The nemesis's operations, by index. */
   readonly nemesis = new Map<number, Operation>();
   /** The operations that had no effect according to their clients, keyed by completion index. */
   readonly refusals = new Map<number, Refusal>();
   readonly #pending = new Map<Operation['process'], Operation>();
   readonly byFunction = new Map<string, OutcomeCounts>();
+
   readonly #duringFaults = new Map<string, SuccessTally>();
   /** The kinds of all active faults. A kind may appear more than once. */
   readonly #activeFaults: string[] = [];
@@ -118,6 +121,7 @@ export class Overview {
    * operation began. They are updated when the operation completes.
    */
   readonly #pendingTallies = new Map<Operation['process'], readonly SuccessTally[]>();
+
   #completed = 0;
   /**
    * The index of the operation that marks all faults as healed. Infinity until that operation has
@@ -139,32 +143,42 @@ export class Overview {
     if (time !== undefined) {
       this.#recordTime(operation, time);
     }
+
     if (process === 'nemesis') {
-      if (isEvent(operation, 'recovery')) {
-        this.#healedIndex = Math.min(this.#healedIndex, operation.index);
-      }
-      if (isEvent(operation, 'final-restart')) {
-        this.#hasRestarted = true;
-      }
-      this.#trackFaults(operation);
-      this.nemesis.set(operation.index, operation);
+      this.#addNemesisOperation(operation);
     } else if (type === 'invoke') {
       this.#begin(operation);
     } else {
-      if (type === 'fail') {
-        this.#recordFailure(operation);
-      }
-      // In a history without invocations, a completion also counts as an invocation.
-      if (!this.#pending.has(process) && type !== 'info') {
-        this.#begin(operation);
-      }
-      const invocation = this.#pending.get(process);
-      if (invocation === undefined) {
-        return;
-      }
+      this.#addCompletion(operation, type);
+    }
+  }
+
+  #addNemesisOperation(operation: Operation): void {
+    if (isEvent(operation, 'recovery')) {
+      this.#healedIndex = Math.min(this.#healedIndex, operation.index);
+    }
+    if (isEvent(operation, 'final-restart')) {
+      this.#hasRestarted = true;
+    }
+    this.#trackFaults(operation);
+    this.nemesis.set(operation.index, operation);
+  }
+
+  #addCompletion(completion: Operation, type: keyof OutcomeCounts): void {
+    const { process } = completion;
+    if (type === 'fail') {
+      this.#recordFailure(completion);
+    }
+    // In a history without invocations, a completion also counts as an invocation.
+    if (!this.#pending.has(process) && type !== 'info') {
+      this.#begin(completion);
+    }
+
+    const invocation = this.#pending.get(process);
+    if (invocation !== undefined) {
       this.#pending.delete(process);
-      this.#complete(invocation, type, !isUnsent(operation));
-      this.#measure(invocation, operation);
+      this.#countOutcome(invocation, completion, type);
+      this.#measure(invocation, completion);
     }
   }
 
@@ -181,6 +195,9 @@ export class Overview {
     this.#clientsToNs = time;
   }
 
+  /**
+   * Records a call's acknowledged writes, its latency, and the times from which outages are found.
+   */
   #measure(invocation: Operation, completion: Operation): void {
     const { type, time } = completion;
     if (type === 'ok') {
@@ -192,6 +209,7 @@ export class Overview {
     if (type === 'ok' && invocation !== completion) {
       this.#latenciesNs.push(Math.max(0, time - invocation.time));
     }
+
     if (this.#hasRestarted || isLocal(invocation) || isUnsent(completion)) {
       return;
     }
@@ -263,6 +281,7 @@ export class Overview {
     const fail = sum('fail');
     const info = sum('info');
     const operations = ok + fail + info;
+
     const seconds = ((this.#clientsToNs ?? 0) - (this.#clientsFromNs ?? 0)) / 1e9;
     const latencies = Float64Array.from(this.#latenciesNs).sort();
     const at = (q: number): number => quantile(latencies, q) ?? 0;
@@ -286,8 +305,8 @@ export class Overview {
    * counts all.
    */
   describeAttempted(): string {
-    const isAll = [...this.byFunction.values()].reduce((sum, n) => sum + n.ok + n.fail + n.info, 0) === this.attempted;
-    return isAll ? '' : ' sent under load';
+    const total = [...this.byFunction.values()].reduce((sum, { ok, fail, info }) => sum + ok + fail + info, 0);
+    return total === this.attempted ? '' : ' sent under load';
   }
 
   /**
@@ -308,11 +327,14 @@ export class Overview {
     return invocation.index < this.#healedIndex && !isLocal(invocation);
   }
 
-  #complete(invocation: Operation, type: keyof OutcomeCounts, wasSent: boolean): void {
+  /** Corrects the counts of `#begin`, which assumed a call that was sent and never completes. */
+  #countOutcome(invocation: Operation, completion: Operation, type: keyof OutcomeCounts): void {
+    const wasSent = !isUnsent(completion);
     const outcomes = this.#outcomesOf(invocation.f);
     this.#completed++;
     outcomes.info--;
     outcomes[type]++;
+
     if (this.#isUnderLoad(invocation)) {
       if (type === 'ok') {
         this.succeeded++;
@@ -324,6 +346,7 @@ export class Overview {
         this.attempted--;
       }
     }
+
     const tallies = this.#pendingTallies.get(invocation.process);
     if (tallies === undefined) {
       return;

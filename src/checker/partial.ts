@@ -17,11 +17,13 @@ export function dropPreexistingValues(history: readonly Operation[]): {
 } {
   const pairs = clientPairs(history);
   const written = writtenValueIds(pairs);
-  const write = pairs.some(({ invocation: { f } }) => f === 'get' || f === 'put') ? 'put' : 'write';
+  const isPreexisting: IsPreexisting = (key, value) => !isMissing(value) && !written.has(idOf(key, value));
+  const writeName = pairs.some(({ invocation: { f } }) => f === 'get' || f === 'put') ? 'put' : 'write';
+
   const operations = [...history];
   let changedCount = 0;
   for (const pair of pairs) {
-    const changed = rewriteCall(pair, write, (key, value) => !isMissing(value) && !written.has(idOf(key, value)));
+    const changed = rewriteCall(pair, writeName, isPreexisting);
     if (changed.length > 0) {
       changedCount++;
     }
@@ -47,6 +49,7 @@ export function describeValueOrigin(history: readonly Operation[], indices: read
     if (type !== 'ok' || !readFunctions.includes(f)) {
       continue;
     }
+
     const found = (Array.isArray(value) ? value : [value]).filter((element) => !written.has(idOf(key, element)));
     const other = found
       .map(swapNumericType)
@@ -66,6 +69,9 @@ function writtenValueIds(pairs: readonly Pair[]): ReadonlySet<string> {
     pairs.flatMap(({ invocation }) => valuesWrittenBy(invocation).map(([key, value]) => idOf(key, value))),
   );
 }
+
+/** Whether nothing in the history wrote this value to this key. */
+type IsPreexisting = (key: unknown, value: unknown) => boolean;
 
 type MicroOp = readonly [f: string, key: unknown, value?: unknown];
 
@@ -98,59 +104,68 @@ function microOps(value: unknown): readonly MicroOp[] {
  * becomes a plain write. Returns the replacement operations, or an empty list if the call needs no
  * change.
  */
-function rewriteCall(
-  pair: Pair,
-  write: 'put' | 'write',
-  isPreexisting: (key: unknown, value: unknown) => boolean,
-): readonly Operation[] {
+function rewriteCall(pair: Pair, writeName: 'put' | 'write', isPreexisting: IsPreexisting): readonly Operation[] {
   const { invocation, completion } = pair;
   if (completion === null) {
     return [];
   }
+  if (invocation.f !== 'cas') {
+    return completion.type === 'ok' ? rewriteResult(invocation, completion, isPreexisting) : [];
+  }
+
+  const [from, to] = invocation.value as readonly unknown[];
+  const expectsPreexisting = isPreexisting(invocation.key, from);
+  // The excerpt does not show the initial value. A failed cas that expected nil, or a value from
+  // before the excerpt, therefore proves nothing and is ignored.
+  if (completion.type === 'fail' || wasRejected(pair)) {
+    return isMissing(from) || expectsPreexisting ? [ignored(completion)] : [];
+  }
+  return expectsPreexisting
+    ? [invocation, completion].map((operation) => ({ ...operation, f: writeName, value: to }))
+    : [];
+}
+
+/** The part of `rewriteCall` for a successful call other than a cas. */
+function rewriteResult(
+  invocation: Operation,
+  completion: Operation,
+  isPreexisting: IsPreexisting,
+): readonly Operation[] {
   const { f, key } = invocation;
-  const ignored = {
-    ...completion,
-    type: 'fail',
-    error: { code: 'older', message: 'the value predates the history' },
-  } as const;
-  if (f === 'cas') {
-    const [from, to] = invocation.value as readonly unknown[];
-    // The excerpt does not show the initial value. A failed cas that expected nil, or a value from
-    // before the excerpt, therefore proves nothing and is ignored.
-    if (completion.type === 'fail' || wasRejected(pair)) {
-      return isMissing(from) || isPreexisting(key, from) ? [ignored] : [];
-    }
-    if (!isPreexisting(key, from)) {
-      return [];
-    }
-    return [invocation, completion].map((operation) => ({ ...operation, f: write, value: to }));
-  }
-  if (completion.type !== 'ok') {
-    return [];
-  }
   const { value } = completion;
   if (f === 'txn') {
-    const known = microOps(value).flatMap((microOp): readonly MicroOp[] => {
-      const [name, microKey, found] = microOp;
-      if (!readFunctions.includes(name)) {
-        return [microOp];
-      }
-      if (Array.isArray(found)) {
-        return [[name, microKey, found.filter((element) => !isPreexisting(microKey, element))]];
-      }
-      return isPreexisting(microKey, found) ? [] : [microOp];
-    });
+    const known = microOps(value).flatMap((microOp) => rewriteMicroOp(microOp, isPreexisting));
     return stringify(known) === stringify(value) ? [] : [{ ...completion, value: known }];
   }
   if (f === 'contains' || f === 'remove') {
-    return value !== false && isPreexisting(key, invocation.value) ? [ignored] : [];
+    return value !== false && isPreexisting(key, invocation.value) ? [ignored(completion)] : [];
   }
+
   if (!readFunctions.includes(f) || !isPreexisting(key, value)) {
     return [];
   }
   if (!Array.isArray(value)) {
-    return [ignored];
+    return [ignored(completion)];
   }
   const known = value.filter((element) => !isPreexisting(key, element));
   return known.length === value.length ? [] : [{ ...completion, value: known }];
+}
+
+/**
+ * Removes preexisting elements from the read of a list, and drops a read of a preexisting value.
+ */
+function rewriteMicroOp(microOp: MicroOp, isPreexisting: IsPreexisting): readonly MicroOp[] {
+  const [name, key, found] = microOp;
+  if (!readFunctions.includes(name)) {
+    return [microOp];
+  }
+  if (Array.isArray(found)) {
+    return [[name, key, found.filter((element) => !isPreexisting(key, element))]];
+  }
+  return isPreexisting(key, found) ? [] : [microOp];
+}
+
+/** Turns a completion into a failure, from which checkers conclude nothing. */
+function ignored(completion: Operation): Operation {
+  return { ...completion, type: 'fail', error: { code: 'older', message: 'the value predates the history' } };
 }

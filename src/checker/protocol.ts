@@ -1,3 +1,7 @@
+// The names of Raft's invariants, and the `protocol` checker. The checker does not apply the rules:
+// monitors (src/raft-rules) do, and record each violation in the history. The two rules at the end
+// are here because they also apply to the `status` of any system.
+
 import { plural } from '../base/format.ts';
 import type { CheckedTraces, NodeRole } from '../history/event-values.ts';
 import { eventsOf, lastEvent } from '../history/events.ts';
@@ -139,21 +143,34 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
   if (anomalies.length > 0) {
     return { valid: false, reason: `Raft invariants violated: ${rules}`, anomalies };
   }
+
   const traces = checkedTraces(history);
-  const hasNoRule = Object.values(traces?.missingEvents ?? [[]]).every((events) => events.length > 0);
-  const [problem = hasNoRule ? 'the traces have the events of no rule' : undefined] = traces?.problems ?? [];
+  const problem = traces && whyUncheckable(traces);
   if (problem !== undefined) {
     return { valid: 'unknown', reason: problem, anomalies };
   }
+
   const reasons = [describeStatusRules(history), traces && describeTraces(traces)].filter(Boolean);
   return { valid: true, reason: reasons.join('; ') || 'no node violated a Raft safety invariant', anomalies };
+}
+
+function whyUncheckable({ problems = [], missingEvents }: CheckedTraces): string | undefined {
+  if (problems.length > 0) {
+    return problems[0];
+  }
+  const hasNoRule = missingEvents !== undefined && Object.values(missingEvents).every((events) => events.length > 0);
+  return hasNoRule ? 'the traces have the events of no rule' : undefined;
 }
 
 function describeTraces({ nodes, incomplete, missingEvents }: CheckedTraces): string {
   const checked = Object.entries(missingEvents ?? {}).flatMap(([rule, events]) => (events.length === 0 ? [rule] : []));
   const rules = missingEvents === undefined ? 'a Raft safety invariant' : checked.join(', ');
-  const gaps = `, but ${incomplete.length === nodes.length ? 'all of them' : `those of ${formatList(incomplete)}`} have gaps`;
-  return `the traces of ${plural(nodes.length, 'node')} show no violation of ${rules}${incomplete.length === 0 ? '' : gaps}`;
+  const sentence = `the traces of ${plural(nodes.length, 'node')} show no violation of ${rules}`;
+  if (incomplete.length === 0) {
+    return sentence;
+  }
+  const withGaps = incomplete.length === nodes.length ? 'all of them' : `those of ${formatList(incomplete)}`;
+  return `${sentence}, but ${withGaps} have gaps`;
 }
 
 /**
@@ -177,6 +194,7 @@ export function uncheckedRules(history: readonly Operation[]): string[] {
   if (traces === undefined && roles.length > 0 && roles.every(({ term }) => term === null)) {
     return ["Raft's invariants were not checked, because `status` reports no `term`"];
   }
+
   const unchecked = Object.entries(traces?.missingEvents ?? {}).filter(([, events]) => events.length > 0);
   const rules = unchecked.map(([rule]) => rule);
   const events = new Set(unchecked.flatMap(([, missing]) => missing));
@@ -224,6 +242,7 @@ export function checkDurableVote(
   if (isRetained) {
     return null;
   }
+
   const persisted = votedFor === null ? `term ${term}` : `its vote for ${votedFor} in term ${term}`;
   const started = votedFor === null ? `in term ${recovered.term}` : 'without it';
   return {

@@ -1,3 +1,9 @@
+// What checkers return. An *anomaly* is one violation, with the operations that prove it. A
+// `CheckerResult` is one checker's verdict with its anomalies. `Results` combines all checkers of a
+// history, and groups anomalies with one cause into *findings*.
+//
+// A verdict is true only if everything was checked. A checker that cannot decide says `unknown`.
+
 import { addToList } from '../base/multimap.ts';
 
 /**
@@ -23,7 +29,7 @@ export interface Anomaly {
    */
   readonly lines?: readonly number[];
   /** The nodes that exhibit the anomaly, if it is specific to certain nodes. */
-  readonly nodes?: readonly string[];
+  readonly nodes?: readonly string[] | undefined;
   /** Additional machine-readable details, such as the message and its positions. */
   readonly details?: Readonly<Record<string, unknown>>;
 }
@@ -42,13 +48,13 @@ export interface CheckerResult {
    */
   readonly untested?: boolean;
   /** The number of additional anomalies omitted from the list, by kind. */
-  readonly unlisted?: Readonly<Record<string, number>>;
+  readonly unlisted?: Readonly<Record<string, number>> | undefined;
   /**
    * For each kind, the operation at which each of its anomalies is marked on a timeline, the listed
    * ones first. By default, a listed anomaly is marked at its last operation. `results.json` has
    * these in `findings` only.
    */
-  readonly marks?: Readonly<Record<string, readonly number[]>>;
+  readonly marks?: Readonly<Record<string, readonly number[]>> | undefined;
   /** Counts and other facts for the report. */
   readonly stats?: Readonly<Record<string, unknown>>;
 }
@@ -121,7 +127,7 @@ export interface Finding {
    * The counts of the other kinds of anomalies that go with them: their consequences, and the
    * violated invariant behind them.
    */
-  readonly related?: Readonly<Record<string, number>>;
+  readonly related?: Readonly<Record<string, number>> | undefined;
   /**
    * Indices into `Results.anomalies`: those of that kind, and then the related ones. The first is
    * the best example.
@@ -203,7 +209,7 @@ export interface HistoryStats extends Readonly<OutcomeCounts> {
   /** The last timestamp of the history, or null if it has none. */
   readonly durationNs: number | null;
   /** How long the host was too busy to run the test properly. Absent for imported histories. */
-  readonly machineTooBusyNs?: number;
+  readonly machineTooBusyNs?: number | undefined;
   /** With `--partial`, how many operations returned values from before the history. */
   readonly older?: number;
 }
@@ -224,11 +230,11 @@ export interface Results {
    */
   readonly warnings?: readonly string[];
   /** The kind of server that simulated each dependency with a choice, such as `db: installed`. */
-  readonly servers?: readonly string[];
+  readonly servers?: readonly string[] | undefined;
   /**
    * The situations that the run did not reach, such as a snapshot, each with the way to reach it.
    */
-  readonly notTried?: readonly string[];
+  readonly notTried?: readonly string[] | undefined;
   readonly stats: HistoryStats;
 }
 
@@ -362,8 +368,8 @@ export class AnomalyCollector {
     }
     return {
       anomalies: this.anomalies,
-      ...(unlisted.size === 0 ? {} : { unlisted: Object.fromEntries(unlisted) }),
-      ...(this.#marks.size === 0 ? {} : { marks: Object.fromEntries(this.#marks) }),
+      unlisted: unlisted.size === 0 ? undefined : Object.fromEntries(unlisted),
+      marks: this.#marks.size === 0 ? undefined : Object.fromEntries(this.#marks),
     };
   }
 

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { readHistory } from '../../src/history/read-file.ts';
+import { selectionOf } from './selection.ts';
 
 // These small histories are in the formats of Porcupine and Jepsen. Unlike the corpus, they are
 // part of the repository.
@@ -18,7 +19,7 @@ it.each([
 ])('%s is detected as %s, and its verdict as %s is %s', (file, expectedFormat, model, valid) => {
   const { format, operations } = readHistory(join(import.meta.dirname, 'samples', file));
   expect(format).toBe(expectedFormat);
-  const results = checkHistory(operations, { model, format });
+  const results = checkHistory(operations, { ...selectionOf(model), format });
   expect(results.valid).toBe(valid);
   expect(results.anomalies.length === 0).toBe(valid);
 });

@@ -63,36 +63,29 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   if (first === undefined) {
     return { valid: 'unknown', reason: 'no read of the balances succeeded', anomalies: [], stats: { reads: 0 } };
   }
-  // Accounts named in transfers also count as known, because a transfer may create an account.
-  const transferred = filterCalls(calls, 'transfer').flatMap(({ invocation }) => {
-    const { from, to } = recordOf(invocation.value);
-    return [from, to].filter((account) => account !== undefined).map(String);
-  });
-  const expected: Expected = {
-    first: first.read,
-    total: options.total === undefined ? first.total : addExact(options.total, 0),
-    isExplicit: options.total !== undefined,
-    accounts: new Set(options.accounts ?? [...first.balances.keys(), ...transferred]),
-    negativeBalances: options.negativeBalances === true,
-  };
+
+  // Each read must be consistent by itself.
+  const expected = expectations(first, filterCalls(calls, 'transfer'), options);
   const findings = new AnomalyCollector();
   for (const balances of reads) {
     checkBalances(balances, expected, findings);
   }
+
+  // Reads that may not be stale must also match the transfers since the first read.
   const { linearizable = false } = options;
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, { linearizable });
-  const checked = (linearizable ? filterCalls(calls, 'read').filter(isOk) : convergence.reads).filter(
-    ({ invocation }) => invocation.index > first.read.completion.index,
-  );
+  const freshReads = linearizable ? filterCalls(calls, 'read').filter(isOk) : convergence.reads;
+  const checked = freshReads.filter(({ invocation }) => invocation.index > first.read.completion.index);
   const problems = wrongBalances(checked, filterCalls(calls, 'transfer'), first, new Set(convergence.reads));
   if (findings.total === 0) {
-    convergence.checkStates((read) => problems.get(read), stateOf);
+    convergence.checkStates((read) => problems.get(read), formatBalances);
   }
   if (findings.total === 0 && linearizable) {
     for (const { sentence, operations } of problems.values()) {
       findings.add('stale', operations.at(-1), () => ({ sentence, operations }));
     }
   }
+
   const stats = {
     reads: reads.length,
     accounts: expected.accounts.size,
@@ -112,9 +105,24 @@ interface Expected {
   /** The first read, which supplies the total and the accounts unless the user specified them. */
   readonly first: Success;
   readonly total: Numeric;
-  readonly isExplicit: boolean;
+  readonly isTotalGiven: boolean;
   readonly accounts: ReadonlySet<string>;
   readonly negativeBalances: boolean;
+}
+
+function expectations(first: Balances, transfers: readonly Pair[], options: BankOptions): Expected {
+  // Accounts named in transfers also count as known, because a transfer may create an account.
+  const transferred = transfers.flatMap(({ invocation }) => {
+    const { from, to } = recordOf(invocation.value);
+    return [from, to].filter((account) => account !== undefined).map(String);
+  });
+  return {
+    first: first.read,
+    total: options.total === undefined ? first.total : addExact(options.total, 0),
+    isTotalGiven: options.total !== undefined,
+    accounts: new Set(options.accounts ?? [...first.balances.keys(), ...transferred]),
+    negativeBalances: options.negativeBalances === true,
+  };
 }
 
 interface Balances {
@@ -132,6 +140,7 @@ function parseBalances(read: Success): Balances {
       'the value of a read must be a map of accounts to balances, or a list of balances',
     );
   }
+
   const balances = new Map<string, Numeric | null>();
   let total: Numeric = 0;
   for (const [account, balance] of Object.entries(value)) {
@@ -153,6 +162,7 @@ function checkBalances({ read, balances, total }: Balances, expected: Expected, 
   const unknownAccounts = [...balances.keys()].filter((account) => !expected.accounts.has(account));
   const nilAccounts = accountsWhere(balances, (balance) => balance === null);
   const negative = accountsWhere(balances, (balance) => balance !== null && balance < 0);
+
   if (unknownAccounts.length > 0) {
     findings.add('unexpected-account', index, () => ({
       sentence: `A read shows ${formatAccounts(unknownAccounts)}, which should not exist (operation #${index}).`,
@@ -206,7 +216,7 @@ function apply(changes: Changes, balances: Map<string, Numeric>): void {
 }
 
 /** Formats balances so that equal states have equal strings. A read may omit an empty account. */
-function stateOf(read: Success): string {
+function formatBalances(read: Success): string {
   const entries = [...parseBalances(read).balances].filter(([, balance]) => balance !== 0);
   return JSON.stringify(entries.map((entry) => entry.join(': ')).sort());
 }
@@ -228,32 +238,43 @@ function wrongBalances(
   const updates = calls
     .filter((call) => operationOutcome(call) !== 'fail')
     .map((call) => (call.invocation.index > first.read.completion.index ? call : { ...call, completion: null }));
+
   for (const { read, acknowledged, possible } of updatesByRead(reads, updates)) {
     for (const transfer of acknowledged) {
       apply(changesOf(transfer), balances);
     }
     const transfers = { balances, possible: possible.map(changesOf) };
-    const observed = parseBalances(read).balances;
-    const accounts = finals.has(read) ? unexplainedAccounts(observed, transfers) : outOfBounds(observed, transfers);
-    const [account] = accounts;
-    if (account === undefined) {
-      continue;
+    const anomaly = wrongBalance(read, transfers, { isFinal: finals.has(read) });
+    if (anomaly !== null) {
+      anomalies.set(read, anomaly);
     }
-    const { index } = read.completion;
-    const { lower, upper } = boundsOf(account, transfers);
-    const expected = lower === upper ? `${lower}` : `between ${lower} and ${upper}`;
-    const found = observed.get(account) ?? 0;
-    const [when, readLabel] = finals.has(read) ? ['in the end', 'a final read'] : ['by then', 'a read'];
-    const problem =
-      found < lower || found > upper
-        ? `According to the acknowledged transfers, account ${account} has ${expected} ${when}, but ${readLabel} shows ${found}`
-        : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${plural(possible.length, 'indeterminate one')}`;
-    const sentence = `${problem} (operation #${index}): some are missing, or were applied twice.`;
-    const gapOf = (name: string): number => Math.abs(Number(balances.get(name) ?? 0) - Number(observed.get(name) ?? 0));
-    const missing = accounts.reduce((sum, name) => sum + gapOf(name), 0);
-    anomalies.set(read, { kind: 'wrong-balance', sentence, operations: [index], details: { accounts, missing } });
   }
   return anomalies;
+}
+
+function wrongBalance(read: Success, transfers: Transfers, { isFinal }: { readonly isFinal: boolean }): Anomaly | null {
+  const observed = parseBalances(read).balances;
+  const accounts = isFinal ? unexplainedAccounts(observed, transfers) : outOfBounds(observed, transfers);
+  const [account] = accounts;
+  if (account === undefined) {
+    return null;
+  }
+
+  const { index } = read.completion;
+  const { lower, upper } = boundsOf(account, transfers);
+  const expected = lower === upper ? `${lower}` : `between ${lower} and ${upper}`;
+  const found = observed.get(account) ?? 0;
+  const contrast = isFinal ? 'in the end, but a final read' : 'by then, but a read';
+  const problem =
+    found < lower || found > upper
+      ? `According to the acknowledged transfers, account ${account} has ${expected} ${contrast} shows ${found}`
+      : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${plural(transfers.possible.length, 'indeterminate one')}`;
+  const sentence = `${problem} (operation #${index}): some are missing, or were applied twice.`;
+
+  const difference = (name: string): number =>
+    Math.abs(Number(transfers.balances.get(name) ?? 0) - Number(observed.get(name) ?? 0));
+  const missing = accounts.reduce((sum, name) => sum + difference(name), 0);
+  return { kind: 'wrong-balance', sentence, operations: [index], details: { accounts, missing } };
 }
 
 /**
@@ -284,6 +305,7 @@ function unexplainedAccounts(read: Balances['balances'], transfers: Transfers): 
     return outOfRange;
   }
   const accounts = [...new Set([...read.keys(), ...possible.flat().map(([account]) => account)])];
+
   // Meet in the middle. Apply every subset of the first half of the transfers to the known
   // balances, and undo every subset of the second half from the read's balances. The read is
   // explained if the two sets of results overlap.
@@ -332,14 +354,14 @@ function formatAccounts(accounts: readonly string[]): string {
   return `${accounts.length === 1 ? 'account' : 'accounts'} ${formatList(accounts)}`;
 }
 
-function wrongTotal(read: Success, total: Numeric, { first, total: expected, isExplicit }: Expected) {
+function wrongTotal(read: Success, total: Numeric, { first, total: expected, isTotalGiven }: Expected) {
   const { index } = read.completion;
-  const source = isExplicit
+  const source = isTotalGiven
     ? `and it should be ${expected}`
     : `and that of the first read is ${expected} (operation #${first.completion.index})`;
   return {
     sentence: `The total of a read is ${total} (operation #${index}), ${source}.`,
-    operations: sortedIndices(index, ...(isExplicit ? [] : [first.completion.index])),
+    operations: sortedIndices(index, ...(isTotalGiven ? [] : [first.completion.index])),
     details: { total, expected },
   };
 }

@@ -1,3 +1,8 @@
+// In an eventually consistent system, data that a read misses may be late rather than lost. So a
+// run ends by reading each node again and again, until nothing is missing or time runs out. The
+// checkers of sets, queues, counters and banks report missing data through this class, which makes
+// it an anomaly if the nodes had their time to converge, and an unknown verdict otherwise.
+
 import { formatDuration } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ConvergenceOutcome } from '../../history/event-values.ts';
@@ -67,12 +72,14 @@ export class Convergence {
     findings: AnomalyCollector,
     options: ConvergenceOptions,
   ) {
+    // A run waits again after its final restart. Only the last wait counts.
     const waits = history.filter((operation) => isEvent(operation, 'convergence'));
     const [start, end] = waits.slice(waits.findLastIndex(({ type }) => type === 'invoke'));
     const fromIndex = Math.min(recoveryIndex(history), start?.index ?? Number.POSITIVE_INFINITY);
     const restartIndex = finalRestartIndex(history);
     const finals = reads.filter((read) => read.invocation.index > (isMarkedFinal(read) ? restartIndex : fromIndex));
     this.reads = finals.filter(isOk);
+
     // Reads are repeated through the node that was asked, whichever node answers them.
     for (const read of this.reads) {
       getOrCreate(this.#byNode, read.invocation.node ?? readerOf(read), () => []).push(read);
@@ -80,6 +87,7 @@ export class Convergence {
     this.last = [...this.#byNode.values()].flatMap((nodeReads) => nodeReads.slice(-1));
     const nodes = new Set(finals.flatMap(({ invocation }) => invocation.node ?? []));
     this.#unreadNodes = [...nodes].filter((node) => !this.#byNode.has(node));
+
     this.mustAgree = start !== undefined;
     this.#startNs = (start ?? finals[0]?.invocation)?.time ?? 0;
     if (options.eventual === true && this.reads.length === 0) {
@@ -113,29 +121,37 @@ export class Convergence {
   reportNode(read: Success, problem: Omit<Anomaly, 'kind'>): void {
     const node = nodeOf(read);
     const { time = 0 } = read.invocation;
-    const when = time - this.#startNs < 1e6 ? '' : ` ${formatDuration(time - this.#startNs)} into the final reads`;
-    const sentence = `No convergence on ${readerOf(read)}${when}: ${problem.sentence.replace(/^./, (first) => first.toLowerCase())}`;
-    const anomaly = { ...problem, kind: 'not-converged', sentence, ...(node === undefined ? {} : { nodes: [node] }) };
-    this.report(anomaly.kind, read.completion.index, () => anomaly, Number(problem.details?.['missing']) || 1);
+    const elapsedNs = time - this.#startNs;
+    const when = elapsedNs < 1e6 ? '' : ` ${formatDuration(elapsedNs)} into the final reads`;
+    const detail = problem.sentence.replace(/^./, (first) => first.toLowerCase());
+    const sentence = `No convergence on ${readerOf(read)}${when}: ${detail}`;
+
+    const anomaly = { ...problem, kind: 'not-converged', sentence, nodes: node === undefined ? undefined : [node] };
+    this.report(anomaly.kind, read.completion.index, () => anomaly, missingAmount(problem));
   }
 
   /**
    * Checks each node's last read of a single value, such as a counter. If only some nodes return a
    * wrong value, they are `not-converged`.
    */
-  checkStates(problemOf: (read: Success) => Anomaly | undefined, stateOf: (read: Success) => string): void {
-    const problems = this.last.map((read) => problemOf(read));
+  checkStates(findAnomaly: (read: Success) => Anomaly | undefined, formatState: (read: Success) => string): void {
+    const problems = this.last.map((read) => findAnomaly(read));
     const correct = this.last[problems.indexOf(undefined)];
+    if (correct === undefined) {
+      // No node has the right value, so this is one anomaly of the system, not a lagging node.
+      const [problem] = problems;
+      if (problem !== undefined) {
+        this.report(problem.kind, this.last[0]!.completion.index, () => problem, missingAmount(problem));
+      }
+      return;
+    }
+
     for (const [index, read] of this.last.entries()) {
       const problem = problems[index];
-      if (correct === undefined) {
-        if (problem && index === 0) {
-          this.report(problem.kind, read.completion.index, () => problem, Number(problem.details?.['missing']) || 1);
-        }
-      } else if (problem !== undefined) {
+      if (problem !== undefined) {
         this.reportNode(read, problem);
-      } else if (this.mustAgree && stateOf(read) !== stateOf(correct)) {
-        const sentence = `It returned ${stateOf(read)}, but ${readerOf(correct)} returned ${stateOf(correct)}.`;
+      } else if (this.mustAgree && formatState(read) !== formatState(correct)) {
+        const sentence = `It returned ${formatState(read)}, but ${readerOf(correct)} returned ${formatState(correct)}.`;
         this.reportNode(read, { sentence, operations: sortedIndices(read.completion.index, correct.completion.index) });
       }
     }
@@ -161,15 +177,25 @@ export class Convergence {
     if (result.valid !== true || this.reads.length === 0) {
       return result;
     }
-    const firstAfterStaleRead = (all: readonly Success[]) =>
-      all[all.findLastIndex((read) => !isComplete(read)) + 1 || Infinity];
-    const timesNs = [...this.#byNode.values()].map((reads) => firstAfterStaleRead(reads)?.invocation.time ?? 0);
+
+    const timesNs = [...this.#byNode.values()].map((reads) => caughtUpAtNs(reads, isComplete));
     const convergedAfterNs = Math.max(this.#startNs, ...timesNs) - this.#startNs;
     const when = convergedAfterNs === 0 ? 'by the first final reads' : `after ${formatDuration(convergedAfterNs)}`;
     const readers = [...new Set(this.last.map(readerOf))];
     const limit = readers.length < this.last.length ? `, which only ${formatList(readers)} answered` : '';
     return { ...result, reason: `${result.reason}; converged ${when}${limit}`, stats: { ...stats, convergedAfterNs } };
   }
+}
+
+/** When the read after a node's last incomplete one began, or 0 if there is no such read. */
+function caughtUpAtNs(reads: readonly Success[], isComplete: (read: Success) => boolean): number {
+  const lastIncomplete = reads.findLastIndex((read) => !isComplete(read));
+  return lastIncomplete < 0 ? 0 : (reads[lastIncomplete + 1]?.invocation.time ?? 0);
+}
+
+/** How much an anomaly adds to `Convergence.missing`. */
+function missingAmount({ details }: Omit<Anomaly, 'kind'>): number {
+  return Number(details?.['missing']) || 1;
 }
 
 function readerOf({ invocation, completion }: Success): string {

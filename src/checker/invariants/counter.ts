@@ -1,3 +1,9 @@
+// The counter checker. It needs no search for an order, because additions commute.
+//
+// For example, `add 5` was acknowledged before a read began, and `add 2` and `add -1` timed out.
+// The 5 is *certain* and the others are *possible*, so the read's *bounds* are 4 and 7. Without the
+// `add -1` they are 5 and 7, and a read of 6 lies within them, but is an impossible sum.
+
 import { binarySearch } from '../../base/binary-search.ts';
 import { plural } from '../../base/format.ts';
 import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
@@ -42,72 +48,77 @@ export interface CounterOptions extends Pick<ConvergenceOptions, 'eventual'> {
  * as in Maelstrom. In that case, only the last final read of each node must include all
  * acknowledged additions, and the verdict is `unknown` if no final read succeeded.
  */
-export function checkCounter(history: readonly Operation[], { initial, eventual }: CounterOptions = {}): CheckerResult {
+export function checkCounter(history: readonly Operation[], options: CounterOptions = {}): CheckerResult {
   const calls = validatedCalls(history, counterVocabulary);
-  const first = initial ?? 0;
-  if (!isNumeric(first)) {
+  const initial = options.initial ?? 0;
+  if (!isNumeric(initial)) {
     throw badInitialError('a number');
   }
-  const additions = indexAdditions(filterCalls(calls, 'add'), first);
-  const attempts = filterCalls(calls, 'read');
-  const isEventual = eventual ?? attempts.some(isMarkedFinal);
-  const reads = attempts.filter(isOk);
+  const additions = new Additions(filterCalls(calls, 'add'), initial);
+  const readAttempts = filterCalls(calls, 'read');
+  const reads = readAttempts.filter(isOk);
+  const isEventual = options.eventual ?? readAttempts.some(isMarkedFinal);
+
   const findings = new AnomalyCollector();
-  const convergence = new Convergence(history, attempts, findings, { linearizable: !isEventual });
-  const { reads: finals, last } = convergence;
-  const impossible = impossibleSums(isEventual ? finals : reads, filterCalls(calls, 'add'), first, last);
-  const problemOf = (read: Success, mayBeStale = false): Anomaly | undefined => {
-    const found = countOf(read);
-    const bounds = additions.boundsOf(read, mayBeStale);
-    if (found >= bounds.lower && found <= bounds.upper) {
-      return mayBeStale ? undefined : impossible.get(read);
-    }
-    return outOfBounds(read, found, bounds, additions, additions.explainByFailedAdds(read, found, bounds));
-  };
-  const isComplete = (read: Success): boolean => problemOf(read) === undefined;
-  const boundWidths: Numeric[] = [];
+  const convergence = new Convergence(history, readAttempts, findings, { linearizable: !isEventual });
+  const lastReads = convergence.last;
+  const impossible = impossibleSums(isEventual ? convergence.reads : reads, additions, lastReads);
+  const checkFreshRead = (read: Success) => checkBounds(read, additions, 'fresh') ?? impossible.get(read);
+  const isComplete = (read: Success): boolean => checkFreshRead(read) === undefined;
+  const requiredBounds = (read: Success): Bounds =>
+    additions.bounds(read, isEventual && !lastReads.includes(read) ? 'stale' : 'fresh');
+
+  // First check each read by itself.
+  const endsComplete = lastReads.length > 0 && lastReads.every(isComplete);
   for (const read of reads) {
-    const { lower, upper } = additions.boundsOf(read, isEventual && !last.includes(read));
-    boundWidths.push(addExact(upper, -lower));
-    const problem = problemOf(read, isEventual);
-    if (problem === undefined) {
+    const anomaly = isEventual ? checkBounds(read, additions, 'stale') : checkFreshRead(read);
+    if (anomaly === undefined) {
       continue;
     }
-    if (last.includes(read) && countOf(read) < lower) {
+    const isTooLow = countOf(read) < requiredBounds(read).lower;
+    if (isTooLow && lastReads.includes(read)) {
       convergence.missing++;
     }
-    const isLate = last.length > 0 && countOf(read) < lower && last.every(isComplete);
-    const late = isLate ? ' The final reads include all additions, so this read may only be stale.' : '';
-    findings.add(problem.kind, read.completion.index, () => ({ ...problem, sentence: `${problem.sentence}${late}` }));
+    const note =
+      isTooLow && endsComplete ? ' The final reads include all additions, so this read may only be stale.' : '';
+    findings.add(anomaly.kind, read.completion.index, () => ({ ...anomaly, sentence: anomaly.sentence + note }));
   }
+
+  // Then check that every node has caught up in the end.
   if (findings.total === 0) {
-    convergence.checkStates(problemOf, (read) => `${countOf(read)}`);
+    convergence.checkStates(checkFreshRead, (read) => `${countOf(read)}`);
   }
+
   const stats = {
-    additions: additions.count,
-    acknowledged: additions.acknowledged,
+    additions: additions.calls.length,
+    acknowledged: additions.acknowledgedCount,
     reads: reads.length,
-    widest: maxOf(boundWidths),
+    widest: maxOf(reads.map(requiredBounds).map(({ lower, upper }) => addExact(upper, -lower))),
     ...findings.counts(),
   };
-  return convergence.verdict(stats, isComplete, () => {
-    if (isEventual) {
-      if (last.length === 0) {
-        return ['unknown', 'no final read succeeded, and other reads may be stale'];
-      }
-      const subject = last.length === 1 ? 'the final read has' : `all ${last.length} final reads have`;
-      return [true, `${subject} all additions; ${reads.length - last.length} earlier reads may have been stale`];
-    }
-    if (reads.length > 0) {
-      const subject = reads.length === 1 ? 'the only read lies' : `all ${reads.length} reads lie`;
-      return [true, `${subject} within the expected bounds`];
-    }
-    if (additions.acknowledged === 0) {
-      return ['unknown', 'no operation on the counter succeeded'];
-    }
-    const added = `${plural(additions.acknowledged, 'addition')} were acknowledged`;
-    return [true, `the counter was never read, so no bound was violated; ${added}`];
-  });
+  return convergence.verdict(stats, isComplete, () =>
+    isEventual ? eventualVerdict(reads, lastReads) : strictVerdict(reads, additions),
+  );
+}
+
+function eventualVerdict(reads: readonly Success[], lastReads: readonly Success[]): [true | 'unknown', string] {
+  if (lastReads.length === 0) {
+    return ['unknown', 'no final read succeeded, and other reads may be stale'];
+  }
+  const subject = lastReads.length === 1 ? 'the final read has' : `all ${lastReads.length} final reads have`;
+  return [true, `${subject} all additions; ${reads.length - lastReads.length} earlier reads may have been stale`];
+}
+
+function strictVerdict(reads: readonly Success[], { acknowledgedCount }: Additions): [true | 'unknown', string] {
+  if (reads.length > 0) {
+    const subject = reads.length === 1 ? 'the only read lies' : `all ${reads.length} reads lie`;
+    return [true, `${subject} within the expected bounds`];
+  }
+  if (acknowledgedCount === 0) {
+    return ['unknown', 'no operation on the counter succeeded'];
+  }
+  const added = `${plural(acknowledgedCount, 'addition')} were acknowledged`;
+  return [true, `the counter was never read, so no bound was violated; ${added}`];
 }
 
 function countOf({ completion }: Success): Numeric {
@@ -129,13 +140,15 @@ const maxSums = { finalRead: 65_536, otherRead: 32 };
  * Returns an anomaly for each read whose value is not the sum of the acknowledged additions and
  * some of the others.
  */
-function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initial: Numeric, last: readonly Success[]) {
+function impossibleSums(reads: readonly Success[], { calls, initial }: Additions, lastReads: readonly Success[]) {
   const anomalies = new Map<Success, Anomaly>();
   const amountOf = ({ invocation }: Pair) => invocation.value as Numeric;
   let certain = initial;
   for (const { read, acknowledged, possible } of updatesByRead(reads, calls)) {
     certain = acknowledged.map(amountOf).reduce(addExact, certain);
-    const max = last.includes(read) ? maxSums.finalRead : maxSums.otherRead;
+    const max = lastReads.includes(read) ? maxSums.finalRead : maxSums.otherRead;
+
+    // Enumerate the sums until one matches. Adding 0 makes a small bigint comparable to a number.
     const found = addExact(countOf(read), 0);
     const sums = new Set([addExact(certain, 0)]);
     for (const addition of possible) {
@@ -151,6 +164,7 @@ function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initi
     if (sums.has(found) || sums.size > max || ![...sums].every(isInteger)) {
       continue;
     }
+
     const { index } = read.completion;
     const sentence = `A read returned ${found} (operation #${index}), but ${certain} had definitely been added, and no subset of ${plural(possible.length, 'other addition')} makes up the difference.`;
     anomalies.set(read, { kind: 'impossible-sum', sentence, operations: [index] });
@@ -165,74 +179,80 @@ interface Bounds {
   readonly certain: Numeric;
 }
 
-/** A counter's additions, with running totals for each point in the history. */
-interface Additions {
-  readonly count: number;
-  readonly acknowledged: number;
-  /** Whether any of the added amounts was negative. */
-  readonly subtracts: boolean;
-  /**
-   * Returns the lowest and highest values that a read may return. If `mayBeStale` is set, the read
-   * is allowed to miss acknowledged additions.
-   */
-  boundsOf(read: Success, mayBeStale: boolean): Bounds;
-  /**
-   * Checks whether an out-of-bounds read would be in bounds if earlier additions that were reported
-   * as failed had taken effect after all. If so, returns the history index of the last failed
-   * addition, as a one-element list to cite in the report. Otherwise returns an empty list.
-   */
-  explainByFailedAdds(read: Success, found: Numeric, bounds: Bounds): readonly number[];
-}
+/**
+ * A `fresh` read must include the additions acknowledged before it began. A `stale` one need not.
+ */
+type Freshness = 'fresh' | 'stale';
 
-function indexAdditions(calls: readonly Pair[], initial: Numeric): Additions {
-  const certain: Addition[] = [];
-  const possible: Addition[] = [];
-  const failed: Addition[] = [];
-  for (const pair of calls) {
-    const { invocation, completion } = pair;
-    const amount = invocation.value;
-    if (!isNumeric(amount)) {
-      throw malformedError(invocation, 'the value of an addition must be a number');
+/** A counter's additions, with running totals for each point in the history. */
+class Additions {
+  readonly calls: readonly Pair[];
+  readonly initial: Numeric;
+  readonly acknowledgedCount: number;
+  readonly #acknowledged: RunningSums;
+  /** All additions that did not fail, counted from their invocations. */
+  readonly #invoked: RunningSums;
+  readonly #failed: Addition[] = [];
+
+  constructor(calls: readonly Pair[], initial: Numeric) {
+    const acknowledged: Addition[] = [];
+    const invoked: Addition[] = [];
+    for (const pair of calls) {
+      const { invocation, completion } = pair;
+      const amount = invocation.value;
+      if (!isNumeric(amount)) {
+        throw malformedError(invocation, 'the value of an addition must be a number');
+      }
+      if (isOk(pair) && returnsSum(pair)) {
+        throw returnedSumError(pair.completion);
+      }
+
+      if (completion?.type === 'fail') {
+        this.#failed.push({ index: completion.index, amount });
+      } else {
+        invoked.push({ index: invocation.index, amount });
+      }
+      if (completion?.type === 'ok') {
+        acknowledged.push({ index: completion.index, amount });
+      }
     }
-    if (completion?.type === 'fail') {
-      failed.push({ index: completion.index, amount });
-    } else {
-      possible.push({ index: invocation.index, amount });
-    }
-    if (completion?.type !== 'ok') {
-      continue;
-    }
-    if (returnsSum(pair)) {
-      throw returnedSumError(completion);
-    }
-    certain.push({ index: completion.index, amount });
+
+    this.calls = calls;
+    this.initial = initial;
+    this.acknowledgedCount = acknowledged.length;
+    this.#acknowledged = runningSums(acknowledged);
+    this.#invoked = runningSums(invoked);
   }
-  const bySign = (additions: readonly Addition[]) => ({
-    up: runningSum(additions.filter(({ amount }) => amount >= 0)),
-    down: runningSum(additions.filter(({ amount }) => amount < 0)),
-  });
-  const acknowledged = bySign(certain);
-  const invoked = bySign(possible);
-  return {
-    count: calls.length,
-    acknowledged: certain.length,
-    subtracts: invoked.down(Number.POSITIVE_INFINITY) !== 0,
-    boundsOf({ invocation, completion }, mayBeStale) {
-      const ackedIncrements = mayBeStale ? 0 : acknowledged.up(invocation.index);
-      const ackedDecrements = mayBeStale ? 0 : acknowledged.down(invocation.index);
-      return {
-        lower: addExact(initial, addExact(ackedIncrements, invoked.down(completion.index))),
-        upper: addExact(initial, addExact(invoked.up(completion.index), ackedDecrements)),
-        certain: addExact(ackedIncrements, ackedDecrements),
-      };
-    },
-    explainByFailedAdds({ completion }, found, { lower, upper }) {
-      const before = failed.filter(({ index }) => index < completion.index);
-      const highest = before.reduce((sum, { amount }) => (amount > 0 ? addExact(sum, amount) : sum), upper);
-      const lowest = before.reduce((sum, { amount }) => (amount < 0 ? addExact(sum, amount) : sum), lower);
-      return found >= lowest && found <= highest ? before.slice(-1).map(({ index }) => index) : [];
-    },
-  };
+
+  get hasDecrements(): boolean {
+    return this.#invoked.decrementsBefore(Number.POSITIVE_INFINITY) !== 0;
+  }
+
+  /**
+   * The lowest value has only the certain increments and all possible decrements. The highest has
+   * the reverse.
+   */
+  bounds({ invocation, completion }: Success, freshness: Freshness): Bounds {
+    const certainIncrements = freshness === 'stale' ? 0 : this.#acknowledged.incrementsBefore(invocation.index);
+    const certainDecrements = freshness === 'stale' ? 0 : this.#acknowledged.decrementsBefore(invocation.index);
+    return {
+      lower: addExact(this.initial, addExact(certainIncrements, this.#invoked.decrementsBefore(completion.index))),
+      upper: addExact(this.initial, addExact(this.#invoked.incrementsBefore(completion.index), certainDecrements)),
+      certain: addExact(certainIncrements, certainDecrements),
+    };
+  }
+
+  /**
+   * If a read would be within its bounds had the earlier failed additions taken effect after all,
+   * returns the history index of the last of them.
+   */
+  explainByFailure(read: Success, { lower, upper }: Bounds): number | undefined {
+    const found = countOf(read);
+    const failed = this.#failed.filter(({ index }) => index < read.completion.index);
+    const highest = failed.reduce((sum, { amount }) => (amount > 0 ? addExact(sum, amount) : sum), upper);
+    const lowest = failed.reduce((sum, { amount }) => (amount < 0 ? addExact(sum, amount) : sum), lower);
+    return found >= lowest && found <= highest ? failed.at(-1)?.index : undefined;
+  }
 }
 
 function returnedSumError(completion: Operation): RejectedOperationError {
@@ -248,6 +268,18 @@ interface Addition {
   readonly amount: Numeric;
 }
 
+interface RunningSums {
+  incrementsBefore(index: number): Numeric;
+  decrementsBefore(index: number): Numeric;
+}
+
+function runningSums(additions: readonly Addition[]): RunningSums {
+  return {
+    incrementsBefore: runningSum(additions.filter(({ amount }) => amount >= 0)),
+    decrementsBefore: runningSum(additions.filter(({ amount }) => amount < 0)),
+  };
+}
+
 /** Returns a function that gives the sum of all amounts added before a history index. */
 function runningSum(additions: readonly Addition[]): (index: number) => Numeric {
   const sorted = additions.toSorted((a, b) => a.index - b.index);
@@ -258,29 +290,34 @@ function runningSum(additions: readonly Addition[]): (index: number) => Numeric 
   return (index) => sums[binarySearch(0, sorted.length, (entry) => (sorted[entry]?.index ?? 0) >= index)] ?? 0;
 }
 
-function outOfBounds(
-  { invocation, completion }: Success,
-  found: Numeric,
-  { lower, upper, certain }: Bounds,
-  { subtracts }: Additions,
-  failed: readonly number[],
-) {
+function checkBounds(read: Success, additions: Additions, freshness: Freshness): Anomaly | undefined {
+  const found = countOf(read);
+  const bounds = additions.bounds(read, freshness);
+  const { lower, upper, certain } = bounds;
+  if (found >= lower && found <= upper) {
+    return undefined;
+  }
+
+  const { invocation, completion } = read;
   const isTooHigh = found > upper;
   const limit = isTooHigh
     ? `at most ${upper} was possible, because no more had been requested before it ended`
     : `at least ${lower} was expected, because ${certain} had definitely been added before it began (operation #${invocation.index})`;
-  const explanation =
-    failed.length > 0
-      ? 'The read includes an addition that had failed.'
-      : subtracts
-        ? 'An addition is missing, or was counted twice.'
-        : isTooHigh
-          ? 'An addition was counted twice, or was never requested.'
-          : 'An acknowledged addition is missing.';
+
+  const failedIndex = additions.explainByFailure(read, bounds);
+  let explanation = 'An acknowledged addition is missing.';
+  if (failedIndex !== undefined) {
+    explanation = 'The read includes an addition that had failed.';
+  } else if (additions.hasDecrements) {
+    explanation = 'An addition is missing, or was counted twice.';
+  } else if (isTooHigh) {
+    explanation = 'An addition was counted twice, or was never requested.';
+  }
+
   return {
     kind: 'out-of-bounds',
     sentence: `A read returned ${found} (operation #${completion.index}), but ${limit}. ${explanation}`,
-    operations: sortedIndices(invocation.index, completion.index, ...failed),
-    details: { found, lower, upper, ...(found < lower ? { missing: Number(lower) - Number(found) } : {}) },
+    operations: sortedIndices(invocation.index, completion.index, failedIndex ?? completion.index),
+    details: { found, lower, upper, missing: isTooHigh ? undefined : Number(lower) - Number(found) },
   };
 }

@@ -45,13 +45,15 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
   const transactions = validatedCalls(history, longForkVocabulary);
   const writes = collectWrites(transactions);
   const findings = new AnomalyCollector();
-  const partialReads = new Map<Identity, Map<Identity, PartialRead>>();
+  const partialReads: PartialReads = new Map();
   /**
    * The first value read for each key. If the history records no writes, later reads are compared
    * with this value instead of the written one.
    */
   const firstValues = new Map<Identity, Identity>();
+  /** The reasons why this history is not a long-fork test. */
   const problems: string[] = [];
+
   let reads = 0;
   for (const pair of transactions.filter(isOk)) {
     const read = readOf(pair);
@@ -64,10 +66,15 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
         `operation #${pair.completion.index} reads ${plural(read.keys.length, 'key')}, but the group size is ${groupSize}`,
       );
     }
-    checkValues(read, writes, firstValues, findings, problems);
+    if (writes.keys.size === 0) {
+      compareWithOtherReads(read, firstValues, problems);
+    } else {
+      compareWithWrites(read, writes, findings, problems);
+    }
     checkForks(read, partialReads, findings);
   }
   checkLostWrites(history, transactions, writes, findings);
+
   const stats = { reads, keys: writes.keys.size, ...findings.counts() };
   return findings.verdict(stats, () => {
     if (reads === 0) {
@@ -130,6 +137,7 @@ function collectWrites(transactions: readonly Pair[]): Writes {
       const id = identityOf(key);
       const outcome = operationOutcome(pair);
       const failed = outcome === 'fail';
+
       const known = keys.get(id);
       if (known !== undefined && !known.failed && !failed) {
         duplicates.push(`key ${displayValue(key)} is written more than once (operation #${pair.invocation.index})`);
@@ -152,30 +160,24 @@ function readOf(pair: Success): Read | null {
   return isRead ? { pair, keys: microOps.map(([, key, value]) => ({ key, value: value ?? null })) } : null;
 }
 
-function checkValues(
-  { pair, keys }: Read,
-  writes: Writes,
-  firstValues: Map<Identity, Identity>,
-  findings: AnomalyCollector,
-  problems: string[],
-): void {
+/** In a history without writes, two values of one key show that it was written twice. */
+function compareWithOtherReads({ pair, keys }: Read, firstValues: Map<Identity, Identity>, problems: string[]): void {
+  for (const { key, value } of keys.filter((entry) => entry.value !== null)) {
+    const first = getOrCreate(firstValues, identityOf(key), () => identityOf(value));
+    if (first !== identityOf(value)) {
+      problems.push(`reads show two values of key ${displayValue(key)} (operation #${pair.completion.index})`);
+    }
+  }
+}
+
+/** Reports a `garbage-read` for each value that no write explains. */
+function compareWithWrites({ pair, keys }: Read, writes: Writes, findings: AnomalyCollector, problems: string[]): void {
   const { index } = pair.completion;
   for (const { key, value } of keys) {
     if (value === null) {
       continue;
     }
-    const id = identityOf(key);
-    // If the history contains no writes, reads can only be compared with each other.
-    if (writes.keys.size === 0) {
-      const other = firstValues.get(id);
-      if (other === undefined) {
-        firstValues.set(id, identityOf(value));
-      } else if (other !== identityOf(value)) {
-        problems.push(`reads show two values of key ${displayValue(key)} (operation #${index})`);
-      }
-      continue;
-    }
-    const write = writes.keys.get(id);
+    const write = writes.keys.get(identityOf(key));
     if (write?.value === identityOf(value) && !write.failed) {
       continue;
     }
@@ -185,6 +187,7 @@ function checkValues(
       );
       continue;
     }
+
     const failed = write?.value === identityOf(value) ? write.index : null;
     const reason =
       failed === null ? 'which was never written to it' : `whose write had definitely failed (operation #${failed})`;
@@ -202,6 +205,9 @@ interface PartialRead {
   readonly value: unknown;
 }
 
+/** `get(x).get(y)` is the first read that observed the write to x, but not the write to y. */
+type PartialReads = Map<Identity, Map<Identity, PartialRead>>;
+
 /** Finds acknowledged writes that are missing from all final reads. */
 function checkLostWrites(
   history: readonly Operation[],
@@ -214,6 +220,7 @@ function checkLostWrites(
     .filter(isOk)
     .filter(({ invocation }) => invocation.index > recovered)
     .flatMap((pair) => readOf(pair) ?? []);
+
   /**
    * For each key, the last read of it after recovery, and whether any read after recovery found a
    * value for it.
@@ -225,6 +232,7 @@ function checkLostWrites(
       found.set(id, { pair, key, isSeen: value !== null || found.get(id)?.isSeen === true });
     }
   }
+
   for (const [id, { pair, key, isSeen }] of found) {
     const write = writes.keys.get(id);
     if (isSeen || write?.acknowledged !== true) {
@@ -242,22 +250,20 @@ function checkLostWrites(
  * Reports a long fork if this read observed the write to one key but not to another, and an earlier
  * read observed the opposite.
  */
-function checkForks(
-  { pair, keys }: Read,
-  partialReads: Map<Identity, Map<Identity, PartialRead>>,
-  findings: AnomalyCollector,
-): void {
+function checkForks({ pair, keys }: Read, partialReads: PartialReads, findings: AnomalyCollector): void {
   const seen = keys.filter(({ value }) => value !== null);
   const unseen = keys.filter(({ value }) => value === null);
+
   let isReported = false;
   for (const { key, value } of seen) {
     const id = identityOf(key);
-    const after = getOrCreate(partialReads, id, () => new Map<Identity, PartialRead>());
+    const byMissedKey = getOrCreate(partialReads, id, () => new Map<Identity, PartialRead>());
     for (const { key: other } of unseen) {
       const otherId = identityOf(other);
-      if (!after.has(otherId)) {
-        after.set(otherId, { pair, value });
+      if (!byMissedKey.has(otherId)) {
+        byMissedKey.set(otherId, { pair, value });
       }
+
       const reverse = partialReads.get(otherId)?.get(id);
       // Report at most one fork per read, because all of the read's keys reveal the same fork.
       if (reverse === undefined || isReported) {

@@ -23,6 +23,8 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
       throw malformedError(invocation, 'a monotonic value cannot have a negative addition');
     }
   }
+
+  // Compare each read with the highest earlier one of its process.
   const reads = filterCalls(calls, 'read').filter(isOk);
   const highest = new Map<Operation['process'], { readonly read: Success; readonly value: Numeric }>();
   const findings = new AnomalyCollector();
@@ -33,6 +35,7 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
     if (value !== Number.NEGATIVE_INFINITY && !isNumeric(value)) {
       throw malformedError(completion, 'the value of a read must be a number');
     }
+
     const previous = highest.get(sessionOf(invocation));
     if (previous !== undefined) {
       compared++;
@@ -43,6 +46,7 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
     }
     findings.add('non-monotonic-read', read.completion.index, () => nonMonotonic(previous.read, read));
   }
+
   const stats = { reads: reads.length, processes: highest.size, ...findings.counts() };
   return findings.verdict(stats, () => {
     if (compared === 0) {

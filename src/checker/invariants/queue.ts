@@ -1,3 +1,7 @@
+// Checkers for queues that guarantee no order. They only count, for each element, how often it was
+// enqueued, acknowledged and dequeued. For FIFO order, use linearizability with the model of a
+// queue.
+
 import { plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
@@ -60,6 +64,7 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   const queue = observe(history, options);
   const findings = new AnomalyCollector();
   checkDequeues(queue, options, findings);
+
   const missing = [...queue.elements.values()].filter(
     (element) => element.dequeued.length < element.acknowledged.length,
   );
@@ -73,6 +78,7 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   // Keep the run waiting for all missing elements, even those that a dequeue with an unknown
   // outcome may have taken: they may be redelivered.
   convergence.missing = count;
+
   let lastArrival = initialIndex;
   for (const { dequeued } of queue.elements.values()) {
     lastArrival = Math.max(lastArrival, dequeued[0] ?? initialIndex);
@@ -80,6 +86,7 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   // A dequeue that found the queue empty shows convergence only if no new element was dequeued
   // after it.
   const isComplete = ({ completion }: Success) => completion.index > lastArrival || dequeuedBy(completion).length > 0;
+
   const stats = { ...computeStats(queue), ...findings.counts() };
   return convergence.verdict(stats, isComplete, () => {
     const times = options.atLeastOnce ? 'at least once' : 'once';
@@ -118,6 +125,7 @@ interface Queue {
   readonly dequeues: readonly Pair[];
 }
 
+/** Collects the enqueues and dequeues of each element. */
 function observe(history: readonly Operation[], { initial }: QueueOptions): Queue {
   const elements = new Map<Identity, Element>();
   const elementOf = (value: unknown): Element =>
@@ -128,11 +136,13 @@ function observe(history: readonly Operation[], { initial }: QueueOptions): Queu
       failed: null,
       dequeued: [],
     }));
+
   for (const value of initialElements(initial)) {
     const element = elementOf(value);
     element.enqueued.push(initialIndex);
     element.acknowledged.push(initialIndex);
   }
+
   let uncertain = 0;
   const pairs = validatedCalls(history, queueVocabulary);
   for (const pair of pairs) {
@@ -154,6 +164,7 @@ function observe(history: readonly Operation[], { initial }: QueueOptions): Queu
       element.acknowledged.push(completion.index);
     }
   }
+
   const dequeues = filterCalls(pairs, 'dequeue', 'drain');
   for (const { completion } of dequeues.filter(isOk).sort((a, b) => a.completion.index - b.completion.index)) {
     for (const value of dequeuedBy(completion)) {
@@ -181,6 +192,7 @@ function dequeuedBy(completion: Operation): readonly unknown[] {
   throw malformedError(completion, 'the value of a drain must be the list of the elements that it removed');
 }
 
+/** The nth dequeue of an element needs n enqueues of it that began before the dequeue ended. */
 function checkDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOptions, findings: AnomalyCollector): void {
   for (const element of elements.values()) {
     let available = 0;
@@ -203,12 +215,12 @@ function checkDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOption
 function unexpected({ value, enqueued, failed }: Element, index: number) {
   const taken = `Element ${displayValue(value)} was dequeued (operation #${index})`;
   const [later] = enqueued;
-  const reason =
-    later !== undefined
-      ? `before it was enqueued (operation #${later})`
-      : failed === null
-        ? 'but it was never enqueued'
-        : `although its enqueue had definitely failed (operation #${failed})`;
+  let reason = 'but it was never enqueued';
+  if (later !== undefined) {
+    reason = `before it was enqueued (operation #${later})`;
+  } else if (failed !== null) {
+    reason = `although its enqueue had definitely failed (operation #${failed})`;
+  }
   return {
     sentence: `${taken}, ${reason}.`,
     operations: sortedIndices(index, later ?? index, failed ?? index),

@@ -62,14 +62,7 @@ export const invariants: readonly Invariant[] = [
     functions: setVocabulary.functions,
     options: ['initial', 'partial'],
     checker: (options) => perKeyChecker(options, checkSetFull),
-    recognizes: (history, functions) =>
-      isSubset(functions, setVocabulary.functions) &&
-      (functions.has('add') || functions.has('broadcast') || functions.has('request')) &&
-      // Counters also use `add` and `read`, so require a read that returned a list. If no read
-      // returned a value at all, the two cannot be told apart, and this checker accepts the history
-      // too.
-      (history.some(isReadWhere((value) => Array.isArray(value))) ||
-        !history.some(isReadWhere((value) => !isMissing(value)))),
+    recognizes: isSetHistory,
   },
   {
     name: 'bank',
@@ -154,12 +147,19 @@ function perKeyChecker(
   });
 }
 
-function isSubset(functions: ReadonlySet<string>, names: readonly string[]): boolean {
-  return functions.size > 0 && [...functions].every((f) => names.includes(f));
+function isSetHistory(history: readonly Operation[], functions: ReadonlySet<string>): boolean {
+  const hasAdditions = [...functions].some((f) => f !== 'read');
+  if (!isSubset(functions, setVocabulary.functions) || !hasAdditions) {
+    return false;
+  }
+  // Counters also use `add` and `read`, so require a read that returned a list. If no read returned
+  // a value at all, the two cannot be told apart, and the history counts as that of a set.
+  const reads = history.filter(({ type, f, value }) => type === 'ok' && f === 'read' && !isMissing(value));
+  return reads.length === 0 || reads.some(({ value }) => Array.isArray(value));
 }
 
-function isReadWhere(condition: (value: unknown) => boolean): (operation: Operation) => boolean {
-  return ({ type, f, value }) => type === 'ok' && f === 'read' && condition(value);
+function isSubset(functions: ReadonlySet<string>, names: readonly string[]): boolean {
+  return functions.size > 0 && [...functions].every((f) => names.includes(f));
 }
 
 /**

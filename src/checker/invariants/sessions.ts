@@ -55,6 +55,9 @@ export const sessionsVocabulary: Vocabulary = {
  * form a cycle, no version order exists. The cycle is reported under the name of the violated
  * guarantee. Reading a value that was never written is a `garbage-read`.
  *
+ * For example, if one session writes 1 and then 2, and another reads 2 and then 1, each value would
+ * have to be older than the other.
+ *
  * Each key is checked separately, since ordering across keys is a matter of causal consistency.
  * Values must be unique: a key cannot be checked if the same value was written to it twice.
  */
@@ -62,6 +65,7 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
   const registers = collectRegisters(history, initial);
   const findings = new AnomalyCollector();
   const recovered = recoveryIndex(history);
+
   let ambiguous: Register | null = null;
   let steps = 0;
   for (const register of registers.values()) {
@@ -71,6 +75,7 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
     }
     steps += checkRegister(register, recovered, findings);
   }
+
   const stats = { keys: registers.size, checked: steps, ...findings.counts() };
   return findings.verdict(stats, () => {
     if (ambiguous !== null) {
@@ -88,6 +93,7 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
 /** A read or write of a key by a session. */
 interface Access {
   readonly kind: 'read' | 'write';
+  /** Identifies the value. Null for the initial one. */
   readonly version: Identity;
   readonly value: unknown;
   readonly process: Operation['process'];
@@ -116,23 +122,25 @@ function collectRegisters(history: readonly Operation[], initial: unknown): Map<
       writes: new Map(),
       duplicateValue: null,
     }));
+
     const outcome = operationOutcome(pair);
-    const first = identityOf(initialAt(initial, key));
+    const initialVersion = identityOf(initialAt(initial, key));
     // Writing the initial value counts as a duplicate write, because reads cannot distinguish it
     // from the initial state.
-    if (f === 'write' && first !== null && identityOf(invocation.value) === first) {
+    if (f === 'write' && initialVersion !== null && identityOf(invocation.value) === initialVersion) {
       register.duplicateValue ??= invocation.value;
     }
     if (f === 'write') {
       recordWrite(register, pair);
     }
+
     if (outcome === 'fail' || (f === 'read' && !isOk(pair))) {
       continue;
     }
     const { index, value } = f === 'read' && isOk(pair) ? pair.completion : invocation;
     addToList(register.sessions, process, {
       kind: f === 'read' ? 'read' : 'write',
-      version: identityOf(value) === first ? null : identityOf(value),
+      version: identityOf(value) === initialVersion ? null : identityOf(value),
       value: value ?? null,
       process,
       index,
@@ -186,6 +194,7 @@ function checkRegister(register: Register, recovered: number, findings: AnomalyC
       }
     });
   }
+
   const [cycle] = findVersionCycles(edges, null);
   if (cycle !== undefined) {
     reportCycle(register, cycle, findings);
@@ -208,6 +217,7 @@ function checkLostWrites(
   if (last === undefined) {
     return;
   }
+
   const isReplaced = followsAll(new Set(finalReads.map(({ version }) => version)), null, edges);
   for (const [version, { outcome, index }] of register.writes) {
     if (outcome !== 'ok' || !isReplaced(version)) {
@@ -231,6 +241,7 @@ function checkRead(register: Register, { version, value, index }: Access, findin
   if (write !== undefined && write.outcome !== 'fail') {
     return;
   }
+
   const reason =
     write === undefined ? 'which was never written' : `whose write definitely failed (operation #${write.index})`;
   findings.add('garbage-read', index, () => ({
@@ -246,6 +257,7 @@ function reportCycle(register: Register, cycle: readonly VersionEdge[], findings
   );
   const [kind = 'monotonic-reads'] = violated;
   const last = cycle.reduce((index, { accesses: [, to] }) => Math.max(index, to.index), 0);
+
   findings.add(kind, last, () => {
     const steps = cycle.map(
       ({ accesses: [from, to] }) => `process ${from.process} ${describeAccess(from)} and then ${describeAccess(to)}`,

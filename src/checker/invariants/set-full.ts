@@ -54,83 +54,70 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
   const calls = validatedCalls(history, setVocabulary);
   const attempts = collectAttempts(calls, initial);
   const reads = filterCalls(calls, 'read').filter(isOk);
+
   const findings = new AnomalyCollector();
   const elements = trackElements(attempts, reads, findings, labels);
-  const delaysNs: number[] = [];
-  let stable = 0;
-  let stale = 0;
-  let neverRead = 0;
-  let vanished = 0;
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, options);
   const finalElements = new Set(convergence.last.flatMap(({ completion }) => readElements(completion).map(identityOf)));
-  /** The set elements that every node's last read must contain. */
-  const required: TrackedElement[] = [];
+
+  const stable: TrackedElement[] = [];
+  let neverRead = 0;
+  let vanished = 0;
   for (const element of elements) {
-    const outcome = classifyElement(element, finalElements.has(identityOf(element.attempt.element)));
-    switch (outcome) {
-      case 'unknown':
-        break;
-      case 'never-read':
-        neverRead++;
-        break;
-      case 'lost':
-        convergence.report('lost', element.attempt.acknowledged ?? element.attempt.invoked, () =>
-          lost(element, labels),
-        );
-        break;
-      case 'vanished':
-        vanished++;
-        if (!dirtyReads) {
-          convergence.report('vanished', element.absent?.completion.index, () => lost(element, labels));
-        }
-        break;
-      case 'stable': {
-        stable++;
-        if (!dirtyReads || element.attempt.acknowledged !== null) {
-          required.push(element);
-        }
-        const delayNs = delayOf(element);
-        if (delayNs !== null) {
-          delaysNs.push(delayNs);
-        }
-        if (!isStale(element)) {
-          break;
-        }
-        stale++;
-        if (linearizable) {
-          findings.add('stale', element.absent?.completion.index, () => staleRead(element, labels));
-        }
+    const { attempt, absent } = element;
+    const outcome = classifyElement(element, finalElements);
+    if (outcome === 'never-read') {
+      neverRead++;
+    } else if (outcome === 'lost') {
+      convergence.report('lost', attempt.acknowledged ?? attempt.invoked, () => lost(element, labels));
+    } else if (outcome === 'vanished') {
+      vanished++;
+      if (!dirtyReads) {
+        convergence.report('vanished', absent?.completion.index, () => lost(element, labels));
+      }
+    } else if (outcome === 'stable') {
+      stable.push(element);
+      if (linearizable && isStale(element)) {
+        findings.add('stale', absent?.completion.index, () => staleRead(element, labels));
       }
     }
   }
+
+  // An element that stayed in the set must have reached every node.
+  const required = stable.filter(({ attempt }) => !dirtyReads || attempt.acknowledged !== null);
   for (const read of convergence.last) {
-    const missing = missingFrom(read, required, convergence.mustAgree);
+    const missing = missingFrom(read, convergence.mustAgree ? required : knownBefore(read, required));
     if (missing.length > 0) {
       convergence.reportNode(read, describeMissing(read, missing, labels));
     }
   }
+
   const stats = {
     attempted: attempts.size,
     reads: reads.length,
-    stable,
-    stale,
+    stable: stable.length,
+    stale: stable.filter(isStale).length,
     neverRead,
     vanished,
-    visibleAfterNs: quantilesOf(delaysNs),
+    visibleAfterNs: quantilesOf(stable.flatMap((element) => delayOf(element) ?? [])),
     ...findings.counts(),
   };
-  const isComplete = (read: Success): boolean => missingFrom(read, required).length === 0;
-  return convergence.verdict(stats, isComplete, () => {
-    if (stable === 0) {
-      const reason =
-        reads.length === 0 ? 'no read succeeded' : `no read began after one was known to ${labels.present}`;
-      return ['unknown', `${reason}, so no ${labels.noun} could be checked`];
-    }
-    const late = neverRead === 0 ? '' : `; ${neverRead} were acknowledged too late to be read`;
-    const vanishedNote = vanished === 0 ? '' : `; ${vanished} that were read, but never acknowledged, are gone`;
-    const subject = stable === 1 ? `the one ${labels.noun}` : `all ${plural(stable, labels.noun)}`;
-    return [true, `${subject} observable by a read ${labels.stayed}${late}${vanishedNote}`];
-  });
+  const isComplete = (read: Success): boolean => missingFrom(read, knownBefore(read, required)).length === 0;
+  return convergence.verdict(stats, isComplete, () => verdictWithoutAnomalies(stats, labels));
+}
+
+function verdictWithoutAnomalies(
+  { reads, stable, neverRead, vanished }: Record<'reads' | 'stable' | 'neverRead' | 'vanished', number>,
+  labels: SetLabels,
+): [true | 'unknown', string] {
+  if (stable === 0) {
+    const reason = reads === 0 ? 'no read succeeded' : `no read began after one was known to ${labels.present}`;
+    return ['unknown', `${reason}, so no ${labels.noun} could be checked`];
+  }
+  const late = neverRead === 0 ? '' : `; ${neverRead} were acknowledged too late to be read`;
+  const vanishedNote = vanished === 0 ? '' : `; ${vanished} that were read, but never acknowledged, are gone`;
+  const subject = stable === 1 ? `the one ${labels.noun}` : `all ${plural(stable, labels.noun)}`;
+  return [true, `${subject} observable by a read ${labels.stayed}${late}${vanishedNote}`];
 }
 
 /** A set element, with the reads that decide whether it stayed in the set or was lost. */
@@ -149,6 +136,10 @@ interface TrackedElement {
   absent: Success | null;
 }
 
+/**
+ * Finds the deciding reads of each element, and reports `unexpected` and `duplicated` ones on the
+ * way.
+ */
 function trackElements(
   attempts: ReadonlyMap<Identity, Attempt>,
   reads: readonly Success[],
@@ -163,6 +154,7 @@ function trackElements(
     const known = acknowledged === null ? null : { index: acknowledged, time: acknowledgedTime };
     elements.push({ attempt, known, present: null, absent: null });
   }
+
   const unresolved = new UnresolvedElements(elements);
   const reported = new Set<Identity>();
   /** For each duplicated element, the first read that contains it more than once. */
@@ -179,11 +171,13 @@ function trackElements(
       if (isRepeated) {
         repeated.set(id, { value, read });
       }
+
       const elementIndex = elementIndices.get(id);
       if (elementIndex !== undefined) {
         unresolved.mark(elementIndex, readNumber);
         markPresent(elements[elementIndex]!, read);
       }
+
       if (isPossible(attempts.get(id), read) || reported.has(id)) {
         continue;
       }
@@ -192,6 +186,7 @@ function trackElements(
     }
     unresolved.markAbsent(read, readNumber);
   });
+
   for (const [id, { value, read }] of [...repeated].reverse()) {
     findings.add('duplicated', attempts.get(id)?.invoked ?? read.completion.index, () =>
       duplicated(value, read, labels, attempts.get(id)),
@@ -267,13 +262,17 @@ class UnresolvedElements {
 type ElementOutcome = 'stable' | 'lost' | 'vanished' | 'never-read' | 'unknown';
 
 /**
- * Classifies an element. `isKept` says that the last final read of some node contains it, so it is
- * not lost even if a later read misses it.
+ * Classifies an element. `finalElements` are those in the last final read of some node, which are
+ * not lost even if a later read misses them.
  */
-function classifyElement({ attempt, known, present, absent }: TrackedElement, isKept: boolean): ElementOutcome {
+function classifyElement(
+  { attempt, known, present, absent }: TrackedElement,
+  finalElements: ReadonlySet<Identity>,
+): ElementOutcome {
   if (known === null) {
     return 'unknown';
   }
+  const isKept = finalElements.has(identityOf(attempt.element));
   const lastSeen = present?.invocation.index ?? -1;
   if (absent !== null && known.index < absent.invocation.index && lastSeen < absent.invocation.index && !isKept) {
     const isAcknowledged = attempt.acknowledged !== null && attempt.acknowledged < absent.invocation.index;
@@ -282,16 +281,14 @@ function classifyElement({ attempt, known, present, absent }: TrackedElement, is
   return present === null ? 'never-read' : 'stable';
 }
 
-/**
- * Returns the elements missing from a read. Unless `isLatest` is set, counts only elements known to
- * be in the set before the read began.
- */
-function missingFrom({ invocation, completion }: Success, elements: readonly TrackedElement[], isLatest = false) {
+/** The elements that were known to be in the set before a read began. */
+function knownBefore({ invocation }: Success, elements: readonly TrackedElement[]): TrackedElement[] {
+  return elements.filter(({ known }) => known !== null && known.index < invocation.index);
+}
+
+function missingFrom({ completion }: Success, elements: readonly TrackedElement[]): TrackedElement[] {
   const found = new Set(readElements(completion).map(identityOf));
-  const expectedElements = elements.filter(
-    ({ known }) => isLatest || (known !== null && known.index < invocation.index),
-  );
-  return expectedElements.filter(({ attempt }) => !found.has(identityOf(attempt.element)));
+  return elements.filter(({ attempt }) => !found.has(identityOf(attempt.element)));
 }
 
 function describeMissing({ completion }: Success, missing: readonly TrackedElement[], { noun }: SetLabels) {
@@ -329,10 +326,9 @@ function lost({ attempt, known, present, absent }: TrackedElement, labels: SetLa
   const element = elementName(attempt, labels);
   const index = known?.index ?? attempt.invoked;
   const missing = absent?.completion.index ?? attempt.invoked;
+  const unacknowledgedNote = attempt.acknowledged === null ? ', though it was never acknowledged' : '';
   const evidence =
-    index === attempt.acknowledged
-      ? describeAck(index)
-      : `had been read (operation #${index})${attempt.acknowledged === null ? ', though it was never acknowledged' : ''}`;
+    index === attempt.acknowledged ? describeAck(index) : `had been read (operation #${index})${unacknowledgedNote}`;
   const last =
     present === null || present.completion.index === index
       ? ''

@@ -34,6 +34,7 @@ export function duplicated(element: unknown, { completion }: Success, labels: Se
   };
 }
 
+/** Describes an element that a read must not contain; see `isPossible`. */
 export function unexpected(
   element: unknown,
   attempt: Attempt | undefined,
@@ -45,6 +46,7 @@ export function unexpected(
   if (attempt === undefined) {
     return { sentence: `${read}, which was never ${verb}.`, operations: [completion.index], details };
   }
+
   const { invoked, failed } = attempt;
   const reason =
     invoked > completion.index
@@ -120,20 +122,20 @@ export function collectAttempts(calls: readonly Pair[], initial: unknown): Map<I
       impossible: false,
     });
   }
+
+  // An element may be added several times, so each add is merged with the earlier ones.
   for (const pair of filterCalls(calls, 'add', 'broadcast', 'request')) {
     const { invocation, completion } = pair;
     const outcome = operationOutcome(pair);
     const id = identityOf(invocation.value);
     const known = attempts.get(id);
-    const isFirst =
-      outcome === 'ok' &&
-      completion !== null &&
-      (known === undefined || known.acknowledged === null || completion.index < known.acknowledged);
+    const isFirstAck =
+      completion?.type === 'ok' && completion.index < (known?.acknowledged ?? Number.POSITIVE_INFINITY);
     attempts.set(id, {
       element: invocation.value,
       invoked: known?.invoked ?? invocation.index,
-      acknowledged: isFirst ? completion.index : (known?.acknowledged ?? null),
-      acknowledgedTime: isFirst ? completion.time : known?.acknowledgedTime,
+      acknowledged: isFirstAck ? completion.index : (known?.acknowledged ?? null),
+      acknowledgedTime: isFirstAck ? completion.time : known?.acknowledgedTime,
       failed: outcome === 'fail' ? (completion?.index ?? null) : (known?.failed ?? null),
       impossible: outcome === 'fail' && (known?.impossible ?? true),
     });

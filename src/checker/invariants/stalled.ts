@@ -6,14 +6,15 @@ import { isOk } from './values.ts';
 
 /**
  * Adds the anomaly `not-resumed` to a result with lost requests, if none that was acknowledged
- * after the faults took effect either. That tells a worker which never resumes from a job which a
- * fault has lost.
+ * after the faults took effect either. That distinguishes a worker that never resumes from a single
+ * job that a fault has lost.
  */
 export function withStalledWork(result: CheckerResult, history: readonly Operation[]): CheckerResult {
   const recovery = history.findLast((operation) => isEventStart(operation, 'recovery'));
   if (recovery === undefined || !result.anomalies.some(({ kind }) => kind === 'lost')) {
     return result;
   }
+
   const calls = clientPairs(history)
     .filter(isOk)
     .filter(({ invocation }) => invocation.index > recovery.index);
@@ -24,6 +25,7 @@ export function withStalledWork(result: CheckerResult, history: readonly Operati
   if (requests.length === 0 || requests.some(({ invocation }) => effects.has(invocation.value))) {
     return result;
   }
+
   const sentence = `Work did not resume: ${plural(requests.length, 'request')} got an acknowledgement after all faults were healed, and none took effect.`;
   const operations = requests.map(({ completion }) => completion.index);
   const anomalies = [{ kind: 'not-resumed', sentence, operations }, ...result.anomalies];

@@ -17,6 +17,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
   const findings = new AnomalyCollector();
   const recovery = history.find((operation) => isEvent(operation, 'recovery'));
   const isFinal = ({ invocation }: Pair): boolean => recovery !== undefined && invocation.index > recovery.index;
+
   let soldOut = 0;
   let stuck = 0;
   for (const [item, operations] of splitByKey(history.filter(({ process }) => process !== 'nemesis'))) {
@@ -25,6 +26,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
     if (create === undefined) {
       continue;
     }
+
     const quantity = Number(create.invocation.value);
     const takes = filterCalls(calls, 'take').filter(isOk);
     const sales = takes.filter(({ completion }) => completion.value === true);
@@ -34,6 +36,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
     if (filterCalls(calls, 'take').some(isFinal) && !takes.some(isFinal)) {
       stuck++;
     }
+
     if (sales.length <= quantity) {
       continue;
     }
@@ -44,6 +47,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
       details: { item, quantity, taken: sales.length },
     }));
   }
+
   return findings.verdict({ soldOut, ...findings.counts() }, () => {
     if (soldOut === 0) {
       return ['unknown', 'no item was seen to sell out, so its limit was not tested'];

@@ -15,6 +15,7 @@ export function checkUniqueIds(history: readonly Operation[]): CheckerResult {
   const pairs = validatedCalls(history, idsVocabulary);
   const findings = new AnomalyCollector();
   const firstIndexById = new Map<Identity, number>();
+
   const successes = pairs.filter(isOk).toSorted((a, b) => a.completion.index - b.completion.index);
   for (const { completion } of successes) {
     const { value, index } = completion;
@@ -33,6 +34,7 @@ export function checkUniqueIds(history: readonly Operation[]): CheckerResult {
       details: { id: value },
     }));
   }
+
   const stats = { attempted: pairs.length, generated: successes.length, distinct: firstIndexById.size };
   return findings.verdict(stats, () =>
     successes.length === 0

@@ -1,3 +1,6 @@
+// What the invariant checkers share: selecting calls, comparing and printing values, and arithmetic
+// that stays exact for 64-bit integers and decimal amounts.
+
 import { UsageError } from '../../base/errors.ts';
 import { isEvent } from '../../history/events.ts';
 import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
@@ -40,16 +43,19 @@ export function isMarkedFinal({ invocation, completion }: Pair): boolean {
 
 /**
  * For each read, yields the updates acknowledged between the previous read's start and its own, and
- * the uncertain ones that it may also reflect.
+ * the uncertain ones that it may also reflect. Both lists must be in invocation order.
  */
 export function* updatesByRead(reads: readonly Success[], updates: readonly Pair[]) {
-  let open = [] as Pair[];
+  /** The updates that have been invoked, but not yet yielded as acknowledged. */
+  let open: Pair[] = [];
   let next = 0;
   for (const read of reads) {
-    const isInvoked = (update?: Pair): update is Pair => (update?.invocation.index ?? Infinity) < read.completion.index;
-    for (let update = updates[next]; isInvoked(update); update = updates[++next]) {
-      open.push(update);
+    const isInvoked = (update: Pair): boolean => update.invocation.index < read.completion.index;
+    while (next < updates.length && isInvoked(updates[next]!)) {
+      open.push(updates[next]!);
+      next++;
     }
+
     const isAcknowledged = (update: Pair): boolean => isOk(update) && update.completion.index < read.invocation.index;
     const acknowledged = open.filter(isAcknowledged);
     open = open.filter((update) => !isAcknowledged(update) && operationOutcome(update) !== 'fail');
@@ -130,6 +136,7 @@ export function addExact(a: Numeric, b: Numeric): Numeric {
   } else if (!isInteger(a) || !isInteger(b)) {
     return Number(a) + Number(b);
   }
+
   const exact = BigInt(a) + BigInt(b);
   return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
 }

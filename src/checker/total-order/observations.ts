@@ -331,7 +331,7 @@ function deliveriesValue(completion: Operation): DeliveriesValue {
 }
 
 function isPosition(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 1;
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 1;
 }
 
 function malformed({ index }: Operation, message: string): UsageError {

@@ -24,6 +24,7 @@ export function checkHistory(history: Iterable<Operation>, request: CheckerOptio
     if (request.partial !== true) {
       return runChecker(history, request);
     }
+
     const { operations, changedCount: preexistingCount } = dropPreexistingValues([...history]);
     const results = runChecker(operations, request);
     if (preexistingCount === 0) {
@@ -74,6 +75,7 @@ function withOriginHint(
   if (first === undefined || initial !== undefined || partial === true) {
     return results;
   }
+
   const origin = describeValueOrigin(history, first.operations);
   const sentence = `${first.sentence} ${origin}`.trim();
   return {

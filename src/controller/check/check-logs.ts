@@ -25,12 +25,14 @@ export function searchNodeLogs(
   isSimulated = false,
 ): NodeLogsValue {
   const systemPatterns = failurePatterns.map((pattern) => ({ kind: 'failing-line', pattern }));
+
   // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a
   // failure. A simulation prints such lines itself, also for exits that a fault explains, and
   // records every other crash anyway.
   const genericPatterns = crashPatterns.filter(
     ({ kind }) => (system.restart === undefined && !isSimulated) || kind !== 'crash',
   );
+
   const isHarmless = (line: string, node: string, kind: string): boolean =>
     (kind === 'crash' && isSupervised(system, node)) ||
     (damagedNodes.has(node) && diskFaultReactions.includes(kind) && !invalidAccess.test(line)) ||

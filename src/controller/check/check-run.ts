@@ -1,6 +1,11 @@
+// The verdict of a run. The workload's checkers say whether the clients saw correct results. Those
+// added here say whether the cluster stayed healthy, and whether the run tested what was requested.
+// None of them needs the cluster, so a stored run can be checked again.
+
 import { formatElapsed, plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
+import type { Checker } from '../../checker/compose.ts';
 import {
   type CrashOrigins,
   checkCrashes,
@@ -30,90 +35,142 @@ import { describeServers } from '../spec/servers.ts';
 import type { ResourceLimits } from './search-limits.ts';
 import { workloadCheckers } from './workload-checkers.ts';
 
-/**
- * Checks a run: whether the workload's history is correct, whether the cluster made progress and
- * recovered, and whether the run tested enough to be meaningful. `limits` bounds the time and
- * memory of a checker's search.
- */
+/** The user's workload, if the run had one, and the limits for a checker's search. */
+interface CheckRunOptions extends Pick<Definitions, 'workload'>, ResourceLimits {
+  readonly crashOrigins?: CrashOrigins;
+}
+
+type Checkers = Readonly<Record<string, Checker>>;
+
+/** Checks a run, and returns the contents of its `results.json`. */
 export function checkRun(
-  options: RunSpec,
+  spec: RunSpec,
   history: readonly Operation[],
-  {
-    workload,
-    crashOrigins,
-    ...limits
-  }: Pick<Definitions, 'workload'> & ResourceLimits & { readonly crashOrigins?: CrashOrigins } = {},
+  { crashOrigins, ...workloadOptions }: CheckRunOptions = {},
 ): Results {
-  const machine = new MachineLoad(history, delayToleranceOf(options));
-  const driverErrors = checkDriverErrors(history);
-  const stop = history.find((operation) => isEvent(operation, 'stopped'));
-  const timeLimit = options.checkTimeoutMs === undefined ? {} : { timeMs: options.checkTimeoutMs };
-  const definition = workloadOf(options, { workload });
-  const own = Object.entries(workloadCheckers(definition, { ...timeLimit, ...limits }, options.system));
-  const hasRules = options.watched || checkedTraces(history) !== undefined || describeStatusRules(history) !== null;
+  const machine = new MachineLoad(history, delayToleranceOf(spec));
+
+  // Every output lists the checks in this order, so causes come before their consequences.
   const checkers = {
-    ...(stop === undefined ? {} : { run: () => stoppedResult(options, stop) }),
-    ...(hasRules ? { protocol: checkProtocol } : {}),
-    ...Object.fromEntries(own.map(([name, check]) => [name, aroundFinalRestart(check, name === 'linearizability')])),
-    // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
-    crashes: aroundFinalRestart((operations) => checkCrashes(operations, crashOrigins), true),
-    progress: (operations: readonly Operation[]) => {
-      // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start
-      // gets the recovery timeout.
-      const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
-      const progress = unlessKilledExternally(
-        checkProgress(operations, progressTimeoutMs(options), machine, startMs),
-        history,
-      );
-      // A normal run must also complete enough operations to be meaningful. A scripted run is
-      // exempt, because a script is short by design.
-      return options.script === null
-        ? requireMinSuccesses(progress, requestedLoad(options, operations, machine))
-        : progress;
-    },
-    recovery: aroundFinalRestart(
-      (operations) => unlessKilledExternally(checkRecovery(operations, machine), history),
-      true,
-    ),
-    ...(hasFinalChecks(options) && { finalChecks: aroundFinalRestart(checkFinalChecks, false) }),
-    ...logCheckers(history),
-    ...(driverErrors === null ? {} : { drivers: () => driverErrors }),
-    ...(options.nemeses.length === 0 ? {} : { faults: () => checkFaultsInjected(options, history) }),
+    ...interruptionCheckers(spec, history),
+    ...protocolCheckers(spec, history),
+    ...correctnessCheckers(spec, workloadOptions),
+    ...healthCheckers(spec, history, machine, crashOrigins),
+    ...evidenceCheckers(spec, history),
   };
   const results = analyzeHistory(history, checkers, machine);
-  const nemeses = [
-    ...options.nemeses.map(({ name }) => name).filter((name) => !isModule(name)),
-    ...results.faults.map(({ nemesis }) => nemesis),
-  ];
-  // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by
-  // design.
-  const coverageNotes =
-    options.script === null ? coverageWarnings(nemeses, machinesOf(options), results.faults, history) : [];
-  // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about
-  // this in the summary, because it is easy to overlook in the details.
-  const hasEffect = (kind: string): boolean =>
-    results.faults.some(({ nemesis, effective }) => nemesis === kind && effective);
-  const ineffectiveKinds = [...new Set(results.faults.map(({ nemesis }) => nemesis))].filter(
-    (kind) => !hasEffect(kind),
-  );
-  const warning =
-    results.valid === true && ineffectiveKinds.length > 0
-      ? ` However, no ${ineffectiveKinds.join(' or ')} fault took effect.`
-      : '';
+
   return {
     ...results,
-    summary: `${results.summary}${warning}`,
-    ...(options.system.servers && { servers: describeServers(options.system) }),
-    ...(options.script === null && { notTried: notTried(results.faults, history, options.finalRestart) }),
-    warnings: [
-      ...(results.anomalies.some(({ kind }) => kind === 'election-safety') ? [] : twoLeaderWarnings(history)),
-      ...uncheckedRules(history),
-      ...restartWarnings(history),
-      ...coverageNotes,
-      ...skippedFeatures(history),
-    ],
+    summary: results.summary + ineffectiveFaultsNote(results),
+    servers: spec.system.servers && describeServers(spec.system),
+    notTried: spec.script === null ? notTried(results.faults, history, spec.finalRestart) : undefined,
+    warnings: collectWarnings(spec, history, results),
   };
 }
+
+/** An interrupted run is incomplete, so it is never valid. */
+function interruptionCheckers({ timeLimitMs }: RunSpec, history: readonly Operation[]): Checkers {
+  const stop = history.find((operation) => isEvent(operation, 'stopped'));
+  if (stop === undefined) {
+    return {};
+  }
+  const reason = `the run was stopped by a signal after ${formatElapsed(stop.time ?? 0)} of ${timeLimitMs / 1000} s`;
+  return { run: () => ({ valid: 'unknown', reason, anomalies: [] }) };
+}
+
+/** Raft's invariants, if the run saw the nodes' states, traces or status. */
+function protocolCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
+  const isObserved = spec.watched || checkedTraces(history) !== undefined || describeStatusRules(history) !== null;
+  return isObserved ? { protocol: checkProtocol } : {};
+}
+
+/** The workload's checkers. A time limit of the caller overrides that of the run. */
+function correctnessCheckers(spec: RunSpec, { workload, ...limits }: CheckRunOptions): Checkers {
+  const definition = workloadOf(spec, { workload });
+  const checkers = workloadCheckers(definition, { timeMs: spec.checkTimeoutMs, ...limits }, spec.system);
+  return Object.fromEntries(
+    Object.entries(checkers).map(([name, check]) => [name, aroundFinalRestart(check, name === 'linearizability')]),
+  );
+}
+
+function healthCheckers(
+  spec: RunSpec,
+  history: readonly Operation[],
+  machine: MachineLoad,
+  crashOrigins: CrashOrigins | undefined,
+): Checkers {
+  const crashes: Checker = (operations) => checkCrashes(operations, crashOrigins);
+  const recovery: Checker = (operations) => unlessKilledExternally(checkRecovery(operations, machine), history);
+  return {
+    crashes: aroundFinalRestart(crashes, true),
+    progress: () => checkRunProgress(spec, history, machine),
+    recovery: aroundFinalRestart(recovery, true),
+  };
+}
+
+function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): CheckerResult {
+  // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start
+  // gets the recovery timeout.
+  const startMs = spec.backend === 'docker' ? spec.recoveryTimeoutMs : 0;
+  const progress = unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, startMs), history);
+
+  // A run must also complete enough operations to be meaningful, but a script is short by design.
+  return spec.script === null ? requireMinSuccesses(progress, requestedLoad(spec, history, machine)) : progress;
+}
+
+/** The checkers for what only some runs record. */
+function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
+  const logs = lastEvent(history, 'node-logs');
+  const driverErrors = checkDriverErrors(history);
+
+  const checkers: Record<string, Checker> = {};
+  if (hasFinalChecks(spec)) {
+    checkers['finalChecks'] = aroundFinalRestart(checkFinalChecks, false);
+  }
+  if (logs !== undefined) {
+    checkers['logs'] = () => checkLogMatches(logs.value);
+  }
+  if (driverErrors !== null) {
+    checkers['drivers'] = () => driverErrors;
+  }
+  if (spec.nemeses.length > 0) {
+    checkers['faults'] = () => checkFaultsInjected(spec, history);
+  }
+  return checkers;
+}
+
+/**
+ * If no fault of some kind took effect, a valid verdict says nothing about that kind. The summary
+ * says so, because it is easy to overlook in the details.
+ */
+function ineffectiveFaultsNote({ valid, faults }: Results): string {
+  const kinds = [...new Set(faults.map(({ nemesis }) => nemesis))];
+  const ineffective = kinds.filter((kind) => !faults.some(({ nemesis, effective }) => nemesis === kind && effective));
+  return valid === true && ineffective.length > 0 ? ` However, no ${ineffective.join(' or ')} fault took effect.` : '';
+}
+
+function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomalies, faults }: Results): string[] {
+  const areTwoLeadersProven = anomalies.some(({ kind }) => kind === 'election-safety');
+  const twoLeaders = areTwoLeadersProven ? [] : twoLeaderWarnings(history);
+
+  // List the nodes that no fault affected, except for a script, which has few faults by design.
+  const requested = spec.nemeses.map(({ name }) => name).filter((name) => !isModule(name));
+  const nemeses = [...requested, ...faults.map(({ nemesis }) => nemesis)];
+  const coverage = spec.script === null ? coverageWarnings(nemeses, machinesOf(spec), faults, history) : [];
+
+  return [
+    ...twoLeaders,
+    ...uncheckedRules(history),
+    ...restartWarnings(history),
+    ...coverage,
+    ...skippedFeatures(history),
+  ];
+}
+
+/** A failover may need several elections, because votes can split. */
+const electionsPerFailover = 5;
+const longerThanAnyRunMs = 1e9;
 
 /**
  * Whether the run must perform final checks. A shrunk run that ends before the final reads has no
@@ -128,13 +185,11 @@ function hasFinalChecks({ system, script }: RunSpec): boolean {
  * the system states no limit.
  */
 function progressTimeoutMs({ system: { failoverMs, timing } }: RunSpec): number {
-  return failoverMs ?? (timing === null ? 1e9 : Math.max(defaultMaxOutageMs, 5 * timing.electionTimeoutMs[1]));
-}
-
-/** An interrupted run is incomplete, so it is never valid. */
-function stoppedResult({ timeLimitMs }: RunSpec, { time = 0 }: Operation): CheckerResult {
-  const reason = `the run was stopped by a signal after ${formatElapsed(time)} of ${timeLimitMs / 1000} s`;
-  return { valid: 'unknown', reason, anomalies: [] };
+  if (timing === null) {
+    return failoverMs ?? longerThanAnyRunMs;
+  }
+  const [, maxElectionTimeoutMs] = timing.electionTimeoutMs;
+  return failoverMs ?? Math.max(defaultMaxOutageMs, electionsPerFailover * maxElectionTimeoutMs);
 }
 
 /**
@@ -158,33 +213,27 @@ function requestedLoad(
 }
 
 /**
- * Returns the checker for the nodes' logs, or no checker if logs were not recorded, as in a
- * simulation without a failing line.
- */
-function logCheckers(history: readonly Operation[]): Readonly<Record<string, () => CheckerResult>> {
-  const operation = lastEvent(history, 'node-logs');
-  return operation === undefined ? {} : { logs: () => checkLogMatches(operation.value) };
-}
-
-/**
  * Checks that the requested faults happened. A run without them proves nothing, even if it has no
  * anomalies. If a number of faults was requested, each must have happened, and at the requested
  * moment.
  */
-function checkFaultsInjected(options: RunSpec, history: readonly Operation[]): CheckerResult {
+function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): CheckerResult {
   const count = extractFaults(history).length;
-  const requested = options.script === null ? requestedFaultCount(options.nemeses) : null;
+  const requested = spec.script === null ? requestedFaultCount(spec.nemeses) : null;
+
+  // A fault that waits for a disk call records where it stopped the node, or null if it missed.
   const crashPoints = history
     .map(({ process, value }) =>
       process === 'nemesis' ? recordOf(recordOf(value)['observed'])['stoppedAt'] : undefined,
     )
     .filter((stoppedAt) => stoppedAt !== undefined);
   const missedCount = crashPoints.filter((stoppedAt) => stoppedAt === null).length;
+
   if (requested !== null && count < requested) {
     const reason = `only ${count} of ${plural(requested, 'fault')} were injected, because time ran out or the nodes accepted no writes`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
-  if (options.script === null && missedCount > 0) {
+  if (spec.script === null && missedCount > 0) {
     const reason = `${missedCount} of ${plural(crashPoints.length, 'crash point')} were not reached in time, because the node made too few disk calls`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
@@ -192,6 +241,6 @@ function checkFaultsInjected(options: RunSpec, history: readonly Operation[]): C
     const reason = `${plural(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`;
     return { valid: true, reason, anomalies: [] };
   }
-  const reason = `${formatNemeses(options.nemeses)} was requested, but the run was stopped before the first fault`;
+  const reason = `${formatNemeses(spec.nemeses)} was requested, but the run was stopped before the first fault`;
   return { valid: 'unknown', reason, anomalies: [] };
 }

@@ -32,12 +32,16 @@ export async function recordRuleViolations(
   if (nodes.length === 0 && userObserver?.traceFile === undefined) {
     return;
   }
+
+  // Pass the merged traces to the monitor, and keep the first violation of each rule.
   beginEvent(record, 'node-traces');
-  const found = new Map<string, RuleViolation>();
+  const firstByRule = new Map<string, RuleViolation>();
+  /** For violation node, how close any of its events is to the start of the run. */
   const distancesNs = new Map<string, number>();
   let lines = 0;
   let timeNs = 0;
-  const onViolation = (each: RuleViolation) => getOrCreate(found, each.rule, () => ({ ...each, timeNs }));
+  const onViolation = (violation: RuleViolation) =>
+    getOrCreate(firstByRule, violation.rule, () => ({ ...violation, timeNs }));
   const monitor = observer.check(onViolation, test.options.nodes);
   for (let next = await traces.next(); next !== null; next = await traces.next()) {
     lines++;
@@ -46,11 +50,11 @@ export async function recordRuleViolations(
       monitor.markGap(next.node, next.isGap);
     } else {
       monitor.addEvent(next.event);
-    }
-    if (next.event !== null) {
       distancesNs.set(next.node, Math.min(Math.abs(timeNs), distancesNs.get(next.node) ?? Number.POSITIVE_INFINITY));
     }
   }
+
+  // Record how much could be checked, so that the verdict claims no more than that.
   const missing = monitor.missingEvents?.();
   const problems = test.options.nodes.flatMap((node) => {
     const problem = monitor.problems?.get(node) ?? describeUnusable(distancesNs.get(node), node in test.traceOffsetsNs);
@@ -58,19 +62,28 @@ export async function recordRuleViolations(
   });
   const coverage = missing && { missingEvents: Object.fromEntries(missing), problems };
   const value: CheckedTraces = { nodes, lines, incomplete: [...monitor.incompleteNodes].sort(), ...coverage };
-  const violations = [...found.values()].filter(({ rule }) => missing === undefined || missing.get(rule)?.length === 0);
   endEvent(record, 'node-traces', value);
-  // Two leaders in one term result from a second vote, even if the nodes' clocks put the vote
-  // later.
-  const [first] = violations;
-  const isCause = ({ rule, term }: RuleViolation): boolean =>
-    first?.rule === 'election-safety' && rule === 'one-vote' && term === first.term;
-  violations.sort((a, b) => Number(isCause(b)) - Number(isCause(a)));
-  for (const violation of violations) {
+
+  // A rule may seem violated only because the traces lack some of the events that it needs.
+  const violations = [...firstByRule.values()].filter(
+    ({ rule }) => missing === undefined || missing.get(rule)?.length === 0,
+  );
+  for (const violation of withCauseFirst(violations)) {
     recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
   }
 }
 
+/**
+ * Two leaders in one term result from a second vote, even if the nodes' clocks put the vote later.
+ */
+function withCauseFirst(violations: readonly RuleViolation[]): RuleViolation[] {
+  const [first] = violations;
+  const isCause = ({ rule, term }: RuleViolation): boolean =>
+    first?.rule === 'election-safety' && rule === 'one-vote' && term === first.term;
+  return violations.toSorted((a, b) => Number(isCause(b)) - Number(isCause(a)));
+}
+
+/** Says why a node's trace cannot be checked, or returns null if it can. */
 function describeUnusable(distanceNs: number | undefined, hasOffset: boolean): string | null {
   if (!hasOffset) {
     return 'is on a monotonic clock, but `status` reports no `nowNs`';

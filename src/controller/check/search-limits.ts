@@ -8,7 +8,7 @@ import type { Budget } from '../../checker/budget.ts';
  */
 export interface ResourceLimits {
   readonly memoryBytes?: number;
-  readonly timeMs?: number;
+  readonly timeMs?: number | undefined;
 }
 
 export function createBudget({ memoryBytes, timeMs }: ResourceLimits): Budget {
