@@ -105,8 +105,8 @@ describe('values', () => {
   });
 
   it('are rejected if a string or token is too long', () => {
-    expect(() => forms(`"${'x'.repeat(2 ** 24 + 1)}`, 2 ** 22)).toThrow('its closing quote may be missing');
-    expect(() => forms('x'.repeat(2 ** 20), 1000)).toThrow('a token of more than 4096 characters');
+    expect(() => forms(`"${'x'.repeat(2 ** 24 + 1)}`, 2 ** 22)).toThrowErrorMatchingSnapshot();
+    expect(() => forms('x'.repeat(2 ** 20), 1000)).toThrowErrorMatchingSnapshot();
   });
 
   it('are rejected if a map has duplicate keys', () => {

@@ -86,8 +86,8 @@ describe('bank', () => {
 
   it('is unknown without a read, and rejects malformed balances', () => {
     expect(checkBank(sequential([1, 'transfer', transfer, transfer])).valid).toBe('unknown');
-    expect(() => checkBank(reads('much'))).toThrow('must be a map of accounts');
-    expect(() => checkBank(reads({ a: 'much' }))).toThrow('the balance of account a is not a number');
+    expect(() => checkBank(reads('much'))).toThrowErrorMatchingSnapshot();
+    expect(() => checkBank(reads({ a: 'much' }))).toThrowErrorMatchingSnapshot();
   });
 
   checkRandomly('finds a read of half a transfer, and nothing else', 1000, (choices) => {
@@ -184,7 +184,7 @@ describe('counter', () => {
       reason: expect.stringContaining('never read'),
     });
     expect(checkCounter(script(['invoke', 0, 'add', 1], ['info', 0, 'add', 1])).valid).toBe('unknown');
-    expect(() => checkCounter(sequential([0, 'read', null, 'x']))).toThrow('the value of a read must be a number');
+    expect(() => checkCounter(sequential([0, 'read', null, 'x']))).toThrowErrorMatchingSnapshot();
   });
 
   checkRandomly('agrees with its definition', 3000, (choices) => {

@@ -58,7 +58,7 @@ describe('long-fork', () => {
       reason: expect.stringContaining('written more than once'),
     });
     expect(checkLongFork(sequential(read(['x', 1]), read(['x', 2]))).valid).toBe('unknown');
-    expect(() => checkLongFork(sequential([0, 'read', null, 5]))).toThrow('the value of a transaction must be a list');
+    expect(() => checkLongFork(sequential([0, 'read', null, 5]))).toThrowErrorMatchingSnapshot();
   });
 
   checkRandomly('agrees with its definition', 3000, (choices) => {

@@ -101,7 +101,7 @@ describe('queue and total-queue', () => {
   it('are unknown if nothing was dequeued', () => {
     expect(checkQueue(sequential(put(1))).valid).toBe('unknown');
     expect(checkTotalQueue(script(['invoke', 0, 'enqueue', 1], ['info', 0, 'enqueue', 1])).valid).toBe('unknown');
-    expect(() => checkQueue(sequential([0, 'drain', null, 4]))).toThrow('the value of a drain must be the list');
+    expect(() => checkQueue(sequential([0, 'drain', null, 4]))).toThrowErrorMatchingSnapshot();
   });
 
   checkRandomly('agree with their definition', 3000, (choices) => {

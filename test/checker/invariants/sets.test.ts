@@ -98,7 +98,7 @@ describe('set-full', () => {
       ['ok', 0, 'read', []],
     );
     expect(checkSetFull(concurrent)).toMatchObject({ valid: 'unknown', anomalies: [] });
-    expect(() => checkSetFull(sequential([0, 'read', null, 5]))).toThrow('the value of a read must be the list');
+    expect(() => checkSetFull(sequential([0, 'read', null, 5]))).toThrowErrorMatchingSnapshot();
   });
 
   it('distinguishes strings from numbers, and accepts lists and maps as elements', () => {
