@@ -5,20 +5,28 @@ import { dirname, relative, resolve } from 'node:path';
 import { configDefaults, defineConfig, type Plugin } from 'vitest/config';
 import type { ProjectConfig } from 'vitest/node';
 import { scaled } from './test/support/scale.ts';
+import { v8Flags } from './test/support/v8-flags.ts';
 
 const docker = 'test/**/*.docker.test.ts';
 const slow = 'test/**/*.slow.test.ts';
 const dockerSlow = 'test/**/*.docker.slow.test.ts';
 const kubernetes = 'test/**/*.kubernetes.test.ts';
 
-/** Tests of code that starts no process or thread. They run from source, without a build. */
-const pure = ['test/{raft/protocol,checker/elle}/**/*.test.ts'];
+/** Tests that load nothing from dist/, so that they can run from source without a build. */
+const pure = [
+  'test/{raft,raft-rules,simulator/world}/**/*.test.ts',
+  'test/checker/**/!(convergence|corpus|generated|mutants|samples).test.ts',
+  'test/history/!(field-names|maelstrom).test.ts',
+];
 
 /**
- * These get a process per file. A search of the model checker reserves a gigabyte that is given
- * back late, and a simulated program may end its process.
+ * A search of the model checker reserves a gigabyte that is given back late. A process that holds
+ * many can start no others, so these tests share their processes only with each other.
  */
-const isolated = ['test/{model,simulator/nodejs,simulator/tracing}/**/*.test.ts', 'test/cli/model-*.test.ts'];
+const model = 'test/model/**/*.test.ts';
+
+/** These get a process per file: they both search and fork, or they tamper with their process. */
+const isolated = ['test/cli/model-*.test.ts', 'test/simulator/nodejs/{fidelity,isolation}.test.ts'];
 
 const dockerSetup = 'test/support/docker-setup.ts';
 const slowTimeouts = { testTimeout: 1_200_000, hookTimeout: 600_000 };
@@ -49,18 +57,22 @@ function built(test: ProjectConfig, ...setups: string[]) {
   };
 }
 
-const quickProjects = [
-  { extends: true as const, test: { name: 'pure', include: pure, exclude: [docker, slow], isolate: false } },
-  built({ name: 'docker', include: [docker] }, dockerSetup),
-  built({ name: 'isolated', include: isolated, exclude: [docker, slow] }),
-  built({
-    name: 'local',
-    include: ['test/**/*.test.ts'],
-    exclude: [...configDefaults.exclude, docker, slow, kubernetes, ...pure, ...isolated],
-    // Starting a process takes longer than most of these files do.
-    isolate: false,
-  }),
-];
+/** Most quick files share processes, because loading the harness takes longer than they do. */
+function quickProjects(fromSource: string[]) {
+  const exclude = [docker, slow, kubernetes];
+  return [
+    built({ name: 'docker', include: [docker], isolate: false }, dockerSetup),
+    built({ name: 'isolated', include: isolated, exclude }),
+    built({
+      name: 'local',
+      include: ['test/**/*.test.ts'],
+      exclude: [...exclude, ...isolated, model, ...fromSource],
+      isolate: false,
+    }),
+    built({ name: 'model', include: [model], exclude, isolate: false }),
+    { extends: true as const, test: { name: 'pure', include: fromSource, exclude, isolate: false } },
+  ];
+}
 
 const slowProjects = [
   built({ name: 'slow', include: [slow], exclude: [dockerSlow], ...slowTimeouts }),
@@ -75,16 +87,18 @@ function isRequested(tier: string): boolean {
   return process.argv.slice(2).some((arg) => pattern.test(arg));
 }
 
-export default defineConfig({
+export default defineConfig(({ mode }) => ({
   test: {
     projects: [
-      ...quickProjects,
+      // `npm test` builds anyway, and compiled code runs faster.
+      ...quickProjects(mode === 'dist' ? [] : pure),
       ...(isRequested('slow') ? slowProjects : []),
       ...(isRequested('kubernetes') ? [kubernetesProject] : []),
     ],
     globalSetup: ['test/support/skipped-setup.ts'],
     // Many tests wait for containers, sockets or timers, which leaves room for more workers.
     maxWorkers: availableParallelism() + 1,
+    execArgv: v8Flags,
     maxConcurrency: 3,
     testTimeout: scaled(120_000),
     hookTimeout: 180_000,
@@ -94,4 +108,4 @@ export default defineConfig({
     // Watch mode cannot see which sources a test reaches through dist/.
     forceRerunTriggers: [...configDefaults.forceRerunTriggers, '**/src/**'],
   },
-});
+}));

@@ -4,6 +4,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, vi } from 'vitest';
+import { v8Flags } from '../support/v8-flags.ts';
 
 const program = join(import.meta.dirname, '../../dist/cli/main.js');
 
@@ -30,7 +31,7 @@ export function start(
   environment: NodeJS.ProcessEnv = {},
   directory?: string,
 ): RunningCommand {
-  const child = spawn(process.execPath, [program, ...args], {
+  const child = spawn(process.execPath, [...v8Flags, program, ...args], {
     ...(directory === undefined ? {} : { cwd: directory }),
     env: { ...process.env, ...unwrapped, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],

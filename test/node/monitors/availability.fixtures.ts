@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { v8Flags } from '../support/v8-flags.ts';
 
 interface Mutation {
   readonly name: string;
@@ -37,7 +38,7 @@ export function testBugs(cases: readonly (typeof bugs)[number][]): void {
     );
     const options = `--backend sim --seed 1 --time-limit 5 --rate 200 --latency link=1ms..5ms --nemesis ${nemesis}`;
     const args = [join(dist, 'cli/main.js'), 'run', ...options.split(' '), '--runs-dir', join(folder, 'runs')];
-    const { stdout, status } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+    const { stdout, status } = spawnSync(process.execPath, [...v8Flags, ...args], { encoding: 'utf8' });
     expect(stdout).toContain(rule);
     expect(status).toBe(1);
   });

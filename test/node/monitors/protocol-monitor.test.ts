@@ -17,7 +17,8 @@ import { scaled } from '../../support/scale.ts';
  * protocol's own function.
  */
 function firstViolation(maxSchedules: number, step?: Step): RuleViolation | undefined {
-  for (const { config, events: faults } of fc.sample(schedules, { numRuns: maxSchedules, seed: 7 })) {
+  let violation: RuleViolation | undefined;
+  const keepsRules = fc.property(schedules, ({ config, events: faults }) => {
     const player = new Player(config, { ...(step && { step }), goesOn: true });
     try {
       for (const fault of faults) {
@@ -26,12 +27,15 @@ function firstViolation(maxSchedules: number, step?: Step): RuleViolation | unde
     } catch {
       // A violated client guarantee is thrown as an exception.
     }
-    const [violations] = player.cluster.violations;
-    if (violations !== undefined) {
-      return violations;
-    }
+    violation = player.cluster.violations[0];
+    return violation === undefined;
+  });
+  // Unlike `fc.sample`, this generates no more schedules than it plays.
+  const { failed, errorInstance } = fc.check(keepsRules, { numRuns: maxSchedules, seed: 7, endOnFailure: true });
+  if (failed && violation === undefined) {
+    throw errorInstance;
   }
-  return undefined;
+  return violation;
 }
 
 it('reports nothing for correct nodes, whatever the faults', () => {
