@@ -112,13 +112,13 @@ describe('layers', () => {
   });
 
   it('imports the built-in node only through its system definition, and its reader for the traces of other Raft systems', () => {
-    const harness = /^(system|simulator|cluster|nemesis|workload|controller|report|api|cli|browser)\//;
+    const harness = /^(system|simulator|cluster|nemesis|workload|controller|search|report|api|nightly|cli|browser)\//;
     // These commands are about the Raft library itself.
     const ofLibrary = /^cli\/(model-|commands\/raft\.ts)/;
     const imports = files
       .filter((file) => harness.test(file) && !ofLibrary.test(file))
       .flatMap((file) => importedFiles(file).map((imported) => [file, imported]));
-    expect(imports.filter(([, imported = '']) => /^(node|raft)\//.test(imported))).toEqual([
+    expect(imports.filter(([, imported = '']) => /^(node|raft|raft-rules)\//.test(imported))).toEqual([
       ['controller/spec/definitions.ts', 'node/raft.ts'],
       ['controller/spec/definitions.ts', 'raft-rules/raft-traces.ts'],
     ]);
@@ -132,7 +132,8 @@ describe('layers', () => {
   it('limits what the container of the built-in node imports', () => {
     const program = files.filter((file) => file.startsWith('node/program/'));
     const others = program.flatMap((file) => importedFiles(file)).filter((file) => !/^(base|raft|node)\//.test(file));
-    expect(others).toEqual([]);
+    // The tracer takes only types from there.
+    expect(others).toEqual(['raft-rules/trace.ts']);
   });
 
   it('has no cycles between files', () => {

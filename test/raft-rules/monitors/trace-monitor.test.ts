@@ -33,12 +33,11 @@ it.each<[string, ProtocolRule, RegExp]>([
   const random = seededRandom(7);
   const step = mutants.find((mutant) => mutant.name === name)?.step;
   let violations: RuleViolation | undefined;
-  for (const schedule of fc.sample(schedules, { numRuns: 300, seed: 7 })) {
+  const keepsRule = fc.property(schedules, (schedule) => {
     violations = played(schedule, random, step).real.find((found) => found.rule === rule);
-    if (violations !== undefined) {
-      break;
-    }
-  }
+    return violations === undefined;
+  });
+  fc.check(keepsRule, { numRuns: 300, seed: 7, endOnFailure: true });
   expect(violations?.sentence).toMatch(sentence);
 });
 
