@@ -1,8 +1,12 @@
+// Condenses the result of a single run, a series or a swarm into the one shape that `runChaos`
+// returns, so that a test need not know which of them it got.
+
 import { AbortedError, ChaosError, UsageError } from '../base/errors.ts';
 import type { Anomaly, Validity } from '../checker/verdict.ts';
-import type { RunsResult } from './run.ts';
+import type { RunsResult, SeriesResult } from './run.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';
 import { exitStatus } from './status.ts';
+import type { SwarmResult } from './swarm.ts';
 
 /**
  * The result of `runChaos`. If there were several runs, the anomalies, the report and the seed are
@@ -35,46 +39,79 @@ export interface ChaosResult {
 type Summary = Omit<ChaosResult, 'details' | 'assertValid'> & {
   /** The harness error that prevented a verdict, or null if there was none. */
   readonly error: ChaosError | null;
+  /** The message with which `assertValid` fails. */
   readonly explanation: string;
 };
 
 export function summarize(details: RunsResult): Summary {
-  const { status } = details;
-  const valid = status === exitStatus.valid || (status === exitStatus.invalid ? false : 'unknown');
-  const runs = 'runs' in details ? details.runs : [details];
-  const swarm = 'notValid' in details ? details : null;
-  const worst = runs.find((run) => run.status === status);
-  const checked = worst !== undefined && 'folder' in worst ? worst : null;
-  const smallest = swarm?.shrunk?.run;
-  const shrunk = smallest != null && 'folder' in smallest ? smallest : null;
-  const unstoredFailure = valid === true ? undefined : swarm?.notValid.find((run) => run.valid !== 'unknown');
-  const counts =
-    swarm &&
-    `${swarm.completed} of ${swarm.requested} runs: ${swarm.valid} valid, ${swarm.invalid} invalid, ${swarm.unknown} unknown.`;
-  const summary = checked?.summary ?? worst?.error?.message ?? unstoredFailure?.summary ?? counts ?? '';
-  const lines = [
-    valid === false ? summary : `The verdict is unknown. ${summary}`,
-    summary === counts ? null : counts,
-    swarm?.unknownReason,
-    ...(shrunk === null ? [] : [`Shrunk run: ${shrunk.summary}`]),
-    ...describeRun(shrunk ?? checked),
-  ];
+  if ('notValid' in details) {
+    return summarizeSwarm(details);
+  }
+  return summarizeSeries('runs' in details ? details : { status: details.status, runs: [details] });
+}
+
+/** `fallback` applies if none of the runs has the overall status. */
+function summarizeSeries(series: SeriesResult, fallback = { summary: '', seed: 0 }): Summary {
+  const valid = validityOf(series.status);
+  const worst = worstRun(series);
+  const checked = asChecked(worst);
+  const summary = checked?.summary ?? worst?.error?.message ?? fallback.summary;
+  const warnings = series.runs.flatMap((run) => asChecked(run)?.warnings ?? []);
   return {
     valid,
     summary,
     anomalies: checked?.anomalies ?? [],
-    warnings: [
-      ...new Set(
-        swarm?.warnings.map(({ sentence }) => sentence) ??
-          runs.flatMap((run) => ('folder' in run && run.warnings) || []),
-      ),
-    ],
+    warnings: [...new Set(warnings)],
     report: checked?.report ?? null,
-    seed: worst?.seed ?? unstoredFailure?.seed ?? swarm?.firstSeed ?? 0,
-    shrunk,
-    error: errorOf(status, worst, summary),
-    explanation: lines.filter((line) => line != null).join('\n'),
+    seed: worst?.seed ?? fallback.seed,
+    shrunk: null,
+    error: errorOf(series.status, worst, summary),
+    explanation: [headline(valid, summary), ...describeRun(checked)].join('\n'),
   };
+}
+
+function summarizeSwarm(swarm: SwarmResult): Summary {
+  const verdicts = `${swarm.valid} valid, ${swarm.invalid} invalid, ${swarm.unknown} unknown`;
+  const counts = `${swarm.completed} of ${swarm.requested} runs: ${verdicts}.`;
+
+  // A swarm stores only some of its runs, so a failure may be known from `notValid` alone.
+  const failure = swarm.notValid.find((run) => run.valid !== 'unknown');
+  const stored = summarizeSeries(swarm, failure ?? { summary: counts, seed: swarm.firstSeed });
+  const shrunk = asChecked(swarm.shrunk?.run);
+
+  const lines = [headline(stored.valid, stored.summary)];
+  if (stored.summary !== counts) {
+    lines.push(counts);
+  }
+  if (swarm.unknownReason !== null) {
+    lines.push(swarm.unknownReason);
+  }
+  if (shrunk !== null) {
+    lines.push(`Shrunk run: ${shrunk.summary}`);
+  }
+  lines.push(...describeRun(shrunk ?? asChecked(worstRun(swarm))));
+
+  const warnings = swarm.warnings.map(({ sentence }) => sentence);
+  return { ...stored, warnings, shrunk, explanation: lines.join('\n') };
+}
+
+function validityOf(status: number): Validity {
+  if (status === exitStatus.valid) {
+    return true;
+  }
+  return status === exitStatus.invalid ? false : 'unknown';
+}
+
+function worstRun({ status, runs }: SeriesResult): RunResult | undefined {
+  return runs.find((run) => run.status === status);
+}
+
+function asChecked(run: RunResult | null | undefined): CheckedRun | null {
+  return run != null && 'folder' in run ? run : null;
+}
+
+function headline(valid: Validity, summary: string): string {
+  return valid === false ? summary : `The verdict is unknown. ${summary}`;
 }
 
 function describeRun(run: CheckedRun | null): readonly string[] {
@@ -87,6 +124,7 @@ function describeRun(run: CheckedRun | null): readonly string[] {
   return [...faults, `Report: ${run.report}`, `Reproduce: ${run.command}`];
 }
 
+/** Restores the class of a run's error, which was lost when the result became plain data. */
 function errorOf(status: number, worst: RunResult | undefined, summary: string): ChaosError | null {
   const { code = 'harness-failure', message = summary, remedy } = worst?.error ?? {};
   if (status === exitStatus.usage) {

@@ -1,3 +1,6 @@
+// Swarms and shrinking keep their runs in memory only. To give one of them a folder and a report,
+// it is simulated again from its spec, this time with tracing.
+
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import type { Definitions } from '../controller/spec/definitions.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
@@ -31,6 +34,7 @@ export async function repeatRunIn(pool: SimulationPool, task: RepeatTask, contex
   }
 }
 
+/** The task that `repeatRunIn` sends to a process of the pool. */
 export default async function repeatRun(
   task: RepeatTask,
   definitions: Definitions,

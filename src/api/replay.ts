@@ -1,3 +1,7 @@
+// `raft-chaos replay`. A simulated run is deterministic, so its replay must have the same history
+// unless the code has changed. A run in Docker is not: its replays get the same faults at the same
+// times, and the result says how often the verdict recurred.
+
 import { ChaosError, UsageError } from '../base/errors.ts';
 import { parseOptions, withDefaults } from '../base/options.ts';
 import type { Results } from '../checker/verdict.ts';
@@ -18,7 +22,7 @@ import { replayCommandOf, type TestRecord } from '../controller/store/run-folder
 import type { StoredRun } from '../controller/store/stored-run.ts';
 import { isDifferentBuild, versions } from '../controller/versions.ts';
 import { type ReplayOptions, replayOptions } from './options.ts';
-import { type Context, loggerOf } from './progress.ts';
+import type { Context } from './progress.ts';
 import { type ReportedRun, type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
 import { mergeStatuses } from './status.ts';
@@ -48,16 +52,16 @@ interface ExactReplays {
   readonly reproduced?: boolean;
 }
 
+/** The parts of replaying that differ between the backends. */
 interface ReplayMethod {
+  /** Additions to the request of each replay. */
   readonly request: Pick<ReportedRunRequest, 'command' | 'scriptedFaults' | 'compare'>;
   readonly warnings: readonly string[];
+  /** Compares all replays with the original, once they have ended. */
   readonly compare: (replays: readonly ReportedRun[]) => Comparison;
 }
 
-/**
- * Replays a stored run: exactly if it was simulated, otherwise with the same faults at the same
- * times.
- */
+/** Replays the run in a folder or a report. Each replay is stored as a new run. */
 export async function replayRun(path: string, options: ReplayOptions, context: Context): Promise<ReplayResult> {
   const values = withDefaults(replayOptions, parseOptions(replayOptions, options));
   const { times, runsDir: runsDirectory } = values;
@@ -66,10 +70,14 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const { spec, code } = await loadStoredCode(withKubernetes(test, values.kubernetes), values, context);
   const definitions = definitionsOf(code);
   const original = readRunToReplay(source, definitions);
+
   const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original, spec);
+  for (const warning of [...caveatsOf(test), ...method.warnings]) {
+    context.emit({ type: 'warning', message: warning });
+  }
+
   // The stored path of the larger run's report is untrusted, and relative to another folder.
   const shrunkFrom = test.shrunkFrom && { size: test.shrunkFrom.size, report: null };
-  [...caveatsOf(test), ...method.warnings].forEach(loggerOf(context, 'warning'));
   const replays: ReportedRun[] = [];
   do {
     const request = { options: spec, isReplay: true, runsDirectory, shrunkFrom, ...definitions, ...method.request };
@@ -78,6 +86,7 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
       context.emit({ type: 'log', message: `${replays.length} of ${times} replays done` });
     }
   } while (replays.length < times && !context.interrupt.requested);
+
   const runs = replays.map(({ result }) => result);
   return {
     status: mergeStatuses(runs.map(({ status }) => status)),
@@ -108,13 +117,15 @@ function withKubernetes(test: TestRecord, kubernetes: string | undefined): TestR
 function caveatsOf(test: TestRecord): readonly string[] {
   const now = versions();
   const changed = ['raft-chaos', 'program'].filter((part) => test.versions[part] !== now[part]);
-  return [
-    ...changed.map(
-      (part) => `the run was recorded by ${part} ${test.versions[part] ?? 'unknown'}, this is ${now[part]}`,
-    ),
-    ...(test.ending?.interrupted === true ? ['the run was interrupted, but its replay runs to the end'] : []),
-    ...(test.ending === undefined ? ['raft-chaos crashed or was killed before the run ended'] : []),
-  ];
+  const caveats = changed.map(
+    (part) => `the run was recorded by ${part} ${test.versions[part] ?? 'unknown'}, this is ${now[part]}`,
+  );
+  if (test.ending === undefined) {
+    caveats.push('raft-chaos crashed or was killed before the run ended');
+  } else if (test.ending.interrupted) {
+    caveats.push('the run was interrupted, but its replay runs to the end');
+  }
+  return caveats;
 }
 
 function replayInDocker(
@@ -144,6 +155,8 @@ function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod 
   const { test, historySha256, results, history } = original;
   // The program's digest does not cover the files of a system's module.
   const codeChanged = test.options.system.module !== null || isDifferentBuild(test.versions);
+
+  // With the same code, another history is an error.
   const differenceOf = (run: StoredRun): ChaosError | null => {
     if (codeChanged || historySha256 === null || run.historySha256 === historySha256) {
       return null;
@@ -154,14 +167,17 @@ function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod 
         'A run cannot be replayed if it was interrupted, or if its workload or nemesis has changed. Anything else is a bug in the simulator.',
     });
   };
+
   const compare = (replays: readonly ReportedRun[]): Comparison => {
     const runs = replays.flatMap(({ run }) => run ?? []);
     const identical = runs.filter((run) => run.historySha256 === historySha256).length;
     const counts = { times: replays.length, identical, historySha256, codeChanged };
-    const other = runs.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
-    if (results !== null && codeChanged && other !== undefined) {
-      const summary = `the code has changed since the original run: ${compareVerdicts(results, other.results)}`;
-      return { summary, ...counts, reproduced: isReproduced(results, other.results) };
+
+    // With changed code, the user wants to know whether the failure is fixed.
+    const diverged = runs.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
+    if (results !== null && codeChanged && diverged !== undefined) {
+      const summary = `the code has changed since the original run: ${compareVerdicts(results, diverged.results)}`;
+      return { summary, ...counts, reproduced: isReproduced(results, diverged.results) };
     }
     if (historySha256 === null) {
       return { summary: 'replayed: the original has no history to compare with', ...counts };
@@ -171,6 +187,7 @@ function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod 
       ...counts,
     };
   };
+
   const warnings = typeof history === 'string' ? [] : [`${history.message}. The replay uses only test.json`];
   return { request: { command: test.command, compare: differenceOf }, warnings, compare };
 }

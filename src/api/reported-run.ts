@@ -1,3 +1,6 @@
+// Joins the controller and the report: executes one run, writes its report, and turns it into the
+// API's result. Every stored run goes through here, including replays and shrunk runs.
+
 import { join } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
 import type { Fields } from '../base/value-checks.ts';
@@ -42,8 +45,10 @@ export interface ReportedRun {
  * does not abort the remaining ones.
  */
 export async function runAndReport(request: ReportedRunRequest, context: Context): Promise<ReportedRun> {
-  const { options, runsDirectory, configured, command = shortCommandOf(options, request, configured) } = request;
+  const { options, runsDirectory, configured } = request;
+  const command = request.command ?? shortCommandOf(options, request, configured);
   const { backend, timeLimitMs, seed } = options;
+
   let reported: ReportedRun;
   try {
     const stored = await executeStoredRun({
@@ -54,10 +59,11 @@ export async function runAndReport(request: ReportedRunRequest, context: Context
       onProgress: (progress) => context.emit({ type: 'phase', backend, timeLimitMs, runsDirectory, ...progress }),
     });
     const { run, cause } = await writeRunReport(stored, request);
-    reported = { result: { ...resultOf(run), ...(cause !== undefined && { cause }) }, run };
+    reported = { result: resultOf(run, cause), run };
   } catch (thrown) {
     reported = { result: failedResult(asChaosError(thrown, 'run'), seed), run: null };
   }
+
   context.emit({ type: 'run', result: reported.result });
   return reported;
 }
@@ -76,8 +82,10 @@ async function writeRunReport(
 ): Promise<{ readonly run: StoredRun; readonly cause?: string | undefined }> {
   const difference = stored.failure === null ? (compare?.(stored) ?? null) : null;
   const run = difference === null ? stored : addLateFailure(stored, difference);
+
   try {
-    return { run, cause: await writeReport(run.folder, run, discardTraces && run.results.valid === true) };
+    const isValid = run.results.valid === true;
+    return { run, cause: await writeReport(run.folder, run, { discardTraces: discardTraces && isValid }) };
   } catch (error) {
     const failed = addLateFailure(run, asChaosError(error, 'the report'));
     await writeReport(failed.folder, failed).catch(() => undefined);
@@ -85,7 +93,8 @@ async function writeRunReport(
   }
 }
 
-function resultOf(run: StoredRun): CheckedRun {
+/** Fields that do not apply are absent, not undefined, because callers test for them with `in`. */
+function resultOf(run: StoredRun, cause: string | undefined): CheckedRun {
   const { folder, historySha256, results, failure, test, detached } = run;
   const { backend, seed, profile } = test.options;
   return {
@@ -102,5 +111,6 @@ function resultOf(run: StoredRun): CheckedRun {
     ...results,
     ...(failure !== null && { error: errorToJson(failure) }),
     ...(detached.length > 0 && { detached }),
+    ...(cause !== undefined && { cause }),
   };
 }

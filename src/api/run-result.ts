@@ -3,6 +3,7 @@ import type { DetachedNode } from '../cluster/cluster.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 import type { ErrorJson } from './status.ts';
 
+/** The result of one run. Its `status` is the exit status that the command line has for it. */
 export type RunResult = CheckedRun | FailedRun;
 
 /** A run that has a history and a folder. */

@@ -1,3 +1,6 @@
+// `raft-chaos run` and `runChaos`. One seed gives a single run. Several seeds give a series in
+// Docker, whose runs execute in turn and are all stored, or a swarm in the simulator (swarm.ts).
+
 import { UsageError } from '../base/errors.ts';
 import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
 import { detectBackend } from '../controller/backend.ts';
@@ -23,7 +26,16 @@ export interface SeriesResult {
 
 export type RunsResult = RunResult | SeriesResult | SwarmResult;
 
+/** The settings that depend on who calls, not on the user's options. */
 type Caller = Pick<ReportedRunRequest, 'discardTraces' | 'configured'>;
+type Backend = RunSpec['backend'];
+type RunValues = ValuesOf<typeof runCommandOptions>;
+
+/** `count` consecutive seeds. */
+interface SeedRange {
+  readonly firstSeed: number;
+  readonly count: number;
+}
 
 /**
  * Executes one run, a series in Docker, or a swarm. Throws a UsageError, before anything is
@@ -31,57 +43,96 @@ type Caller = Pick<ReportedRunRequest, 'discardTraces' | 'configured'>;
  */
 export async function executeRuns(options: ChaosOptions, context: Context, caller: Caller = {}): Promise<RunsResult> {
   const values = parseOptions(runCommandOptions, options);
-  const { seeds, keepGoing, shrinkMs, keepCluster, runsDir: runsDirectory } = withDefaults(seriesOptions, values);
-  const { seed: firstSeed = randomSeed(), backend: choice } = values;
+  const {
+    seeds: count,
+    keepGoing,
+    shrinkMs,
+    keepCluster,
+    runsDir: runsDirectory,
+  } = withDefaults(seriesOptions, values);
+  const seeds = { firstSeed: values.seed ?? randomSeed(), count };
   if (keepCluster && values.kubernetes !== undefined) {
     throw new UsageError('bad-option', '--keep cannot be combined with --kubernetes', { remedy: 'Omit --keep.' });
   }
+
   const loaded = await loadRequest(values);
-  const backends = possibleBackends(choice, (backend) => {
-    requireBackend(backend, loaded.system.definition, seriesOptions, values);
-    (backend === 'sim' && seeds > 1 ? drawSpec : resolveSpec)({ ...loaded, backend }, firstSeed);
-  });
-  const prefersSwarm = choice === undefined && seeds > 1 && backends.includes('sim');
-  const [first] = backends;
-  const backend = prefersSwarm ? 'sim' : backends.length > 1 ? await detectBackend(loggerOf(context)) : first;
-  const request = { ...loaded, backend };
-  const warn = loggerOf(context, 'warning');
-  if ((request.nodeCount ?? 5) % 2 === 0) {
-    warn('an even number of nodes tolerates no more failures than one node fewer');
+  const request = { ...loaded, backend: await chooseBackend(loaded, values, seeds, context) };
+  if (request.nodeCount !== undefined && request.nodeCount % 2 === 0) {
+    loggerOf(context, 'warning')('an even number of nodes tolerates no more failures than one node fewer');
   }
-  if (backend === 'sim' && seeds > 1) {
-    const swarm = { request, firstSeed, count: seeds, keepGoing, shrinkMs, runsDirectory };
-    return withPool(request, (pool) => runSwarm({ ...swarm, pool, configured: caller.configured }, context));
+
+  if (isSwarm(request.backend, seeds)) {
+    const swarm = { request, ...seeds, keepGoing, shrinkMs, runsDirectory, configured: caller.configured };
+    return withPool(request, (pool) => runSwarm({ ...swarm, pool }, context));
   }
-  if (values.shrinkMs !== undefined && shrinkMs > 0) {
-    const message = '--shrink requires --backend sim and --seeds above 1';
-    const remedy = 'Omit it, and shrink an invalid run with `raft-chaos shrink FOLDER`.';
-    if (seeds === 1 || choice === 'docker') {
-      throw new UsageError('bad-option', message, { remedy });
-    }
-    warn(message);
-  }
-  const log = loggerOf(context);
-  const runs: RunResult[] = [];
-  do {
-    const spec = resolveSpec(request, (firstSeed + runs.length) % 2 ** 32);
+
+  refuseShrinking(values, seeds, context);
+  const runSeed = async (seed: number): Promise<RunResult> => {
+    const spec = resolveSpec(request, seed);
     // In a series, this line would come before the verdict of the previous run. Each verdict names
     // its profile.
-    if (seeds === 1 && spec.profile !== undefined) {
-      log(`profile ${describeProfile(spec.profile)}. --seeds ${profileCount} runs all profiles`);
+    if (count === 1 && spec.profile !== undefined) {
+      loggerOf(context)(`profile ${describeProfile(spec.profile)}. --seeds ${profileCount} runs all profiles`);
     }
     const run = { options: spec, ...definitionsOf(request), runsDirectory, keepCluster, ...caller };
-    const { result } = await runAndReport(run, context);
-    if (seeds === 1) {
-      return result;
-    }
+    return (await runAndReport(run, context)).result;
+  };
+  return count === 1 ? runSeed(seeds.firstSeed) : runSeries(runSeed, seeds, context);
+}
+
+function isSwarm(backend: Backend, seeds: SeedRange): boolean {
+  return backend === 'sim' && seeds.count > 1;
+}
+
+async function chooseBackend(
+  loaded: Omit<RunRequest, 'backend'>,
+  values: RunValues,
+  seeds: SeedRange,
+  context: Context,
+): Promise<Backend> {
+  // A backend is possible if the spec of the first run can be created for it.
+  const backends = possibleBackends(values.backend, (backend) => {
+    requireBackend(backend, loaded.system.definition, seriesOptions, values);
+    const createSpec = isSwarm(backend, seeds) ? drawSpec : resolveSpec;
+    createSpec({ ...loaded, backend }, seeds.firstSeed);
+  });
+  if (backends.length === 1) {
+    return backends[0];
+  }
+
+  // `runChaos` without a backend prefers a swarm. The command line passes `auto`, which does not.
+  const prefersSwarm = values.backend === undefined && seeds.count > 1;
+  return prefersSwarm ? 'sim' : detectBackend(loggerOf(context));
+}
+
+/** Only swarms shrink. `--shrink` is an error, or just a warning if the options allowed a swarm. */
+function refuseShrinking({ shrinkMs = 0, backend }: RunValues, seeds: SeedRange, context: Context): void {
+  if (shrinkMs === 0) {
+    return;
+  }
+  const message = '--shrink requires --backend sim and --seeds above 1';
+  if (seeds.count === 1 || backend === 'docker') {
+    const remedy = 'Omit it, and shrink an invalid run with `raft-chaos shrink FOLDER`.';
+    throw new UsageError('bad-option', message, { remedy });
+  }
+  loggerOf(context, 'warning')(message);
+}
+
+async function runSeries(
+  runSeed: (seed: number) => Promise<RunResult>,
+  { firstSeed, count }: SeedRange,
+  context: Context,
+): Promise<SeriesResult> {
+  const runs: RunResult[] = [];
+  do {
+    const result = await runSeed((firstSeed + runs.length) % 2 ** 32);
     runs.push(result);
     // The user wants to inspect the nodes that were left running.
     if ('detached' in result) {
       break;
     }
-    log(`${runs.length} of ${seeds} runs done`);
-  } while (runs.length < seeds && !context.interrupt.requested);
+    loggerOf(context)(`${runs.length} of ${count} runs done`);
+  } while (runs.length < count && !context.interrupt.requested);
   return { status: mergeStatuses(runs.map(({ status }) => status)), runs };
 }
 
@@ -94,8 +145,6 @@ export async function loadRequest(values: ValuesOf<typeof runOptions>): Promise<
   return { ...others, ...(await loadCode(values)) };
 }
 
-type Backend = RunSpec['backend'];
-
 /**
  * Returns the backends that match `choice` and pass `validate`. If there are none, throws the most
  * helpful validation error.
@@ -105,7 +154,8 @@ export function possibleBackends(
   validate: (backend: Backend) => void,
 ): readonly [Backend, ...Backend[]] {
   const errors: UsageError[] = [];
-  const [first, ...others] = (choice === 'auto' ? (['sim', 'docker'] as const) : [choice]).filter((backend) => {
+  const candidates: readonly Backend[] = choice === 'auto' ? ['sim', 'docker'] : [choice];
+  const [first, ...others] = candidates.filter((backend) => {
     try {
       validate(backend);
       return true;
@@ -117,6 +167,7 @@ export function possibleBackends(
       return false;
     }
   });
+
   if (first !== undefined) {
     return [first, ...others];
   }

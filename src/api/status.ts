@@ -36,7 +36,7 @@ export function mergeStatuses(statuses: readonly number[]): number {
 }
 
 export function errorToJson({ code, message, remedy }: ChaosError): ErrorJson {
-  return { code, message, ...(remedy !== undefined && { remedy }) };
+  return remedy === undefined ? { code, message } : { code, message, remedy };
 }
 
 /** A ChaosError as plain data, for results and progress events. */

@@ -1,3 +1,6 @@
+// Prepares a stored run for being repeated. Its folder may be untrusted, so the modules that it
+// mentions are never loaded: the user must name them again.
+
 import { existsSync, realpathSync } from 'node:fs';
 import { relative } from 'node:path';
 import { UsageError } from '../base/errors.ts';
@@ -11,7 +14,9 @@ import type { TestRecord } from '../controller/store/run-folder.ts';
 import { isModule } from '../nemesis/spec.ts';
 import type { PoolCode } from '../search/pool.ts';
 import { redacted } from '../simulator/tracing/redact.ts';
+import type { SystemDefinition } from '../system/definition.ts';
 import { restoreEnvironment } from '../system/module-environment.ts';
+import type { SystemOptions } from '../system/tuning.ts';
 import type { storedCodeOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
 
@@ -30,25 +35,37 @@ export async function loadStoredCode(
   context: Context,
 ): Promise<{ readonly spec: RunSpec; readonly code: PoolCode }> {
   restoreEnvironment(environment).forEach(loggerOf(context));
-  if (values.nemeses?.every(({ name, definition }) => definition === undefined && !isModule(name))) {
+  const hasOnlyBuiltInNemeses = values.nemeses?.every(
+    ({ name, definition }) => definition === undefined && !isModule(name),
+  );
+  if (hasOnlyBuiltInNemeses) {
     const remedy = 'Omit it. The run is repeated with its own faults.';
     throw new UsageError('bad-option', "--nemesis takes only the modules of the run's user-defined nemeses", {
       remedy,
     });
   }
+
   const code = { ...(await loadCode(values)), environment };
   const system = systemOf(stored, definitionsOf(code));
-  // The system's module may define new options that did not exist when the run was stored.
-  const known = Object.entries(system.options ?? {});
-  const options = {
-    ...Object.fromEntries(known.map(([name, option]) => [name, option.default])),
-    ...Object.fromEntries(Object.entries(stored.system.options).filter(([, value]) => value !== redacted)),
-  };
-  for (const name of stored.system.overridden.filter((each) => stored.system.options[each] === redacted)) {
-    loggerOf(context, 'warning')(`the report lacks the option ${name}, which may be a secret. Its default is used`);
-  }
+  const options = restoreSystemOptions(stored, system, context);
   const servers = stored.backend === 'sim' && chooseServers(system, stored.nemeses, stored.system.servers);
   const spec = { ...stored, system: { ...stored.system, options, ...servers } };
   validateSpec(spec, definitionsOf(code));
   return { spec, code };
+}
+
+/**
+ * Returns the stored options of the system. Defaults fill the gaps: options that the system has
+ * gained since, and secrets that the report has hidden.
+ */
+function restoreSystemOptions({ system: stored }: RunSpec, system: SystemDefinition, context: Context): SystemOptions {
+  for (const name of stored.overridden) {
+    if (stored.options[name] === redacted) {
+      loggerOf(context, 'warning')(`the report lacks the option ${name}, which may be a secret. Its default is used`);
+    }
+  }
+
+  const defaults = Object.entries(system.options ?? {}).map(([name, option]) => [name, option.default] as const);
+  const known = Object.entries(stored.options).filter(([, value]) => value !== redacted);
+  return Object.fromEntries([...defaults, ...known]);
 }

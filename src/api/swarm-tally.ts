@@ -67,31 +67,18 @@ export class SwarmTally {
   }
 
   add(run: SwarmRun): void {
+    const { options } = run;
     this.#endMs = Date.now();
-    const { options, warnings = [], faultKinds = {} } = run;
     this.#statuses.push(statusOf(run));
-    for (const server of describeServers(options.system)) {
-      this.servers.add(server);
-    }
     if (run.valid === true) {
       this.#checkedWorkloads.add(options.workload.name);
-    }
-    const ineffective = Object.keys(faultKinds).filter((kind) => !faultKinds[kind]);
-    for (const kind of Object.keys(faultKinds)) {
-      if (faultKinds[kind]) {
-        this.#effectiveFaults.add(kind);
-      }
-    }
-    const faultWarnings = ineffective.map((ineffectiveFault) => ({
-      sentence: `no ${ineffectiveFault} fault took effect`,
-      ineffectiveFault,
-    }));
-    for (const warning of [...warnings.map((sentence) => ({ sentence })), ...faultWarnings]) {
-      const { runs = 0, seed = options.seed } = this.#warnings.get(warning.sentence) ?? {};
-      this.#warnings.set(warning.sentence, { ...warning, runs: runs + 1, seed: Math.min(seed, options.seed) });
-    }
-    if (run.valid !== true) {
+    } else {
       this.notValid.push(run);
+    }
+    this.#addWarnings(run);
+
+    for (const server of describeServers(options.system)) {
+      this.servers.add(server);
     }
     if (run.livenessWindows > 0) {
       this.#livenessChecked++;
@@ -101,6 +88,25 @@ export class SwarmTally {
     for (const state of run.reachedStates) {
       this.#coverage.set(state, (this.#coverage.get(state) ?? 0) + 1);
     }
+  }
+
+  #addWarnings({ options, warnings = [], faultKinds = {} }: SwarmRun): void {
+    for (const sentence of warnings) {
+      this.#countWarning({ sentence }, options.seed);
+    }
+    for (const [kind, tookEffect] of Object.entries(faultKinds)) {
+      if (tookEffect) {
+        this.#effectiveFaults.add(kind);
+      } else {
+        this.#countWarning({ sentence: `no ${kind} fault took effect`, ineffectiveFault: kind }, options.seed);
+      }
+    }
+  }
+
+  /** Keeps the lowest seed, so that the example does not depend on the order in which runs end. */
+  #countWarning(warning: Omit<SwarmWarning, 'runs' | 'seed'>, seed: number): void {
+    const earlier = this.#warnings.get(warning.sentence) ?? { runs: 0, seed };
+    this.#warnings.set(warning.sentence, { ...warning, runs: earlier.runs + 1, seed: Math.min(earlier.seed, seed) });
   }
 
   /**
@@ -133,6 +139,8 @@ export class SwarmTally {
     if (unknown.length > maxUnknownRatio * this.#statuses.length) {
       return `more than ${100 * maxUnknownRatio} % of the runs could not be checked`;
     }
+
+    // A workload counts as unchecked if it has no valid run, and at least two unknown ones.
     const unchecked = unknown.find((name, index) => !this.#checkedWorkloads.has(name) && unknown.indexOf(name) < index);
     return unchecked === undefined ? null : `no run of the workload ${unchecked} could be checked`;
   }

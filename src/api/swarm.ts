@@ -1,3 +1,6 @@
+// A swarm as the user sees it: simulate many runs (search/swarm), count their verdicts, store a few
+// of those that are not valid, and shrink the first invalid one.
+
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import type { RunRequest } from '../controller/spec/resolve.ts';
@@ -54,10 +57,7 @@ export interface SwarmResult extends SwarmCounts {
 const maxStored = 10;
 const maxStoredPerKind = 3;
 
-/**
- * Simulates many runs without storing them. Afterwards, some of those without a valid verdict are
- * repeated and stored, and the first is shrunk.
- */
+/** Executes a swarm, and emits its counts after each run. */
 export async function runSwarm(options: SwarmOptions, context: Context): Promise<SwarmResult> {
   const { request, pool, firstSeed, count, keepGoing } = options;
   const { interrupt, emit } = context;
@@ -67,6 +67,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     tally.add(run);
     emit({ type: 'swarm', counts: tally.counts(), failure: isFailure(run) ? resultOf(run, [], options) : null });
   };
+
   emit({ type: 'log', message: `swarm of ${count} runs, seeds from ${firstSeed}` });
   await swarm({
     runRequest: request,
@@ -79,9 +80,11 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     onVerified: () => tally.addVerified(),
   });
   const interrupted = interrupt.requested;
+
   const runs = await storeExamples(options, tally.notValid, context);
   const invalid = runs.find((run): run is CheckedRun => run.valid === false);
   const shrunk = invalid && !interrupt.requested ? await shrinkExample(options, invalid, context) : null;
+
   // Ignore runs with an unknown verdict here, because `tally.status` already decides whether there
   // are too many of them.
   const statuses = runs.map(({ status }) => status).filter((status) => status !== exitStatus.unknown);
@@ -137,16 +140,19 @@ async function storeExamples(
   if (!outer.requested) {
     outer.onRequest(() => interrupt.request());
   }
+
+  // An aborted run would only hang or crash again.
   const repeatable = notValid.filter(({ abortCode }) => abortCode === undefined);
   const worstFirst = pickExamples([...repeatable.filter(isFailure), ...repeatable.filter((run) => !isFailure(run))]);
+  const examples = outer.requested ? worstFirst.slice(0, 1) : worstFirst;
+
   const stored: RunResult[] = [];
-  for (const run of worstFirst.slice(0, outer.requested ? 1 : undefined)) {
+  for (const original of examples) {
     if (interrupt.requested) {
       break;
     }
-    stored.push(
-      await repeatRunIn(pool, { options: run.options, runsDirectory, configured, original: run }, { interrupt, emit }),
-    );
+    const task = { options: original.options, runsDirectory, configured, original };
+    stored.push(await repeatRunIn(pool, task, { interrupt, emit }));
   }
   return stored;
 }

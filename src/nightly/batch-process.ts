@@ -1,3 +1,6 @@
+// Calls the API in a process of its own, so that a run that crashes or hangs costs a nightly run
+// only one batch.
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type ErrorJson, errorToJson } from '../api/status.ts';
@@ -21,8 +24,11 @@ interface BatchProcess {
  * Executes runs in another process, without shrinking. Never rejects: a failure is part of the
  * result.
  */
-export function executeBatch(options: BatchOptions, process: BatchProcess): Promise<BatchResult> {
-  return callInSubprocess<BatchResult>({ name: 'batch', options: { ...options, keepGoing: true, shrink: 0 } }, process);
+export function executeBatch(options: BatchOptions, settings: BatchProcess): Promise<BatchResult> {
+  return callInSubprocess<BatchResult>(
+    { name: 'batch', options: { ...options, keepGoing: true, shrink: 0 } },
+    settings,
+  );
 }
 
 /** Executes a call in another process. Never rejects. */
@@ -33,9 +39,12 @@ export async function callInSubprocess<Result>(
   // The subprocess has its own process group, so that Ctrl-C reaches only this process, which then
   // forwards it.
   const subprocess = new Subprocess({ detached: true, silent: true, cwd });
+
+  // The timeout must interrupt only this call, not the whole nightly run.
   const interrupt = new Interrupt();
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => interrupt.request(), timeoutMs);
   const unsubscribe = [outer.onRequest(() => interrupt.request()), outer.onForce(() => interrupt.force())];
+
   try {
     return await subprocess.call<Result>(pathToFileURL(join(distFolder, 'api/worker.js')), call, {
       interrupt,

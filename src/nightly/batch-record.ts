@@ -1,3 +1,6 @@
+// Condenses the result of a batch into the record that a nightly run stores. A batch is either a
+// single run or a swarm. Both get the same kind of record, so that triage need not tell them apart.
+
 import { relative, sep } from 'node:path';
 import type { ErrorJson } from '../api/status.ts';
 import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
@@ -19,11 +22,11 @@ export interface BatchRecord {
   readonly runs: readonly RunSummary[];
   readonly inconclusive: readonly Omit<InconclusiveReason, 'tests'>[];
   /** Caveats on the runs' verdicts, such as restarts after crashes. Absent if there are none. */
-  readonly warnings?: readonly string[];
+  readonly warnings?: readonly string[] | undefined;
   /** Why this batch would be unknown as a swarm of its own. */
-  readonly unknownReason?: string;
+  readonly unknownReason?: string | undefined;
   /** The kinds of faults that had no effect in any of this batch's simulated runs. */
-  readonly ineffectiveFaults?: readonly string[];
+  readonly ineffectiveFaults?: readonly string[] | undefined;
   readonly recoveryMs: readonly number[];
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
   /** Whether machine overload affected any run. */
@@ -75,7 +78,7 @@ const emptyOutcome: Outcome = {
   wasInterrupted: false,
 };
 
-/** Summarizes a batch's output. Run paths are made relative to `folder`. */
+/** Summarizes a batch's output. Run paths are made relative to `nightlyFolder`. */
 export function summarizeBatch(
   result: BatchResult,
   test: Pick<NightlyTest, 'name' | 'workload'>,
@@ -103,6 +106,7 @@ function summarizeRun(
     findings: summarizeFindings({ findings, anomalies }),
     folder: folder === undefined ? null : relativePath(nightlyFolder, folder),
   };
+
   // An interrupted run is repeated, unless it has already found an anomaly.
   if (result.interrupted === true && valid !== false) {
     return { ...emptyOutcome, wasInterrupted: true };
@@ -111,13 +115,14 @@ function summarizeRun(
     const runs = run.folder === null ? [] : [run];
     return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], wasOverloaded };
   }
+
   const recoveryMs = recoveredAfterMs(checkers);
   return {
     ...emptyOutcome,
     valid: valid ? 1 : 0,
     invalid: valid ? 0 : 1,
     runs: [run],
-    ...(hasRestarts({ checkers }) && { warnings: [restartsWarning] }),
+    warnings: hasRestarts({ checkers }) ? [restartsWarning] : undefined,
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
     duringFaults: stats?.duringFaults ?? {},
     wasOverloaded,
@@ -131,38 +136,39 @@ function summarizeSwarm(
 ): Outcome {
   const invalid = notValid.filter(({ valid }) => valid === false);
   const inconclusive = notValid.filter(({ valid }) => valid !== false);
+  const listed = [...invalid, ...inconclusive.filter(({ folder }) => folder !== null)];
+
   // Ineffective faults are kept apart, because a fault that had no effect in one batch usually has
   // one in the next.
   const ineffectiveFaults = warnings.flatMap(({ ineffectiveFault }) => ineffectiveFault ?? []);
-  const persistent = warnings
+  const otherWarnings = warnings
     .filter(({ ineffectiveFault }) => ineffectiveFault === undefined)
     .map(({ sentence }) => sentence);
+
   return {
     ...emptyOutcome,
     valid: completed - notValid.length,
     invalid: invalid.length,
-    runs: [...invalid, ...inconclusive.filter(({ folder }) => folder !== null)].map(
-      ({ seed, workload, valid, summary, anomalies, findings, command, folder }) => ({
-        test,
-        workload,
-        seed,
-        valid: valid ?? 'unknown',
-        summary,
-        command,
-        anomalies,
-        findings,
-        folder: folder === null ? null : relativePath(nightlyFolder, folder),
-      }),
-    ),
+    runs: listed.map(({ seed, workload, valid, summary, anomalies, findings, command, folder }) => ({
+      test,
+      workload,
+      seed,
+      valid: valid ?? 'unknown',
+      summary,
+      command,
+      anomalies,
+      findings,
+      folder: folder === null ? null : relativePath(nightlyFolder, folder),
+    })),
     inconclusive: inconclusive.map(({ valid, abortCode, summary }) => ({
       code: abortCode ?? (valid === null ? 'simulation-failed' : 'no-verdict'),
       sentence: summary,
       remedy: null,
       runs: 1,
     })),
-    ...(persistent.length > 0 && { warnings: persistent }),
-    ...(ineffectiveFaults.length > 0 && { ineffectiveFaults }),
-    ...(unknownReason && { unknownReason }),
+    warnings: otherWarnings.length > 0 ? otherWarnings : undefined,
+    ineffectiveFaults: ineffectiveFaults.length > 0 ? ineffectiveFaults : undefined,
+    unknownReason: unknownReason ?? undefined,
     wasInterrupted: interrupted,
   };
 }

@@ -1,3 +1,9 @@
+// Finds the commit that introduced a failure, with `git bisect` in a temporary worktree.
+//
+// A failure may occur in only some runs, so one valid run does not clear a commit. The failure's
+// rate is first measured at the bad commit. Every other commit then needs so many valid runs that a
+// failure at that rate is unlikely to be missed. Commits that cannot be built or run are skipped.
+
 import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,11 +20,13 @@ import { cleanRunsNeeded } from './failure-groups.ts';
 export interface BisectRequest {
   /** The options of the run that failed. */
   readonly options: RunOptions;
+  /** The kinds of anomalies that count as the failure. */
   readonly kinds: readonly string[];
   /** A commit without the failure. */
   readonly good: string;
   /** A commit with the failure. */
   readonly bad: string;
+  /** The shell command that builds a commit. Empty if there is nothing to build. */
   readonly build: string;
   /**
    * The number of valid runs required to mark a commit as good. Null to derive it from the failure
@@ -44,22 +52,21 @@ export interface BisectResult {
   readonly subject: string;
 }
 
+/** The number of runs that measure the failure's rate at the bad commit. */
 const rateSampleSize = 20;
-const maxRuns = 500;
+const maxRunsPerCommit = 500;
 
-/**
- * Uses `git bisect` in a separate worktree to find the commit that introduced a failure. Each
- * commit gets enough runs that even a rare failure is unlikely to be missed. Commits that cannot be
- * built or run are skipped.
- */
+/** Rejects with a ChaosError if the bad commit does not fail, or the good one does. */
 export async function bisect(request: BisectRequest): Promise<BisectResult> {
   const root = await git(process.cwd(), 'rev-parse', '--show-toplevel');
   const worktree = realpathSync(mkdtempSync(join(tmpdir(), 'raft-chaos-bisect-')));
+
   // Resolve commit names in the user's worktree, because `HEAD` refers to a different commit in the
   // temporary one.
   const resolveCommit = (name: string): Promise<string> => git(root, 'rev-parse', '--verify', `${name}^{commit}`);
   const good = await resolveCommit(request.good);
   const bad = await resolveCommit(request.bad);
+
   await git(root, 'worktree', 'add', '--detach', '--force', worktree, bad);
   try {
     return await new Bisection({ ...request, good, bad }, root, worktree).find();
@@ -69,6 +76,12 @@ export async function bisect(request: BisectRequest): Promise<BisectResult> {
     );
     await git(root, 'worktree', 'prune');
   }
+}
+
+/** How often a commit is tested. */
+interface Sampling {
+  readonly runs: number;
+  readonly stopsAtFailure: boolean;
 }
 
 interface CommitResult {
@@ -90,58 +103,66 @@ class Bisection {
   }
 
   async find(): Promise<BisectResult> {
-    const { good, bad, times } = this.#request;
-    const badResult = await this.#testCommit(bad, times ?? rateSampleSize, true);
-    if (badResult.failed === 0) {
-      const match = badResult.skipReason ?? `${badResult.checked} runs passed`;
-      throw new ChaosError('not-reproduced', `the failure does not reproduce at ${bad}: ${match}`, {
+    const { good, bad } = this.#request;
+    const sampling = { runs: await this.#measureRunsNeeded(), stopsAtFailure: true };
+    await this.#verifyGoodCommit(sampling);
+
+    // Git checks out the next commit to test, until its output names the culprit.
+    let culprits = parseCulprits(await git(this.#worktree, 'bisect', 'start', bad, good));
+    while (culprits === null) {
+      const commit = await git(this.#worktree, 'rev-parse', 'HEAD');
+      const result = await this.#testCommit(commit, sampling);
+      culprits = parseCulprits(await git(this.#worktree, 'bisect', bisectTerm(result)));
+    }
+
+    const subject = await git(this.#worktree, 'log', '-1', '--format=%s', culprits[0]!);
+    return { commits: culprits, subject };
+  }
+
+  /** Tests the bad commit, and returns the number of valid runs that clear another one. */
+  async #measureRunsNeeded(): Promise<number> {
+    const { bad, times } = this.#request;
+    const sampling = { runs: times ?? rateSampleSize, stopsAtFailure: false };
+    const { failed, checked, skipReason } = await this.#testCommit(bad, sampling);
+    if (failed === 0) {
+      const reason = skipReason ?? `${checked} runs passed`;
+      throw new ChaosError('not-reproduced', `the failure does not reproduce at ${bad}: ${reason}`, {
         remedy: 'Pass a failing commit to --bad, or increase --times.',
       });
     }
-    const runs = times ?? Math.min(maxRuns, cleanRunsNeeded(wilsonInterval(badResult.failed, badResult.checked)));
-    const goodResult = await this.#testCommit(good, runs, false);
-    if (goodResult.failed > 0 || goodResult.skipReason !== null) {
-      throw new UsageError('bad-option', `${good} is not a good commit: ${goodResult.skipReason ?? 'it also fails'}`, {
+    return times ?? Math.min(maxRunsPerCommit, cleanRunsNeeded(wilsonInterval(failed, checked)));
+  }
+
+  async #verifyGoodCommit(sampling: Sampling): Promise<void> {
+    const { good } = this.#request;
+    const result = await this.#testCommit(good, sampling);
+    if (bisectTerm(result) !== 'good') {
+      throw new UsageError('bad-option', `${good} is not a good commit: ${result.skipReason ?? 'it also fails'}`, {
         remedy: 'Pass an older commit to --good.',
       });
     }
-    let output = await git(this.#worktree, 'bisect', 'start', bad, good);
-    for (;;) {
-      const [match] = /^[0-9a-f]{40}(?= is the first bad commit)/m.exec(output) ?? [];
-      if (match !== undefined) {
-        return this.#result([match]);
-      }
-      const candidates = output.match(/^[0-9a-f]{40}$/gm);
-      if (output.includes('only') && candidates !== null) {
-        return this.#result(candidates);
-      }
-      const commit = await git(this.#worktree, 'rev-parse', 'HEAD');
-      const { failed, skipReason } = await this.#testCommit(commit, runs, false);
-      output = await git(this.#worktree, 'bisect', failed > 0 ? 'bad' : skipReason === null ? 'good' : 'skip');
-    }
   }
 
-  /**
-   * Builds a commit and runs the test up to `count` times. Stops at the first failure unless
-   * `measureRate` is set.
-   */
-  async #testCommit(commit: string, count: number, measureRate: boolean): Promise<CommitResult> {
+  /** Checks out a commit, builds it, and runs the test. */
+  async #testCommit(commit: string, sampling: Sampling): Promise<CommitResult> {
     const { interrupt, log } = this.#request;
     await git(this.#worktree, 'checkout', '--quiet', '--force', '--detach', commit);
     const title = await git(this.#worktree, 'log', '-1', '--format=%h %s');
+
     const skipReason = await this.#build();
-    const result =
-      skipReason === null ? await this.#runTests(count, measureRate) : { failed: 0, checked: 0, skipReason };
+    const result = skipReason === null ? await this.#runTests(sampling) : { failed: 0, checked: 0, skipReason };
     if (interrupt.requested) {
       throw interruptedError('before the commit was found');
     }
-    const { failed, checked } = result;
-    log(
-      `${title}: ${result.skipReason === null || failed > 0 ? `${failed} of ${checked} runs failed` : result.skipReason}`,
-    );
+
+    const outcome = result.skipReason ?? `${result.failed} of ${result.checked} runs failed`;
+    log(`${title}: ${outcome}`);
     return result;
   }
 
+  /**
+   * Resolves to null if the build succeeds, and otherwise to the reason for skipping the commit.
+   */
   async #build(): Promise<string | null> {
     if (this.#request.build === '') {
       return null;
@@ -154,11 +175,12 @@ class Bisection {
     }
   }
 
-  async #runTests(count: number, measureRate: boolean): Promise<CommitResult> {
+  async #runTests({ runs: count, stopsAtFailure }: Sampling): Promise<CommitResult> {
     const options = this.#runOptions();
     // The number of runs per process. Simulated runs all share one process. Docker runs execute one
     // at a time, so that testing can stop at the first failure.
     const batchSize = options.backend === 'sim' ? count : 1;
+
     let failed = 0;
     let checked = 0;
     for (let done = 0; done < count && !this.#request.interrupt.requested; done += batchSize) {
@@ -172,11 +194,12 @@ class Bisection {
       );
       failed += matching.length;
       checked += outcome.valid + outcome.invalid;
+
       const [reason] = outcome.inconclusive;
       if (failed === 0 && outcome.valid === 0 && reason !== undefined) {
         return { failed, checked, skipReason: `skipped: ${reason.sentence}` };
       }
-      if (failed > 0 && !measureRate) {
+      if (failed > 0 && stopsAtFailure) {
         break;
       }
     }
@@ -206,10 +229,23 @@ class Bisection {
       : undefined;
     return packageName === 'raft-chaos' ? { distFolder: join(this.#worktree, 'dist') } : {};
   }
+}
 
-  async #result(commits: readonly string[]): Promise<BisectResult> {
-    return { commits, subject: await git(this.#worktree, 'log', '-1', '--format=%s', commits[0] ?? 'HEAD') };
+function bisectTerm({ failed, skipReason }: CommitResult): 'bad' | 'good' | 'skip' {
+  if (failed > 0) {
+    return 'bad';
   }
+  return skipReason === null ? 'good' : 'skip';
+}
+
+/** Returns the commits that the output of `git bisect` blames, or null if the search continues. */
+function parseCulprits(output: string): readonly string[] | null {
+  const [firstBad] = /^[0-9a-f]{40}(?= is the first bad commit)/m.exec(output) ?? [];
+  if (firstBad !== undefined) {
+    return [firstBad];
+  }
+  // "There are only 'skip'ped commits left to test" is followed by one candidate on each line.
+  return output.includes('only') ? output.match(/^[0-9a-f]{40}$/gm) : null;
 }
 
 /**

@@ -1,3 +1,8 @@
+// Executes the batches that the scheduler picks, and decides when, and how many at a time.
+//
+// Docker runs and simulations take turns, and each get half of the time. Several Docker clusters
+// run in parallel. Simulated batches run one at a time, because each already uses every core.
+
 import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
 import type { Interrupt } from '../base/interrupt.ts';
 import { type BatchOptions, type BatchRecord, type BatchResult, summarizeBatch } from './batch-record.ts';
@@ -21,56 +26,74 @@ export interface NightlyExecution {
   readonly onBatch: (record: BatchRecord) => void;
 }
 
-type Backend = TestCase['backend'];
+/** The progress of one backend over all its turns. */
+interface BackendState {
+  readonly backend: TestCase['backend'];
+  readonly limiter: AdaptiveLimiter;
+  usedMs: number;
+  /** The duration of its longest batch, or 0 before one has ended. */
+  maxBatchMs: number;
+}
 
 /**
- * A nightly run alternates between periods of Docker runs and periods of simulated runs. Each
- * period lasts for the remaining time divided by this number. Shorter periods would waste time,
+ * A turn lasts for the remaining time divided by this number. Shorter turns would waste time,
  * because each switch leaves part of the machine idle for a few seconds.
  */
 const timeSlices = 4;
 
-/**
- * Executes runs until time is up, no work remains, or the nightly run is interrupted. Docker runs
- * and simulations take turns, and each get half of the time. Several Docker clusters run in
- * parallel. Simulated batches run one at a time, because each already uses every core.
- */
+/** The time that a Docker cluster is expected to need for starting and stopping. */
+const clusterOverheadMs = 15_000;
+
+/** Executes runs until time is up, no work remains, or the nightly run is interrupted. */
 export async function executeSchedule(execution: NightlyExecution): Promise<void> {
-  const usedMs = { docker: 0, sim: 0 };
-  const limiters = { docker: new AdaptiveLimiter(execution.parallel), sim: { limit: 1, adjust: () => undefined } };
-  const maxBatchMs = { docker: 0, sim: 0 };
-  const finished = new Set<Backend>();
-  while (finished.size < 2) {
-    const isSimTurn = finished.has('docker') || (!finished.has('sim') && usedMs.sim < usedMs.docker);
-    const backend = isSimTurn ? 'sim' : 'docker';
-    const startMs = Date.now();
-    const endMs = startMs + (execution.deadlineMs - startMs) / timeSlices;
-    const batchCount = await runConcurrently(limiters[backend], () => {
-      if (execution.interrupt.requested || (Date.now() > endMs && maxBatchMs[backend] > 0)) {
-        return null;
-      }
-      const batch = execution.scheduler.next(backend, (test) => {
-        return Date.now() + Math.max(maxBatchMs[backend], estimateDurationMs(test)) <= execution.deadlineMs;
-      });
-      return batch === null
-        ? null
-        : runBatch(execution, batch).then(async (record) => {
-            // Do not record an interrupted batch that has no results. It is repeated when the
-            // nightly run is resumed.
-            if (execution.interrupt.requested && record.valid + record.invalid === 0) {
-              return;
-            }
-            execution.scheduler.recordResult(record);
-            maxBatchMs[backend] = Math.max(maxBatchMs[backend], record.seconds * 1000);
-            limiters[backend].adjust(record);
-            execution.onBatch(await investigate(execution, record));
-          });
-    });
-    usedMs[backend] += Date.now() - startMs;
+  let unfinished: readonly BackendState[] = [
+    { backend: 'docker', limiter: new AdaptiveLimiter(execution.parallel), usedMs: 0, maxBatchMs: 0 },
+    { backend: 'sim', limiter: new AdaptiveLimiter(1), usedMs: 0, maxBatchMs: 0 },
+  ];
+  while (unfinished.length > 0) {
+    const leastUsed = unfinished.toSorted((a, b) => a.usedMs - b.usedMs)[0]!;
+    const batchCount = await takeTurn(execution, leastUsed);
     if (batchCount === 0) {
-      finished.add(backend);
+      unfinished = unfinished.filter((state) => state !== leastUsed);
     }
   }
+}
+
+/** Executes batches of one backend for a slice of time. Resolves to their number. */
+async function takeTurn(execution: NightlyExecution, state: BackendState): Promise<number> {
+  const { scheduler, deadlineMs, interrupt } = execution;
+  const startMs = Date.now();
+  const turnEndMs = startMs + (deadlineMs - startMs) / timeSlices;
+  const fits = (test: TestCase): boolean =>
+    Date.now() + Math.max(state.maxBatchMs, estimateDurationMs(test)) <= deadlineMs;
+
+  const batchCount = await runConcurrently(state.limiter, () => {
+    const isTurnOver = Date.now() > turnEndMs && state.maxBatchMs > 0;
+    if (interrupt.requested || isTurnOver) {
+      return null;
+    }
+    const batch = scheduler.next(state.backend, fits);
+    return batch === null ? null : runAndRecord(execution, batch, state);
+  });
+
+  state.usedMs += Date.now() - startMs;
+  return batchCount;
+}
+
+async function runAndRecord(execution: NightlyExecution, batch: Batch, state: BackendState): Promise<void> {
+  const record = await runBatch(execution, batch);
+  // An interrupted batch without results is repeated when the nightly run is resumed.
+  if (execution.interrupt.requested && record.valid + record.invalid === 0) {
+    return;
+  }
+
+  execution.scheduler.recordResult(record);
+  state.maxBatchMs = Math.max(state.maxBatchMs, record.seconds * 1000);
+  state.limiter.adjust(record);
+
+  // Investigating counts towards the budget, but says nothing about how long the next batch takes.
+  const investigated = await execution.investigate(record);
+  execution.onBatch({ ...investigated, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 });
 }
 
 /**
@@ -79,7 +102,7 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
  * its completed runs count.
  */
 export function estimateDurationMs({ timeLimitMs }: TestCase): number {
-  return timeLimitMs + 15_000;
+  return timeLimitMs + clusterOverheadMs;
 }
 
 /**
@@ -109,6 +132,7 @@ class AdaptiveLimiter {
   limit: number;
   readonly #isFixed: boolean;
 
+  /** A number fixes the limit. With null, it begins at half the number of cores. */
   constructor(parallel: number | null) {
     this.#isFixed = parallel !== null;
     this.limit = parallel ?? Math.max(1, Math.floor(availableParallelism() / 2));
@@ -125,15 +149,6 @@ class AdaptiveLimiter {
       this.limit++;
     }
   }
-}
-
-/**
- * The time that this takes counts towards the nightly run's budget, but says nothing about how long
- * the next batch takes.
- */
-async function investigate(execution: NightlyExecution, record: BatchRecord): Promise<BatchRecord> {
-  const investigated = await execution.investigate(record);
-  return { ...investigated, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 };
 }
 
 async function runBatch(execution: NightlyExecution, batch: Batch): Promise<BatchRecord> {

@@ -1,3 +1,7 @@
+// Groups the failed runs of a nightly run by their probable cause, so that a bug that fails a
+// hundred runs is reported once. Each group gets a fingerprint, such as `redis: lost`, by which
+// later nightly runs recognize it, and an estimate of how often it occurs.
+
 import { present } from '../base/assert.ts';
 import { isProtocolRule, nodeRules } from '../checker/protocol.ts';
 import { wilsonInterval } from '../controller/store/replay.ts';
@@ -18,7 +22,10 @@ export function groupByCause(
   const groups: { readonly causes: readonly string[]; readonly runs: RunSummary[] }[] = [];
   for (const run of allRuns.filter(({ valid }) => valid === false)) {
     const { system = '', bug = null } = testCases.find(({ name }) => name === run.test) ?? {};
-    const causes = (bug === null ? rootCauseKinds(run) : [bug]).map((kind) => JSON.stringify([system, bug, kind]));
+    const kinds = bug === null ? rootCauseKinds(run) : [bug];
+    const causes = kinds.map((kind) => JSON.stringify([system, bug, kind]));
+
+    // Replace all groups that share a cause with this run by their union.
     const overlapping = groups.filter((group) => causes.some((cause) => group.causes.includes(cause)));
     for (const group of overlapping) {
       groups.splice(groups.indexOf(group), 1);
@@ -47,56 +54,79 @@ function rootCauseKinds({ anomalies, findings }: RunSummary): readonly string[] 
   return causes.length > 0 ? causes : names;
 }
 
-/** How well a run shows its failure. Lower is better. */
+/**
+ * How well a run shows its failure: 0 if it was shrunk, 1 if its cause is known, 2 if it only has a
+ * report, and otherwise 3.
+ */
 export function exampleRank({ shrunk, cause, folder }: RunSummary): number {
   return [shrunk, cause, folder, true].findIndex(Boolean);
 }
 
-export function toFailureGroup(
-  runs: readonly RunSummary[],
-  tests: readonly NightlyTest[],
-  regressionTests: ReadonlySet<string>,
-  current: NightlyRef,
-  pastRuns: readonly PastNightly[],
-): FailureGroup {
-  const names = [...new Set(runs.map(({ test }) => test))];
-  const affected = tests.filter(({ name }) => names.includes(name));
+interface GroupContext {
+  readonly tests: readonly NightlyTest[];
+  /** The names of the tests that repeat the seed of a known failure. */
+  readonly regressionTests: ReadonlySet<string>;
+  readonly current: NightlyRef;
+  /** Earlier nightly runs, oldest first. */
+  readonly pastRuns: readonly PastNightly[];
+}
+
+/** Describes the failure of one group from `groupByCause`. */
+export function toFailureGroup(runs: readonly RunSummary[], context: GroupContext): FailureGroup {
+  const testNames = [...new Set(runs.map(({ test }) => test))];
+  const affected = context.tests.filter(({ name }) => testNames.includes(name));
   const { system = '', bug = null } = affected[0] ?? {};
-  const causes = byFrequency(runs.flatMap(rootCauseKinds));
-  const prefix = `${system}: `;
-  // One bug may show different anomaly kinds from run to run. So build a candidate fingerprint from
-  // each kind that may be the cause, and prefer one that an earlier nightly run has used. This
-  // keeps the failure from being reported as new.
-  const candidates = (bug === null ? causes : [bug]).map((name) => prefix + name);
-  const known = pastRuns
-    .flatMap(({ groups }) => groups)
-    .findLast(({ fingerprint }) => candidates.includes(fingerprint));
-  const fingerprint = known?.fingerprint ?? candidates[0] ?? prefix;
-  const earlier = pastRuns.filter(({ id }) => id !== current.id);
-  const firstIndex = earlier.findIndex(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
-  const lastGood = firstIndex < 0 ? earlier.at(-1) : earlier[firstIndex - 1];
-  const randomized = affected.filter(({ name }) => !regressionTests.has(name));
+  const causes = bug === null ? byFrequency(runs.flatMap(rootCauseKinds)) : [bug];
+  const fingerprint = chooseFingerprint(system, causes, context.pastRuns);
+
+  // Repeating a seed that is known to fail says nothing about the rate.
+  const randomized = affected.filter(({ name }) => !context.regressionTests.has(name));
   const rate = highestRate(runs, randomized.length > 0 ? randomized : affected);
-  const sampled = runs.filter(({ test }) => test === rate.test);
-  const examples = [...sampled, ...runs.filter((run) => run.test !== rate.test)].sort(
-    (a, b) => exampleRank(a) - exampleRank(b),
-  );
+
+  // Of equally good examples, those from the test with the highest rate come first.
+  const testRank = ({ test }: RunSummary): number => (test === rate.test ? 0 : 1);
+  const examples = runs.toSorted((a, b) => exampleRank(a) - exampleRank(b) || testRank(a) - testRank(b));
   const { findings, anomalies, summary, cause = null } = present(examples[0], 'a failure has no runs');
+
   return {
     fingerprint,
-    title: `${prefix}${findings[0]?.title ?? summary}${bug === null ? '' : ` (planted bug ${bug})`}`,
+    title: `${system}: ${findings[0]?.title ?? summary}${bug === null ? '' : ` (planted bug ${bug})`}`,
     cause,
     failedRuns: runs.length,
     system,
     bug,
     kinds: byFrequency(runs.flatMap((run) => run.anomalies.map(({ kind }) => kind))),
     rate,
-    tests: names,
+    tests: testNames,
     kind: anomalies[0]?.kind ?? '',
     sentence: anomalies[0]?.sentence ?? '',
+    ...findOnset(fingerprint, context),
+    runs: examples.slice(0, maxExamples),
+  };
+}
+
+/**
+ * One bug may show different causes from run to run. A fingerprint that an earlier nightly run has
+ * used is preferred, so that the failure is not reported as new.
+ */
+function chooseFingerprint(system: string, causes: readonly string[], pastRuns: readonly PastNightly[]): string {
+  const candidates = causes.map((cause) => `${system}: ${cause}`);
+  const pastGroups = pastRuns.flatMap(({ groups }) => groups);
+  const known = pastGroups.findLast(({ fingerprint }) => candidates.includes(fingerprint));
+  return known?.fingerprint ?? candidates[0] ?? `${system}: `;
+}
+
+/** Finds the first nightly run with a failure, and the one before it. */
+function findOnset(
+  fingerprint: string,
+  { current, pastRuns }: GroupContext,
+): Pick<FailureGroup, 'firstSeen' | 'lastGood'> {
+  const earlier = pastRuns.filter(({ id }) => id !== current.id);
+  const firstIndex = earlier.findIndex(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
+  const lastGood = firstIndex < 0 ? earlier.at(-1) : earlier[firstIndex - 1];
+  return {
     firstSeen: refOf(earlier[firstIndex] ?? current),
     lastGood: lastGood === undefined ? null : refOf(lastGood),
-    runs: examples.slice(0, maxExamples),
   };
 }
 
@@ -109,6 +139,7 @@ function byFrequency(names: readonly string[]): readonly string[] {
   return [...counts].sort(([a, countA], [b, countB]) => countB - countA || (a < b ? -1 : 1)).map(([name]) => name);
 }
 
+/** Compares the lower bounds of the rates, so that 1 of 1 runs does not outrank 15 of 20. */
 function highestRate(runs: readonly RunSummary[], tests: readonly NightlyTest[]): FailureRate {
   const rates = tests.map(({ name, counts }): FailureRate => {
     const failed = runs.filter(({ test }) => test === name).length;

@@ -1,3 +1,6 @@
+// The last step of a nightly run, or of merging its shards: turns the stored batches into a verdict
+// and a report, and updates the files that outlive the nightly run.
+
 import { join } from 'node:path';
 import type { Context } from '../api/progress.ts';
 import { exitStatusOf } from '../api/status.ts';
@@ -33,11 +36,14 @@ export function finalizeNightly(
 ): NightlyResult {
   const pastNightlies = readPastNightlies(nightlyDir).filter(({ id }) => id !== manifest.id);
   const endTimesMs = batches.map(({ startedAt, seconds }) => Date.parse(startedAt) + seconds * 1000);
-  const endedAt = new Date(endTimesMs.reduce((a, b) => Math.max(a, b), Date.parse(manifest.startedAt))).toISOString();
+  const endMs = endTimesMs.reduce((a, b) => Math.max(a, b), Date.parse(manifest.startedAt));
+  const endedAt = new Date(endMs).toISOString();
   const record = triage({ ...manifest, endedAt, wasInterrupted }, manifest.tests, batches, pastNightlies);
+
   writeNightlyReport(folder, record, pastNightlies);
   saveToHistory(nightlyDir, record);
-  const { failures, fixed } = updateKnownFailures(readKnownFailures(knownFailures), record, isComplete);
+
+  const { failures, fixed } = updateKnownFailures(readKnownFailures(knownFailures), record, { isComplete });
   writeKnownFailures(knownFailures, failures);
   for (const { fingerprint, cleanRuns } of fixed) {
     emit({ type: 'log', message: `fixed: ${fingerprint}, after ${cleanRuns} passing runs` });
@@ -65,8 +71,11 @@ export function mergeShards(
       remedy: 'Pass one folder for each --shard, such as 1/2 and 2/2. All shards must have the same --seed.',
     });
   }
+
+  // Missing shards are no error, but they keep the verdict from being valid.
   const { count } = first.manifest.shard;
   const missing = Array.from({ length: count }, (_, index) => index + 1).filter((number) => !numbers.has(number));
+  const testsByName = new Map(manifests.flatMap(({ tests }) => tests).map((test) => [test.name, test]));
   const nightly = createNightly(output.nightlyDir, {
     ...first.manifest,
     id: `${first.manifest.id}-merged`,
@@ -75,8 +84,9 @@ export function mergeShards(
     shard: { number: 1, count: 1 },
     missingShards: missing.map((number) => `${number}/${count}`),
     isFinished: true,
-    tests: [...new Map(manifests.flatMap(({ tests }) => tests).map((test) => [test.name, test])).values()],
+    tests: [...testsByName.values()],
   });
+
   const batches = dedupeBatches(copyShards(shards, nightly.folder));
   const completion = { isComplete: true, wasInterrupted: manifests.some(({ isFinished }) => !isFinished) };
   return finalizeNightly({ ...nightly, batches }, completion, output, context);

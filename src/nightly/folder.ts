@@ -1,3 +1,6 @@
+// Reads and writes the folder of a nightly run. The manifest is written first, and each batch is
+// appended as one line when it ends. So a crash loses only the batches in progress.
+
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -8,7 +11,7 @@ import { listFilesRecursive, replaceFile, resolveFile } from '../base/real/folde
 import { makeDirectories } from '../controller/store/run-folder.ts';
 import { parseJson } from '../history/formats/json.ts';
 import type { BatchRecord } from './batch-record.ts';
-import type { NightlyRecord } from './nightly-record.ts';
+import type { NightlyRecord, RunSummary } from './nightly-record.ts';
 import type { Shard, TestCase } from './scheduler.ts';
 import type { NightlyMetadata } from './triage.ts';
 
@@ -78,6 +81,7 @@ export async function lockNightly({
   // that folder, and sockets cannot be copied.
   const directory = join(tmpdir(), `raft-chaos-nightly-${manifest.id}`);
   wrapWriteErrors(directory, () => mkdirSync(directory, { recursive: true }), null);
+
   const lock = await new Promise<Outcome<DirectoryLock>>((resolve) => lockDirectory(directory, resolve));
   if (lock.ok) {
     return () => rmSync(directory, { recursive: true, force: true });
@@ -129,8 +133,11 @@ export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRe
  * more failures, or else that of a finished attempt.
  */
 export function mergeAttempts(a: StoredNightly, b: StoredNightly): StoredNightly {
-  const [other, preferred] = b.manifest.isFinished ? [a, b] : [b, a];
-  const batches = dedupeBatches([...other.batches, ...preferred.batches].sort((x, y) => x.invalid - y.invalid));
+  const preferred = b.manifest.isFinished ? b : a;
+  const other = b.manifest.isFinished ? a : b;
+  // The sort is stable, and the last record of each batch is the one that is kept.
+  const byFailures = [...other.batches, ...preferred.batches].sort((x, y) => x.invalid - y.invalid);
+  const batches = dedupeBatches(byFailures);
   return { ...preferred, batches: batches.toSorted((x, y) => x.index - y.index) };
 }
 
@@ -165,6 +172,8 @@ export function timeUsedMs(batches: readonly BatchRecord[]): number {
   const intervals = batches
     .map(({ startedAt, seconds }) => ({ startMs: Date.parse(startedAt), lengthMs: seconds * 1000 }))
     .sort((a, b) => a.startMs - b.startMs);
+
+  // Batches overlap, so each counts only from the end of those before it.
   let usedMs = 0;
   let endMs = 0;
   for (const { startMs, lengthMs } of intervals) {
@@ -187,11 +196,14 @@ export function copyShards(shards: readonly StoredNightly[], folder: string): re
         copyFileSync(join(from, nightlyFiles.runs, path), copy);
       }
     });
+
     const relocate = (path: string | null): string | null => path?.replace(nightlyFiles.runs, shardPath) ?? null;
+    const relocateRun = (run: RunSummary): RunSummary => {
+      const moved = { ...run, folder: relocate(run.folder) };
+      return run.shrunk ? { ...moved, shrunk: relocate(run.shrunk) } : moved;
+    };
     return batches.map((batch) => {
-      const runs = batch.runs.map((run) => {
-        return { ...run, folder: relocate(run.folder), ...(run.shrunk && { shrunk: relocate(run.shrunk) }) };
-      });
+      const runs = batch.runs.map(relocateRun);
       const merged = { ...batch, runs };
       appendBatch(folder, merged);
       return merged;

@@ -28,15 +28,20 @@ const shrinkBudgetMs = { min: 2000, max: 30_000 };
 export async function investigate(batch: BatchRecord, investigation: Investigation): Promise<BatchRecord> {
   const { folder, manifest } = investigation.nightly;
   const runs = batch.runs.map((run) => (run.valid === false ? withCause(run, folder) : run));
-  if (manifest.tests.find(({ name }) => name === batch.test)?.backend !== 'sim') {
+  const test = manifest.tests.find(({ name }) => name === batch.test);
+  if (test?.backend !== 'sim') {
     return { ...batch, runs };
   }
+
+  // Grouping with the earlier runs shows which failures have been shrunk already.
   const allRuns = [...investigation.earlier.flatMap((earlier) => earlier.runs), ...runs];
   for (const group of groupByCause(allRuns, manifest.tests)) {
-    const run = runs.find((run) => run.folder !== null && group.includes(run));
-    if (run === undefined || group.some(({ shrunk }) => shrunk !== undefined)) {
+    const run = runs.find((candidate) => candidate.folder !== null && group.includes(candidate));
+    const wasTried = group.some(({ shrunk }) => shrunk !== undefined);
+    if (run === undefined || wasTried) {
       continue;
     }
+
     const budgetMs = Math.min(shrinkBudgetMs.max, (investigation.deadlineMs - Date.now()) / 4);
     if (budgetMs < shrinkBudgetMs.min || investigation.interrupt.requested) {
       break;
@@ -69,9 +74,12 @@ async function shrink(
   { nightly, interrupt }: Investigation,
 ): Promise<string | null> {
   const path = join(nightly.folder, run.folder ?? '');
+
+  // `shrink` loads only the modules that its caller names, because a run's folder may be untrusted.
   const modules = Object.entries(modulesOf(readTestRecord(path).options)).filter(([, module]) => module !== null);
   const runsDir = join(nightly.folder, 'runs');
   const options = { ...Object.fromEntries(modules), budget: Math.floor(budgetMs / 1000), runsDir };
+
   const result = await callInSubprocess<RunShrinkResult>({ name: 'shrink', path, options }, { interrupt });
   if ('error' in result || result.run?.valid !== false) {
     return null;

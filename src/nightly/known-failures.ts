@@ -1,11 +1,16 @@
+// Remembers failures from one nightly run to the next, in a file that can be checked in. Each
+// nightly run first repeats the run that showed each of them. A failure stays on the list until its
+// test has passed so often that chance is an unlikely explanation.
+
 import { existsSync, readFileSync } from 'node:fs';
 import * as v from 'valibot';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { replaceFile } from '../base/real/folder-files.ts';
 import { knownFailureSchema } from '../controller/store/schemas.ts';
 import { parseUntrustedJson, wrapWriteErrors } from './folder.ts';
-import type { KnownFailure, NightlyRecord, NightlyRef } from './nightly-record.ts';
+import type { FailureGroup, KnownFailure, NightlyRecord, NightlyRef } from './nightly-record.ts';
 
+/** The name of the test that repeats the run of a known failure. */
 export function regressionTestName({ fingerprint, command }: KnownFailure): string {
   const [, seed = ''] = /--seed (\d+)/.exec(command) ?? [];
   return `known failure ${fingerprint}, seed ${seed}`;
@@ -22,36 +27,42 @@ export function regressionTestName({ fingerprint, command }: KnownFailure): stri
 export function updateKnownFailures(
   known: readonly KnownFailure[],
   { groups, tests, ...current }: NightlyRecord,
-  isComplete: boolean,
+  { isComplete }: { readonly isComplete: boolean },
 ): { readonly failures: readonly KnownFailure[]; readonly fixed: readonly KnownFailure[] } {
   const ref: NightlyRef = { id: current.id, startedAt: current.startedAt, commit: current.commit };
-  const seen = groups.flatMap(({ fingerprint, runs, firstSeen, rate }): KnownFailure[] => {
-    const previous = known.find((failure) => failure.fingerprint === fingerprint);
-    // If the failure recurred only in the test that reruns its known seed, keep the earlier
-    // estimate of the failure rate. Repeating a single seed says nothing about the rate.
-    const { test, cleanRunsNeeded } =
-      previous !== undefined && rate.test === regressionTestName(previous) ? previous : rate;
-    return runs.slice(0, 1).map(({ command }) => ({
-      fingerprint,
-      command,
-      firstSeen,
-      lastSeen: ref,
-      cleanRuns: 0,
-      cleanRunsNeeded,
-      test,
-    }));
-  });
+  const recurring = groups.flatMap((group) => toKnownFailure(group, ref, known) ?? []);
+
   const absent = known
-    .filter(({ fingerprint }) => !seen.some((failure) => failure.fingerprint === fingerprint))
+    .filter(({ fingerprint }) => !recurring.some((failure) => failure.fingerprint === fingerprint))
     .map((failure) => {
       const valid = tests.find(({ name }) => name === failure.test)?.counts.valid ?? 0;
       return { ...failure, cleanRuns: failure.cleanRuns + (isComplete ? valid : 0) };
     });
+
   const isFixed = ({ cleanRuns, cleanRunsNeeded }: KnownFailure): boolean => cleanRuns >= cleanRunsNeeded;
   return {
-    failures: [...seen, ...absent.filter((failure) => !isFixed(failure))],
+    failures: [...recurring, ...absent.filter((failure) => !isFixed(failure))],
     fixed: absent.filter(isFixed),
   };
+}
+
+/** Returns the entry for a failure that has just occurred, or null if it has no run to repeat. */
+function toKnownFailure(
+  group: FailureGroup,
+  lastSeen: NightlyRef,
+  known: readonly KnownFailure[],
+): KnownFailure | null {
+  const { fingerprint, firstSeen, rate } = group;
+  const [example] = group.runs;
+  if (example === undefined) {
+    return null;
+  }
+
+  // Repeating the known seed says nothing about the failure's rate, so keep the earlier estimate.
+  const previous = known.find((failure) => failure.fingerprint === fingerprint);
+  const isOnlyKnownSeed = previous !== undefined && rate.test === regressionTestName(previous);
+  const { test, cleanRunsNeeded } = isOnlyKnownSeed ? previous : rate;
+  return { fingerprint, command: example.command, firstSeen, lastSeen, cleanRuns: 0, cleanRunsNeeded, test };
 }
 
 interface KnownFailuresFile {

@@ -1,3 +1,6 @@
+// Creates the manifest of a new nightly run: its seed, budget and tests. A resumed nightly run and
+// the pods of a Job take these from the manifest, and do not plan again.
+
 import { execFileSync } from 'node:child_process';
 import { availableParallelism, totalmem } from 'node:os';
 import { type Context, loggerOf } from '../api/progress.ts';
@@ -15,58 +18,84 @@ import type { NightlyManifest } from './folder.ts';
 import { regressionTestName } from './known-failures.ts';
 import type { KnownFailure } from './nightly-record.ts';
 import { type NightlyOptions, type NightlyValues, nightlyOptions } from './options.ts';
-import { createTestCase, expandTests } from './plan.ts';
+import { createTestCase, expandTests, type PlanContext } from './plan.ts';
 import type { TestCase } from './scheduler.ts';
 
+interface ManifestRequest {
+  /** The options that the user gave. They override those of the tests. */
+  readonly options: NightlyOptions;
+  /** The options from the configuration file. They apply where a test has none. */
+  readonly defaults: NightlyOptions;
+  /** Both of these, merged and parsed. */
+  readonly values: NightlyValues;
+  readonly knownFailures: readonly KnownFailure[];
+}
+
 /** Validates the options of a nightly run, and lists its tests. */
-export async function createManifest(
-  values: NightlyValues,
-  options: NightlyOptions,
-  defaults: NightlyOptions,
-  known: readonly KnownFailure[],
-  context: Context,
-): Promise<NightlyManifest> {
+export async function createManifest(request: ManifestRequest, context: Context): Promise<NightlyManifest> {
+  const { options, defaults, values } = request;
   const start = describeStart();
-  const isJob = values.shards !== undefined;
-  const { budgetMs, shard } = values;
-  const { definition: system } = await loadSystem(values.system);
-  // A system that needs Docker is tested even if no engine responds. The report then shows the
-  // problem.
-  const mayUseDocker = canRunInDocker(system) && !isKubernetesPods(system.image) && values.backend !== 'sim' && !isJob;
-  const needsContainers = !canBeSimulated(system) || (values.kubernetes !== undefined && !isJob);
-  const hasDocker = needsContainers || (mayUseDocker && (await detectBackend(loggerOf(context))) === 'docker');
-  const shared = { defaults: pickRunOptions(defaults, isJob), overrides: pickRunOptions(options, isJob) };
-  const tests = [
-    ...(await regressionTests(known, hasDocker, values.kubernetes, context)),
-    ...(await expandTests(values.tests, shared, hasDocker)),
-  ];
-  if (isJob && !tests.some(({ backend, seed }) => backend === 'sim' && seed === undefined)) {
-    const remedy = 'Omit --shards, or use --backend sim with a system that can be simulated.';
-    throw new UsageError('bad-option', '--shards requires a simulated test', { remedy });
-  }
-  const minMs = Math.min(...tests.map(estimateDurationMs));
-  if (budgetMs < minMs) {
-    throw new UsageError('bad-option', `--budget ${budgetMs / 1000} is too short for a single run`, {
-      remedy: `The shortest test needs ${Math.ceil(minMs / 1000)} s. Raise the budget, or lower --time-limit.`,
-    });
-  }
+
+  const plan: PlanContext = {
+    defaults: pickRunOptions(defaults, values),
+    overrides: pickRunOptions(options, values),
+    hasDocker: await usesContainers(values, context),
+  };
+  const retests = await regressionTests(request, plan, context);
+  const tests = [...retests, ...(await expandTests(values.tests, plan))];
+  requireRunnableTest(tests, values);
+
+  const args = argsOf(nightlyOptions, parseOptions(nightlyOptions, options));
   return {
     ...start,
     commit: currentCommit(),
-    command: [
-      'raft-chaos nightly',
-      ...argsOf(nightlyOptions, parseOptions(nightlyOptions, options)).map(shellQuote),
-    ].join(' '),
+    command: ['raft-chaos nightly', ...args.map(shellQuote)].join(' '),
     // The default seed is today's date, so the machines of one nightly run get the same seed
     // without coordinating.
     seed: values.seed ?? Number(start.startedAt.slice(0, 10).replaceAll('-', '')),
     runsPerTest: values.seeds ?? null,
     missingShards: [],
-    shard,
-    budgetMs,
+    shard: values.shard,
+    budgetMs: values.budgetMs,
     tests,
     options: { ...defaults, ...options },
   };
+}
+
+/** Whether the runs are spread over the pods of a Kubernetes Job, which can only simulate. */
+function isJob({ shards }: NightlyValues): boolean {
+  return shards !== undefined;
+}
+
+async function usesContainers(values: NightlyValues, context: Context): Promise<boolean> {
+  const { definition: system } = await loadSystem(values.system);
+  // Such a system is tested even if no engine responds. The report then shows the problem.
+  if (!canBeSimulated(system)) {
+    return true;
+  }
+  if (isJob(values)) {
+    return false;
+  }
+  if (values.kubernetes !== undefined) {
+    return true;
+  }
+  const mayUseDocker = canRunInDocker(system) && !isKubernetesPods(system.image) && values.backend !== 'sim';
+  return mayUseDocker && (await detectBackend(loggerOf(context))) === 'docker';
+}
+
+function requireRunnableTest(tests: readonly TestCase[], values: NightlyValues): void {
+  const hasSwarm = tests.some(({ backend, seed }) => backend === 'sim' && seed === undefined);
+  if (isJob(values) && !hasSwarm) {
+    const remedy = 'Omit --shards, or use --backend sim with a system that can be simulated.';
+    throw new UsageError('bad-option', '--shards requires a simulated test', { remedy });
+  }
+
+  const minMs = Math.min(...tests.map(estimateDurationMs));
+  if (values.budgetMs < minMs) {
+    throw new UsageError('bad-option', `--budget ${values.budgetMs / 1000} is too short for a single run`, {
+      remedy: `The shortest test needs ${Math.ceil(minMs / 1000)} s. Raise the budget, or lower --time-limit.`,
+    });
+  }
 }
 
 /** When and where a nightly run starts. */
@@ -80,8 +109,9 @@ export function describeStart(): Pick<NightlyManifest, 'id' | 'startedAt' | 'ver
  * The options that the tests share. The seed is not one of them: each batch gets its own. Nor is
  * the cluster of a Job.
  */
-function pickRunOptions(options: NightlyOptions, isJob: boolean): RunOptions {
-  const names = optionNames(runOptions).filter((name) => name !== 'seed' && !(isJob && name === 'kubernetes'));
+function pickRunOptions(options: NightlyOptions, values: NightlyValues): RunOptions {
+  const excluded = isJob(values) ? ['seed', 'kubernetes'] : ['seed'];
+  const names = optionNames(runOptions).filter((name) => !excluded.includes(name));
   return Object.fromEntries(
     Object.entries(options).filter(([name, value]) => names.includes(name) && value !== undefined),
   );
@@ -89,23 +119,20 @@ function pickRunOptions(options: NightlyOptions, isJob: boolean): RunOptions {
 
 /** Returns a test for each known failure, which repeats the run that failed. */
 async function regressionTests(
-  known: readonly KnownFailure[],
-  hasDocker: boolean,
-  kubernetes: string | undefined,
+  { knownFailures, values }: ManifestRequest,
+  plan: PlanContext,
   context: Context,
 ): Promise<readonly TestCase[]> {
   const tests: TestCase[] = [];
-  for (const failure of known) {
+  for (const failure of knownFailures) {
     try {
       const options = optionsOfCommand(failure.command);
       // Only the user names a context, never a stored command.
-      if (options.kubernetes !== undefined && options.kubernetes !== kubernetes) {
+      if (options.kubernetes !== undefined && options.kubernetes !== values.kubernetes) {
         throw new UsageError('bad-option', `it requires --kubernetes ${options.kubernetes}`);
       }
-      tests.push({
-        ...(await createTestCase(options, hasDocker)),
-        name: regressionTestName(failure),
-      });
+      const test = await createTestCase(options, plan);
+      tests.push({ ...test, name: regressionTestName(failure) });
     } catch (error) {
       if (!(error instanceof UsageError)) {
         throw error;

@@ -1,3 +1,6 @@
+// The documents in which nightly runs store their results. `docs/nightly.schema.json` is generated
+// from `NightlyRecord`, including its comments.
+
 import type { Validity } from '../checker/verdict.ts';
 import type { FindingSummary } from '../controller/failure.ts';
 

@@ -1,3 +1,6 @@
+// Keeps a few figures of every nightly run, even after its folder is deleted. They give the report
+// its trends, and tell when a failure was first seen.
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';

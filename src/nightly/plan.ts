@@ -1,12 +1,27 @@
+// Plans the tests of a nightly run. A test is one combination of run options, which is then run
+// with many seeds. The user lists tests as matrices, in which an array holds alternatives:
+//
+//   { workload: ['register', 'append'], nodes: [3, 5] }   // four tests
+//
+// Every test is validated here, so that a bad option stops the nightly run before its first run.
+
 import { loadRequest, possibleBackends } from '../api/run.ts';
 import { UsageError } from '../base/errors.ts';
+import { plural } from '../base/format.ts';
 import { flagOf, formatPairs, parseOption, parseOptions } from '../base/options.ts';
 import { isRecord } from '../base/value-checks.ts';
 import { hasInlineCode } from '../controller/spec/command.ts';
 import { nightlyFaults } from '../controller/spec/default-faults.ts';
 import { profileCount } from '../controller/spec/profiles.ts';
-import { resolveSpec, resolveSystemOptions, systemOverrides, usesProfile } from '../controller/spec/resolve.ts';
+import {
+  type RunRequest,
+  resolveSpec,
+  resolveSystemOptions,
+  systemOverrides,
+  usesProfile,
+} from '../controller/spec/resolve.ts';
 import { type RunOptions, runOptions, systemOptionsType } from '../controller/spec/run-options.ts';
+import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { formatNemeses, formatNemesis } from '../nemesis/spec.ts';
 import { drawSpec } from '../search/swarm/draw.ts';
 import { canBeSimulated } from '../system/definition.ts';
@@ -14,129 +29,196 @@ import { supportedWorkloads } from '../workload/workloads.ts';
 import type { Matrix } from './options.ts';
 import type { TestCase } from './scheduler.ts';
 
-/**
- * The options shared by all tests of a nightly run. A test's own options take precedence over
- * `defaults`, and `overrides` over both.
- */
-export interface SharedOptions {
+/** The inputs that all tests of a nightly run share. */
+export interface PlanContext {
+  /** Options that apply where a test has none. */
   readonly defaults: RunOptions;
+  /** Options that replace those of a test. */
   readonly overrides: RunOptions;
+  /** Whether tests can run in containers. */
+  readonly hasDocker: boolean;
 }
 
-/** Returns the tests of a nightly run. Throws a UsageError if any is invalid. */
-export async function expandTests(matrices: readonly Matrix[] | undefined, shared: SharedOptions, hasDocker: boolean) {
-  const tests = new Map<string, TestCase>();
-  for (const matrix of matrices ?? (await defaultTests({ ...shared.defaults, ...shared.overrides }, hasDocker))) {
-    for (const options of expandMatrix(matrix, shared)) {
-      const test = await createTestCase(options, hasDocker);
-      // Overrides can make two tests identical.
-      tests.set(test.name, test);
-    }
-  }
-  return [...tests.values()];
-}
+type Backend = TestCase['backend'];
 
 /**
- * The default nightly tests: in Docker, each workload under the default faults and each fault
- * alone; a simulated swarm; and any that the system adds.
+ * The settings by which the report arranges tests. Null stands for one that varies between runs.
  */
-async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<readonly Matrix[]> {
+type TestLabels = Pick<TestCase, 'backend' | 'system' | 'workload' | 'nemesis' | 'nodes' | 'bug'>;
+
+/** Returns the tests of `matrices`, or the default ones. Throws a UsageError if any is invalid. */
+export async function expandTests(
+  matrices: readonly Matrix[] | undefined,
+  context: PlanContext,
+): Promise<readonly TestCase[]> {
+  const planned = matrices ?? (await defaultMatrices(context));
+
+  // Overrides can make two tests identical, and those then have the same name.
+  const testsByName = new Map<string, TestCase>();
+  for (const combination of planned.flatMap(expandMatrix)) {
+    const options = mergeOptions([context.defaults, combination, context.overrides]);
+    const test = await createTestCase(options, context);
+    testsByName.set(test.name, test);
+  }
+  return [...testsByName.values()];
+}
+
+/** The tests of a nightly run whose user has listed none. */
+async function defaultMatrices({ defaults, overrides, hasDocker }: PlanContext): Promise<readonly Matrix[]> {
+  const shared = { ...defaults, ...overrides };
   const request = await loadRequest(parseOptions(runOptions, shared));
   const system = request.system.definition;
-  const options = resolveSystemOptions(request.system, systemOverrides({ ...request, backend: 'docker' }).overrides);
+  const chosenOptions = systemOverrides({ ...request, backend: 'docker' }).overrides;
+  const systemOptions = resolveSystemOptions(request.system, chosenOptions);
   const onKubernetes = shared.kubernetes !== undefined;
-  const faults = nightlyFaults({ system, options, onKubernetes, nodeCount: request.nodeCount ?? system.nodes ?? 5 });
-  const all: readonly Matrix[] = [
-    {
-      backend: 'docker',
-      workload: request.workload ? [shared.workload] : supportedWorkloads(system).map(({ name }) => name),
-    },
-    ...(faults.length === 0 ? [] : [{ backend: 'docker', nemesis: faults.map(formatNemesis) } as const]),
-    { backend: 'sim' },
-    ...(onKubernetes ? [] : (system.tuning?.nightlyTests?.(options) ?? [])),
-  ];
-  const hasSimulator = canBeSimulated(system) && shared.backend !== 'docker' && !onKubernetes;
-  return all.filter(({ backend }) => (backend === 'docker' ? hasDocker : hasSimulator));
+
+  // In Docker: each workload under the default faults, and each fault alone.
+  const workloads = request.workload ? [shared.workload] : supportedWorkloads(system).map(({ name }) => name);
+  const matrices: Matrix[] = [{ backend: 'docker', workload: workloads }];
+  const nodeCount = request.nodeCount ?? system.nodes ?? 5;
+  const faults = nightlyFaults({ system, options: systemOptions, onKubernetes, nodeCount });
+  if (faults.length > 0) {
+    matrices.push({ backend: 'docker', nemesis: faults.map(formatNemesis) });
+  }
+
+  // Then a swarm, which varies workloads and faults by itself, and the tests that the system adds.
+  if (!onKubernetes) {
+    const systemTests = system.tuning?.nightlyTests?.(systemOptions) ?? [];
+    matrices.push({ backend: 'sim' }, ...systemTests);
+  }
+
+  const hasSimulator = canBeSimulated(system) && shared.backend !== 'docker';
+  return matrices.filter(({ backend }) => (backend === 'docker' ? hasDocker : hasSimulator));
 }
 
-/**
- * Expands a matrix into the options of each combination. For example, `{ nodes: [3, 5] }` yields
- * two.
- */
-function expandMatrix(matrix: Matrix, { defaults, overrides }: SharedOptions): readonly RunOptions[] {
-  let all: readonly RunOptions[] = [{}];
+/** Returns every combination of a matrix's alternatives. */
+function expandMatrix(matrix: Matrix): readonly RunOptions[] {
+  let combinations: readonly RunOptions[] = [{}];
   for (const [name, setting] of Object.entries(matrix)) {
-    const values: readonly unknown[] = Array.isArray(setting) ? setting : [setting];
-    if (values.length === 0) {
+    const alternatives: readonly unknown[] = Array.isArray(setting) ? setting : [setting];
+    if (alternatives.length === 0) {
       const remedy = `Specify at least one value, or omit ${name}.`;
       throw new UsageError('bad-test', `a nightly test has an empty list for ${name}`, { remedy });
     }
-    all = all.flatMap((options) => values.map((value) => ({ ...options, [name]: value })));
+    combinations = combinations.flatMap((options) => alternatives.map((value) => ({ ...options, [name]: value })));
   }
-  return all.map((options) => {
-    const layers = [defaults, options, overrides];
-    const systemOptions = layers.map(({ option = {} }) => parseOption('--option', systemOptionsType, option));
-    const { option: _, ...others }: RunOptions = Object.assign({}, ...layers);
-    const option = Object.assign({}, ...systemOptions);
-    return Object.keys(option).length === 0 ? others : { ...others, option };
-  });
+  return combinations;
+}
+
+/** Later layers win. The system's options (`--option`) are merged one by one, not as a whole. */
+function mergeOptions(layers: readonly RunOptions[]): RunOptions {
+  const merged = {};
+  const systemOptions = {};
+  for (const { option = {}, ...others } of layers) {
+    Object.assign(merged, others);
+    Object.assign(systemOptions, parseOption('--option', systemOptionsType, option));
+  }
+  return Object.keys(systemOptions).length === 0 ? merged : { ...merged, option: systemOptions };
 }
 
 /** Validates the options of a test, and names it. Throws a UsageError if they are invalid. */
-export async function createTestCase(options: RunOptions, hasDocker: boolean): Promise<TestCase> {
+export async function createTestCase(
+  options: RunOptions,
+  { hasDocker }: Pick<PlanContext, 'hasDocker'>,
+): Promise<TestCase> {
   const values = parseOptions(runOptions, options);
   const loaded = await loadRequest(values);
   const { seed } = values;
-  const specOf = (backend: 'docker' | 'sim', runSeed = seed ?? 0) =>
-    (backend === 'sim' && seed === undefined ? drawSpec : resolveSpec)({ ...loaded, backend }, runSeed);
-  const backends = possibleBackends(values.backend, specOf);
+
+  // A test that works on both backends runs in Docker, if that is available.
+  const backends = possibleBackends(values.backend, (backend) => exampleSpec({ ...loaded, backend }, seed));
   const backend = hasDocker && backends.includes('docker') ? 'docker' : backends[0];
-  const spec = specOf(backend);
-  if (hasInlineCode(spec)) {
+  const request = { ...loaded, backend };
+
+  // Runs execute in other processes, to which functions cannot be sent.
+  const example = exampleSpec(request, seed);
+  if (hasInlineCode(example)) {
     const remedy = 'Move the definition to a module and pass its path.';
     throw new UsageError('bad-test', 'nightly runs do not support inline definitions', { remedy });
   }
-  const isSwarm = backend === 'sim' && seed === undefined;
-  const hasProfiles = usesProfile({ ...loaded, backend }) && seed === undefined;
-  const specs = hasProfiles ? Array.from({ length: profileCount }, (_, index) => specOf(backend, index)) : [spec];
-  const test = {
-    backend,
-    system: spec.system.name,
-    workload: isSwarm && loaded.workload === undefined && spec.bug === null ? null : spec.workload.name,
-    nemesis: (isSwarm && loaded.nemeses === undefined) || hasProfiles ? null : formatNemeses(spec.nemeses),
-    nodes: isSwarm && loaded.nodeCount === undefined ? null : spec.nodes.length,
-    bug: spec.bug,
-  };
+
+  // Profiles differ in length, so the scheduler must allow for the longest.
+  const specs = variesProfile(request, seed) ? specsOfAllProfiles(request) : [example];
+  const durationsMs = specs.map(({ timeLimitMs, quietTimeMs = 0 }) => timeLimitMs + quietTimeMs);
+
+  const labels = labelTest(request, seed, example);
   return {
-    ...test,
-    ...(seed !== undefined && { seed }),
-    name: nameOf(test, options),
+    ...labels,
+    seed,
+    name: nameTest(labels, options),
     options: { ...options, backend },
-    timeLimitMs: Math.max(...specs.map(({ timeLimitMs, quietTimeMs = 0 }) => timeLimitMs + quietTimeMs)),
+    timeLimitMs: Math.max(...durationsMs),
   };
 }
 
-type NameField = 'backend' | 'system' | 'workload' | 'nemesis' | 'nodes' | 'bug';
+/** Whether each run of a test draws the options that the user has left open. */
+function isSwarm(backend: Backend, fixedSeed: number | undefined): boolean {
+  return backend === 'sim' && fixedSeed === undefined;
+}
+
+/** Whether the seed of each run of a test chooses its profile, a preset of faults and load. */
+function variesProfile(request: RunRequest, fixedSeed: number | undefined): boolean {
+  return usesProfile(request) && fixedSeed === undefined;
+}
+
+/** Returns the spec of one run of a test. Throws a UsageError if its options are invalid. */
+function exampleSpec(request: RunRequest, fixedSeed: number | undefined): RunSpec {
+  return isSwarm(request.backend, fixedSeed) ? drawSpec(request, 0) : resolveSpec(request, fixedSeed ?? 0);
+}
+
+function specsOfAllProfiles(request: RunRequest): readonly RunSpec[] {
+  const createSpec = request.backend === 'sim' ? drawSpec : resolveSpec;
+  return Array.from({ length: profileCount }, (_, seed) => createSpec(request, seed));
+}
+
+/** Takes from `example` the settings that are the same in all runs of its test. */
+function labelTest(request: RunRequest, fixedSeed: number | undefined, example: RunSpec): TestLabels {
+  const isDrawn = (setting: unknown): boolean => setting === undefined && isSwarm(request.backend, fixedSeed);
+  // A planted bug determines the workload that exposes it.
+  const variesWorkload = isDrawn(request.workload) && example.bug === null;
+  const variesFaults = isDrawn(request.nemeses) || variesProfile(request, fixedSeed);
+  return {
+    backend: request.backend,
+    system: example.system.name,
+    workload: variesWorkload ? null : example.workload.name,
+    nemesis: variesFaults ? null : formatNemeses(example.nemeses),
+    nodes: isDrawn(request.nodeCount) ? null : example.nodes.length,
+    bug: example.bug,
+  };
+}
 
 /**
  * Returns a unique name for a test, such as `redis register, 3 nodes, partition,kill, rate 500`.
  */
-function nameOf(test: Pick<TestCase, NameField>, options: RunOptions): string {
-  const { backend, system, workload, nemesis, nodes, bug } = test;
-  const others = Object.entries(options).flatMap(([name, value]) => {
-    if (name in test || value === undefined) {
-      return [];
+function nameTest(labels: TestLabels, options: RunOptions): string {
+  const { backend, system, workload, nemesis, nodes, bug } = labels;
+  // A workload may be given with options, as in `NAME:keys=3`.
+  const [workloadOptions = ''] = /:\w+=.*/.exec(String(options.workload)) ?? [];
+  const parts = [workload === null ? system : `${system} ${workload}${workloadOptions}`];
+
+  if (nodes !== null) {
+    parts.push(plural(nodes, 'node'));
+  }
+  if (nemesis !== null) {
+    parts.push(nemesis === 'none' ? 'no faults' : nemesis);
+  }
+  if (bug !== null) {
+    parts.push(`bug ${bug}`);
+  }
+  for (const [name, value] of Object.entries(options)) {
+    if (!(name in labels) && value !== undefined) {
+      parts.push(describeOption(name, value));
     }
-    const text = isRecord(value) ? formatPairs(value as Record<string, string>).join(' ') : value;
-    return `${flagOf(name).slice(2).replaceAll('-', ' ')} ${text}`;
-  });
-  const workloadOptions = /:\w+=.*/.exec(String(options.workload)) ?? '';
-  return [
-    workload === null ? system : `${system} ${workload}${workloadOptions}`,
-    ...(nodes === null ? [] : [`${nodes} ${nodes === 1 ? 'node' : 'nodes'}`]),
-    ...(nemesis === null ? [] : [nemesis === 'none' ? 'no faults' : nemesis]),
-    ...(bug === null ? [] : [`bug ${bug}`]),
-    ...others,
-    ...(backend === 'sim' ? ['simulated'] : []),
-  ].join(', ');
+  }
+  if (backend === 'sim') {
+    parts.push('simulated');
+  }
+  return parts.join(', ');
+}
+
+/** For example, `timeLimit` and `10` become `time limit 10`. */
+function describeOption(name: string, value: unknown): string {
+  const label = flagOf(name).slice('--'.length).replaceAll('-', ' ');
+  const setting = isRecord(value) ? formatPairs(value as Record<string, string>).join(' ') : value;
+  return `${label} ${setting}`;
 }

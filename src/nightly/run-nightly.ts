@@ -1,3 +1,13 @@
+// A nightly run tests many combinations of options until its time budget ends:
+//
+// 1. It plans its tests (manifest.ts, plan.ts), and creates or reopens its folder (folder.ts).
+// 2. It executes batches: runs of one test that share a process (scheduler.ts, execute.ts).
+// 3. After each batch, it shrinks new failures (investigate.ts), and stores the batch's record.
+// 4. It groups the failures (triage.ts), and writes its report (finalize.ts, report/).
+//
+// The stored manifest and batch records are its whole state. So it can be resumed after a crash, or
+// be split into shards that run on several machines and are merged.
+
 import { isDeepStrictEqual } from 'node:util';
 import { loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
@@ -41,13 +51,16 @@ export async function runNightly(
   const { knownFailures, nightlyDir, resume } = values;
   const log = loggerOf(context);
   const known = readKnownFailures(knownFailures);
+
   const unfinished = resume ? findUnfinished(nightlyDir) : null;
   if (unfinished !== null) {
     requireSameOptions(unfinished, options);
   }
-  const manifest = unfinished?.manifest ?? (await createManifest(values, options, defaults, known, context));
+  const manifest =
+    unfinished?.manifest ?? (await createManifest({ options, defaults, values, knownFailures: known }, context));
   checkWritable(nightlyDir, knownFailures);
   const { folder } = unfinished ?? createNightly(nightlyDir, manifest);
+
   const unlock = await lockNightly({ folder, manifest });
   try {
     // Another process may have added results before this one got the lock.
@@ -58,6 +71,7 @@ export async function runNightly(
     } else if (resume) {
       log('no nightly run to resume, starting a new one');
     }
+
     const batches = await executeBatches(nightly, values.parallel ?? null, context);
     const wasInterrupted = context.interrupt.requested;
     const isComplete = !wasInterrupted && manifest.shard.count === 1;
@@ -104,16 +118,20 @@ export async function executeBatches(
 ): Promise<readonly BatchRecord[]> {
   const { tests, seed, runsPerTest, shard, budgetMs } = nightly.manifest;
   const scheduler = new BatchScheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard);
+
+  // A resumed nightly run skips its finished batches, and repeats the interrupted ones.
   const batches = [...nightly.batches];
   for (const batch of batches) {
     if (!batch.wasInterrupted) {
       scheduler.recordResult(batch);
     }
   }
+
   const deadlineMs = Date.now() + budgetMs - timeUsedMs(batches);
-  let failure: unknown = null;
   const until = new Date(deadlineMs).toLocaleTimeString();
   emit({ type: 'log', message: `${plural(tests.length, 'test')} until ${until}: ${nightly.folder}` });
+
+  let writeError: unknown = null;
   await executeSchedule({
     scheduler,
     folder: nightly.folder,
@@ -128,13 +146,14 @@ export async function executeBatches(
       try {
         appendBatch(nightly.folder, batch);
       } catch (thrown) {
-        failure ??= thrown;
+        writeError ??= thrown;
         interrupt.request();
       }
     },
   });
-  if (failure !== null) {
-    throw failure;
+
+  if (writeError !== null) {
+    throw writeError;
   }
   return dedupeBatches(batches);
 }

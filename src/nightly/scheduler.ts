@@ -1,3 +1,12 @@
+// Decides which runs a nightly run executes next. The runs of each test are divided into numbered
+// batches, whose seeds follow from the nightly run's seed, the test and that number alone. So
+// shards need not talk to each other, and a resumed nightly run continues with the same seeds.
+//
+// Shards take a test's batches in rotation, and each test begins at another shard. With two shards:
+//
+//   first test:   shard 1 has batches 0, 2, 4, ...   shard 2 has 1, 3, 5, ...
+//   second test:  shard 1 has batches 1, 3, 5, ...   shard 2 has 0, 2, 4, ...
+
 import { present } from '../base/assert.ts';
 import { seededRandom } from '../base/random.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
@@ -13,7 +22,7 @@ export interface TestCase extends Omit<NightlyTest, 'counts' | 'recoveryMs' | 'd
    * The seed that triggered a known failure, if this test replays one. Such a test has only one
    * run.
    */
-  readonly seed?: number;
+  readonly seed?: number | undefined;
   /**
    * Set if the test is a swarm of exactly this many consecutive seeds, which begin with the nightly
    * run's.
@@ -65,10 +74,7 @@ interface TestProgress {
   inconclusiveStreak: number;
 }
 
-/**
- * Decides which runs a nightly run executes next. The order is determined by the nightly run's seed
- * and the results so far, so a nightly run can be resumed or split across several machines.
- */
+/** Hands out one shard's batches. Known failures go first, and then the tests advance evenly. */
 export class BatchScheduler {
   readonly #tests: readonly TestCase[];
   readonly #order: readonly TestCase[];
@@ -76,7 +82,7 @@ export class BatchScheduler {
   readonly #seed: number;
   readonly #runsPerTest: number;
   readonly #shard: Shard;
-  #picks = 0;
+  #picksWhileFailing = 0;
 
   /** `runsPerTest` is the number of runs for each test. Infinity means as many as time allows. */
   constructor(tests: readonly TestCase[], seed: number, runsPerTest: number, shard: Shard) {
@@ -100,10 +106,14 @@ export class BatchScheduler {
     const eligible = this.#order.filter(
       (test) => test.backend === backend && fits(test) && this.#nextBatchIndex(test) !== null,
     );
+
     // If some tests have failed but have too few runs to estimate their failure rate, give every
     // second batch to one of them.
     const failing = eligible.filter((test) => this.#needsMoreSamples(test));
-    const candidates = failing.length > 0 && this.#picks++ % 2 === 1 ? failing : eligible;
+    const isTurnOfFailing = failing.length > 0 && this.#picksWhileFailing++ % 2 === 1;
+    const candidates = isTurnOfFailing ? failing : eligible;
+
+    // The test that is furthest behind goes next.
     const indexOf = (test: TestCase): number => present(this.#nextBatchIndex(test), 'the test has no runs left');
     const [test] = candidates.toSorted((a, b) => indexOf(a) - indexOf(b));
     if (test === undefined) {
@@ -144,27 +154,33 @@ export class BatchScheduler {
     if (inconclusiveStreak >= maxInconclusiveStreak) {
       return null;
     }
+
     const { number, count } = this.#shard;
-    // A test's batches are assigned to machines round-robin, starting with a different machine for
-    // each test.
-    let index = (number - 1 - (this.#tests.indexOf(test) % count) + count) % count;
+    const rotation = this.#tests.indexOf(test) % count;
+    let index = (number - 1 - rotation + count) % count;
     while (started.has(index)) {
       index += count;
     }
+    return this.#hasBatch(test, index) ? index : null;
+  }
+
+  #hasBatch(test: TestCase, index: number): boolean {
     if (test.swarmSize !== undefined) {
-      return index < Math.ceil(test.swarmSize / simBatchSize) ? index : null;
+      return index < batchCountFor(test.swarmSize);
     }
-    const limit = test.seed === undefined ? this.#runsPerTest : 1;
-    return index * batchSizeOf(test, index, limit) < limit || this.#needsMoreSamples(test) ? index : null;
+    const maxRuns = test.seed === undefined ? this.#runsPerTest : 1;
+    const earlierRuns = index * batchSizeOf(test, index, maxRuns);
+    return earlierRuns < maxRuns || this.#needsMoreSamples(test);
   }
 
   #batchAt(test: TestCase, index: number): Batch {
     const { swarmSize } = test;
     if (swarmSize !== undefined) {
-      const offsetOf = (batch: number): number => Math.floor((batch * swarmSize) / Math.ceil(swarmSize / simBatchSize));
+      const offsetOf = (batch: number): number => Math.floor((batch * swarmSize) / batchCountFor(swarmSize));
       const offset = offsetOf(index);
       return { test, index, runs: offsetOf(index + 1) - offset, firstSeed: (this.#seed + offset) % 2 ** 32 };
     }
+
     const runs = batchSizeOf(test, index, this.#runsPerTest);
     const baseSeed = seededRandom(this.#seed).fork(test.name).integer(0, 0x7fffffff);
     return { test, index, runs, firstSeed: test.seed ?? (baseSeed + index * runs) % 2 ** 32 };
@@ -178,5 +194,10 @@ function batchSizeOf({ backend, seed }: TestCase, index: number, runsPerTest: nu
   if (runsPerTest === Number.POSITIVE_INFINITY) {
     return index === 0 ? firstSimBatchSize : simBatchSize;
   }
-  return Math.ceil(runsPerTest / Math.ceil(runsPerTest / simBatchSize));
+  return Math.ceil(runsPerTest / batchCountFor(runsPerTest));
+}
+
+/** The number of batches over which this many simulated runs are spread evenly. */
+function batchCountFor(runs: number): number {
+  return Math.ceil(runs / simBatchSize);
 }

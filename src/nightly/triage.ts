@@ -1,11 +1,16 @@
+// Turns the batches of a nightly run into its record: counts for each test, failures, and a
+// verdict.
+//
+// One invalid run makes the nightly run invalid. Otherwise it is unknown if a test has no verdict,
+// or if it is incomplete: interrupted, or missing a shard or the seeds of a swarm.
+
 import { formatCount, plural } from '../base/format.ts';
 import { quantile } from '../base/quantile.ts';
-import { formatList, type Validity } from '../checker/verdict.ts';
+import { formatList } from '../checker/verdict.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { BatchRecord } from './batch-record.ts';
 import { groupByCause, refOf, toFailureGroup } from './failure-groups.ts';
 import type {
-  FailureGroup,
   InconclusiveReason,
   NightlyRecord,
   NightlyTest,
@@ -39,23 +44,24 @@ export function triage(
   const tests = testCases
     .map((test) => summarizeTest(test, batches))
     .filter(({ counts }) => counts.valid + counts.invalid + counts.inconclusive > 0);
+  const executed = new Set(tests.map(({ name }) => name));
+  const skippedTests = testCases.map(({ name }) => name).filter((name) => !executed.has(name));
+
   const listedRuns = batches.flatMap(({ runs }) => runs);
-  // The names of the tests that rerun known failures. These tests reuse the failing seed, so they
-  // say nothing about the failure rate.
   const regressionTests = new Set(testCases.filter(({ seed }) => seed !== undefined).map(({ name }) => name));
   const groups = groupByCause(listedRuns, testCases)
-    .map((runs) => toFailureGroup(runs, tests, regressionTests, metadata, pastRuns))
+    .map((runs) => toFailureGroup(runs, { tests, regressionTests, current: metadata, pastRuns }))
     .sort((a, b) => b.failedRuns - a.failedRuns);
-  const names = new Set(tests.map(({ name }) => name));
-  const skippedTests = testCases.map(({ name }) => name).filter((name) => !names.has(name));
   const inconclusive = groupInconclusive(batches);
-  const unknownTests = tests.filter((test) => isUnknownTest(test, inconclusive));
-  const valid = groups.length > 0 ? false : tests.length === 0 || unknownTests.length > 0 ? 'unknown' : true;
+  const { valid, summary } = verdictOfTests({ tests, groups, inconclusive });
+
+  // Valid tests do not make up for what is missing.
   const { id, startedAt, endedAt, commit, versions, machines, command, missingShards } = metadata;
   const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests));
   const isUnknownSwarm =
     testCases.some(({ swarmSize }) => swarmSize) && batches.every(({ unknownReason }) => unknownReason);
   const isIncomplete = metadata.wasInterrupted || missingShards.length > 0 || swarmGaps.length > 0 || isUnknownSwarm;
+
   return {
     format: 1,
     id,
@@ -67,7 +73,7 @@ export function triage(
     command,
     valid: valid === true && isIncomplete ? 'unknown' : valid,
     summary: [
-      summaryOf(valid, tests, groups, unknownTests.length, [...inconclusive.filter(isAbort), ...inconclusive]),
+      summary,
       ...describeGaps(tests.length === 0 ? [] : skippedTests, metadata),
       ...swarmGaps,
       ...tests.flatMap((test) => describeUnchecked(test, batches)),
@@ -89,6 +95,7 @@ function summarizeTest(test: TestCase, allBatches: readonly BatchRecord[]): Nigh
   const reports = batches
     .flatMap(({ runs }) => runs)
     .flatMap(({ seed, valid, folder }) => (folder === null ? [] : [{ seed, valid, path: `${folder}/report.html` }]));
+
   return {
     name,
     backend,
@@ -131,6 +138,9 @@ function isAbort({ code }: InconclusiveReason): boolean {
   ].includes(code);
 }
 
+/**
+ * Adds up the reasons with the same code, the most frequent first. Each keeps its first sentence.
+ */
 function groupInconclusive(batches: readonly BatchRecord[]): readonly InconclusiveReason[] {
   const byCode = new Map<string, InconclusiveReason>();
   for (const { test, inconclusive } of batches) {
@@ -142,31 +152,36 @@ function groupInconclusive(batches: readonly BatchRecord[]): readonly Inconclusi
   return [...byCode.values()].sort((a, b) => b.runs - a.runs);
 }
 
-function summaryOf(
-  valid: Validity,
-  tests: readonly NightlyTest[],
-  groups: readonly FailureGroup[],
-  unknownCount: number,
-  [reason]: readonly InconclusiveReason[],
-): string {
+/** The verdict on the tests that were executed, and its description. */
+function verdictOfTests(
+  results: Pick<NightlyRecord, 'tests' | 'groups' | 'inconclusive'>,
+): Pick<NightlyRecord, 'valid' | 'summary'> {
+  const { tests, groups, inconclusive } = results;
+  if (tests.length === 0) {
+    return { valid: 'unknown', summary: 'No runs were executed.' };
+  }
+
   const counts = sumCounts(tests);
   const checked = counts.valid + counts.invalid;
-  if (valid === true && checked === 1 && reason === undefined) {
-    return 'The only run passed.';
-  }
   const unknown = counts.inconclusive;
   const others = unknown === 0 ? '' : ` ${plural(unknown, 'other run has', 'other runs have')} no verdict.`;
-  if (valid === true) {
-    return `All ${checked} runs of ${plural(tests.length, 'test')} passed.${others}`;
+  if (groups.length > 0) {
+    const failed = groups.reduce((sum, { failedRuns }) => sum + failedRuns, 0);
+    const share = `${formatCount(failed)} of ${plural(checked, 'run')}`;
+    return { valid: false, summary: `${plural(groups.length, 'failure')} in ${share}.${others}` };
   }
-  if (tests.length === 0) {
-    return 'No runs were executed.';
+
+  const unknownTests = tests.filter((test) => isUnknownTest(test, inconclusive));
+  if (unknownTests.length > 0) {
+    const reason = inconclusive.find(isAbort) ?? inconclusive[0];
+    const summary = `${plural(unknownTests.length, 'test')} had no verdict. ${reason?.sentence ?? ''}`;
+    return { valid: 'unknown', summary: summary.trim() };
   }
-  if (valid === 'unknown') {
-    return `${plural(unknownCount, 'test')} had no verdict. ${reason?.sentence ?? ''}`.trim();
+
+  if (checked === 1 && inconclusive.length === 0) {
+    return { valid: true, summary: 'The only run passed.' };
   }
-  const failed = groups.reduce((sum, { failedRuns }) => sum + failedRuns, 0);
-  return `${plural(groups.length, 'failure')} in ${formatCount(failed)} of ${plural(checked, 'run')}.${others}`;
+  return { valid: true, summary: `All ${checked} runs of ${plural(tests.length, 'test')} passed.${others}` };
 }
 
 /**
@@ -177,11 +192,17 @@ function describeGaps(
   skippedTests: readonly string[],
   { missingShards, wasInterrupted }: NightlyMetadata,
 ): readonly string[] {
-  return [
-    ...(wasInterrupted ? ['The nightly run was interrupted.'] : []),
-    ...(skippedTests.length === 0 ? [] : [`${plural(skippedTests.length, 'test')} did not run.`]),
-    ...(missingShards.length > 0 ? [`Missing shards: ${formatList(missingShards)}.`] : []),
-  ];
+  const gaps: string[] = [];
+  if (wasInterrupted) {
+    gaps.push('The nightly run was interrupted.');
+  }
+  if (skippedTests.length > 0) {
+    gaps.push(`${plural(skippedTests.length, 'test')} did not run.`);
+  }
+  if (missingShards.length > 0) {
+    gaps.push(`Missing shards: ${formatList(missingShards)}.`);
+  }
+  return gaps;
 }
 
 /** A swarm must run all its seeds, and check nearly all of them. */

@@ -6,7 +6,8 @@ export interface JunitSuite {
   /** The time at which the tests started, in ISO 8601 format. */
   readonly startedAt: string;
   readonly seconds: number;
-  readonly properties: Readonly<Record<string, string>>;
+  /** Those that are null are omitted. */
+  readonly properties: Readonly<Record<string, string | null>>;
   readonly cases: readonly JunitCase[];
 }
 
@@ -32,8 +33,8 @@ export function junitDocument({ name, startedAt, seconds, properties, cases }: J
   const errors = cases.filter(({ valid }) => valid === 'unknown').length;
   const counts = `tests="${cases.length}" failures="${failures}" errors="${errors}" skipped="0"`;
   const time = `time="${seconds.toFixed(3)}"`;
-  const propertyLines = Object.entries(properties).map(
-    ([key, value]) => `      <property name=${attribute(key)} value=${attribute(value)}/>`,
+  const propertyLines = Object.entries(properties).flatMap(([key, value]) =>
+    value === null ? [] : `      <property name=${attribute(key)} value=${attribute(value)}/>`,
   );
   return `<?xml version="1.0" encoding="UTF-8"?>
 <testsuites ${counts} ${time}>

@@ -31,7 +31,11 @@ const reportFiles: readonly string[] = [runFiles.report, runFiles.junit, runFile
  * the node traces are deleted afterwards. Resolves to the step that the report names as the cause
  * of the first finding, if any.
  */
-export async function writeReport(folder: string, run: RunData, discardTraces = false): Promise<string | undefined> {
+export async function writeReport(
+  folder: string,
+  run: RunData,
+  { discardTraces = false } = {},
+): Promise<string | undefined> {
   // Write the CI files first, in case the traces cannot be read, and again once the traces have
   // shown the causes.
   writeCiFiles(folder, run, []);

@@ -1,3 +1,6 @@
+// The processes in which swarms and shrinking simulate their runs. A task names a module, whose
+// default export a process of the pool calls (pool-worker.ts).
+
 import { availableParallelism } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { AbortedError } from '../base/errors.ts';
@@ -21,6 +24,7 @@ export interface PoolCode extends LoadedCode {
 interface TaskOptions<Event> {
   /** The simulated duration of the run. */
   readonly timeLimitMs: number;
+  /** The wall-clock timeout on an idle machine. The default depends on `timeLimitMs`. */
   readonly timeoutMs?: number | undefined;
   readonly context?: TaskContext<Event>;
 }
@@ -57,7 +61,9 @@ export class SimulationPool {
   readonly #isInProcess: boolean;
   readonly #subprocesses = new Set<Subprocess>();
   readonly #idle: Subprocess[] = [];
+  /** Wakes the tasks that wait for a free process, oldest first. */
   readonly #queue: (() => void)[] = [];
+  /** The number of tasks that are running or waiting. */
   #activeCount = 0;
   #isClosed = false;
 
@@ -77,9 +83,11 @@ export class SimulationPool {
    * context. Rejects with an AbortedError if its process dies or takes too long.
    */
   async run<Result, Event = never>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
-    if (++this.#activeCount > this.size) {
+    this.#activeCount++;
+    if (this.#activeCount > this.size) {
       await new Promise<void>((resolve) => this.#queue.push(resolve));
     }
+
     try {
       if (this.#isClosed) {
         throw interruptedError('by a forced stop');
@@ -98,14 +106,14 @@ export class SimulationPool {
 
   /** Aborts the runs whose worker process is blocked, for example in an endless loop. */
   abortBlocked(): void {
-    for (const subprocess of this.#subprocesses.keys()) {
+    for (const subprocess of this.#subprocesses) {
       subprocess.abortIfBlocked();
     }
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.#subprocesses.keys()].map((subprocess) => subprocess.end()));
+    await Promise.all([...this.#subprocesses].map((subprocess) => subprocess.end()));
   }
 
   #runInSubprocess<Result, Event>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
@@ -114,6 +122,7 @@ export class SimulationPool {
     // another process, which reveals more nondeterminism.
     const subprocess = this.#idle.shift() ?? new Subprocess({ execArgv });
     this.#subprocesses.add(subprocess);
+
     const { system, workload, userNemeses, environment = {} } = this.code;
     const modules = {
       system: system.module ?? undefined,
@@ -121,6 +130,8 @@ export class SimulationPool {
       nemesis: [...(userNemeses?.keys() ?? [])],
     };
     const request: WorkerTask = { worker: worker.href, modules, environment, task };
+
+    // A process is reused only after a success. After a failure, its state is unknown.
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
         reject(error);

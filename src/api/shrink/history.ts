@@ -55,6 +55,8 @@ export async function shrinkHistory(
   const endMs = performance.now() + request.budgetMs;
   const from = clientPairs(operations).length;
   emit({ type: 'log', message: `shrinking a history of ${plural(from, 'operation')}` });
+
+  // The result is minimal only if the search is never told to stop.
   let isMinimal = true;
   const shrunk = await minimizeHistory(operations, check, () => {
     isMinimal &&= !interrupt.requested && performance.now() <= endMs;
@@ -64,10 +66,12 @@ export async function shrinkHistory(
     const reason = isMinimal ? 'the anomaly needs every operation of the history' : 'no smaller history was found';
     return { status: exitStatus.unknown, from, isMinimal, to: null, reason };
   }
+
   const { results } = shrunk;
   const { checkPath, history, report, write } = test === null ? fileOutput(path) : runOutput(path, test, results);
   const command = request.commandOf(checkPath, shrunk);
   write(history, shrunk.operations.map(formatOperation));
+
   const page = {
     name: basename(history),
     format: 'jsonl',
@@ -90,6 +94,7 @@ interface Output {
   write(path: string, chunks: readonly string[]): void;
 }
 
+/** For `history.edn`, the output is `history-smallest.jsonl` and `history-smallest.html`. */
 function fileOutput(path: string): Output {
   const stem = path.replace(/(\.\w+)?$/, '-smallest');
   const history = `${stem}.jsonl`;
@@ -113,6 +118,7 @@ function runOutput(folder: string, test: TestRecord, results: Results): Output {
   // may be untrusted, and a symlink could redirect the writes below to any location.
   listDirectory(folder, 'smallest');
   makeDirectories(smallest);
+
   const { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs } = test;
   const record = { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs };
   writeRunJson(smallest, runFiles.test, record);

@@ -1,3 +1,10 @@
+// Shrinks a simulated run, in the steps that search/shrink provides:
+//
+// 1. Record the run as a script, which lists its faults and operations.
+// 2. Search for a smaller script with the same failure.
+// 3. Find that run's point of no return, from which the failure is inevitable.
+// 4. Store it with its report.
+
 import { existsSync, realpathSync } from 'node:fs';
 import { ChaosError } from '../../base/errors.ts';
 import { formatDuration } from '../../base/format.ts';
@@ -10,7 +17,7 @@ import type { Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { describeNoReturn } from '../../report/explanation/no-return.ts';
 import type { SimulationPool } from '../../search/pool.ts';
-import { findPointOfNoReturn } from '../../search/shrink/no-return.ts';
+import { findPointOfNoReturn, type NoReturnRequest } from '../../search/shrink/no-return.ts';
 import { recordScriptIn } from '../../search/shrink/record-script.ts';
 import { shrinkScript } from '../../search/shrink/shrink.ts';
 import { sizeOf } from '../../search/shrink/trial.ts';
@@ -64,6 +71,7 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   const { spec, pool, budgetMs, runsDirectory, results, operations } = request;
   const { interrupt, emit } = context;
   const from = sizeOf(spec, results, operations);
+
   const lines = operations.map(formatOperation);
   const original = await raceForcedStop(interrupt, recordScriptIn(pool, { options: spec, results, lines }));
   if (original === null) {
@@ -71,16 +79,17 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     throw new ChaosError('replay-differs', 'the run cannot be replayed exactly, so it cannot be shrunk', { remedy });
   }
   emit({ type: 'log', message: `shrinking ${describeSize(from)}: ${original.sentence}` });
+
   // The budget begins after the recording, which could otherwise use all of a short one on a busy
   // machine.
   const endMs = performance.now() + budgetMs;
-  const stopAt = (deadlineMs: number) => () => interrupt.requested || performance.now() > deadlineMs;
+
   const { smallest, attempts, isMinimal } = await raceForcedStop(
     interrupt,
     shrinkScript({
       ...original,
       pool,
-      shouldStop: stopAt(endMs),
+      shouldStop: () => interrupt.requested || performance.now() > endMs,
       onProgress: (progress) => emit({ type: 'shrink', ...progress }),
     }),
   );
@@ -91,26 +100,37 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     const reason = smallest === null ? `the failure did not recur in ${attempts} runs` : notShrunkReason;
     return { status: exitStatus.unknown, attempts, isMinimal, from, to: null, run: null, reason };
   }
+
   const { run, size } = smallest;
-  emit({ type: 'log', message: 'searching for the time at which the failure became inevitable' });
-  const noReturnMs = endMs + budgetMs * noReturnBudgetRatio - performance.now();
-  const shouldStop = stopAt(performance.now() + noReturnMs);
-  const noReturn = await raceForcedStop(
-    interrupt,
-    findPointOfNoReturn({ run, pool, failure: original.failure, endMs: 1000 * size.seconds, shouldStop }),
-  );
-  const noReturnSentence = noReturn
-    ? describeNoReturn(noReturn)
-    : describeSearchFailure(interrupt, shouldStop() ? noReturnMs : null);
+  const search = { run, pool, failure: original.failure, endMs: 1000 * size.seconds };
+  const { noReturn, noReturnSentence } = await searchNoReturn(search, endMs + budgetMs * noReturnBudgetRatio, context);
+
   // The first interrupt stops only the search: the smallest run must still be stored.
   const forcedInterrupt = new Interrupt();
   interrupt.onForce(() => forcedInterrupt.force());
   const shrunkFrom = { report: existsSync(request.report) ? realpathSync(request.report) : null, size: from };
-  const smallRun = { options: run, runsDirectory, shrunkFrom, ...(noReturn && { noReturn }) };
+  const smallRun = { options: run, runsDirectory, shrunkFrom, noReturn: noReturn ?? undefined };
   const result = await repeatRunIn(pool, smallRun, { interrupt: forcedInterrupt, emit });
   return { status: result.status, attempts, isMinimal, from, to: size, noReturn, noReturnSentence, run: result };
 }
 
+/** Searches for the point of no return until the deadline, and describes the outcome. */
+async function searchNoReturn(
+  search: Omit<NoReturnRequest, 'shouldStop'>,
+  deadlineMs: number,
+  { interrupt, emit }: Context,
+): Promise<{ readonly noReturn: PointOfNoReturn | null; readonly noReturnSentence: string }> {
+  emit({ type: 'log', message: 'searching for the time at which the failure became inevitable' });
+  const timeoutMs = deadlineMs - performance.now();
+  const shouldStop = (): boolean => interrupt.requested || performance.now() > deadlineMs;
+  const noReturn = await raceForcedStop(interrupt, findPointOfNoReturn({ ...search, shouldStop }));
+  if (noReturn === null) {
+    return { noReturn, noReturnSentence: describeSearchFailure(interrupt, shouldStop() ? timeoutMs : null) };
+  }
+  return { noReturn, noReturnSentence: describeNoReturn(noReturn) };
+}
+
+/** Rejects as soon as a stop is forced, without waiting for `work`. */
 function raceForcedStop<T>(interrupt: Interrupt, work: Promise<T>): Promise<T> {
   return Promise.race([
     work,

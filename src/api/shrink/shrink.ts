@@ -1,3 +1,7 @@
+// `raft-chaos shrink`: decides by its input how to shrink. A simulated run can be repeated with
+// changes, so it becomes a smaller run (run.ts). A Docker run or a history file cannot, so only
+// operations are removed from its history (history.ts).
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { UsageError } from '../../base/errors.ts';
@@ -15,6 +19,8 @@ import { readEmbeddedRun } from '../../controller/store/report-data.ts';
 import { readRunHistory, runFiles, type TestRecord } from '../../controller/store/run-folder.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readHistory } from '../../history/read-file.ts';
+import { verdictLabel } from '../../report/format.ts';
+import type { AnalyzedHistory } from '../../report/input.ts';
 import { withPool } from '../../search/pool.ts';
 import { checkCommandOf } from '../check/check.ts';
 import {
@@ -50,7 +56,10 @@ export async function shrinkPath(path: string, options: ShrinkOptions, context: 
   if (/\.html?$/i.test(path)) {
     return { original, ...(await shrinkReport(original, values, context)) };
   }
-  return { original, ...(await (isFile ? shrinkFile : shrinkFolder)(original, values, context)) };
+  if (isFile) {
+    return { original, ...(await shrinkFile(original, values, context)) };
+  }
+  return { original, ...(await shrinkFolder(original, values, context)) };
 }
 
 async function shrinkFile(path: string, values: ShrinkValues, context: Context): Promise<HistoryShrinkResult> {
@@ -60,6 +69,7 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   warnings.forEach(loggerOf(context, 'warning'));
   const check = (history: readonly Operation[]): Results => checkHistory(history, { ...request, format });
   requireInvalid(path, check(operations));
+
   // The shrunk history is written as JSON lines, whose defaults may differ from those of the
   // original format.
   const { nilRead, failedCas } = formatSemantics[format];
@@ -76,6 +86,7 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
     // they also override the model's own defaults.
     return checkCommandOf(output, summary === shrunk.results.summary ? inherited : checkSettings);
   };
+
   return shrinkHistory({ path, test: null, operations, check, commandOf, budgetMs: values.budgetMs }, context);
 }
 
@@ -90,6 +101,7 @@ async function shrinkFolder(
   const workload = workloadOf(test.options, { workload: loaded?.definition });
   requireInvalid(folder, results);
   rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
+
   const { operations } = readRunHistory(folder);
   if (test.options.backend === 'docker') {
     const check = (history: readonly Operation[]) =>
@@ -98,7 +110,11 @@ async function shrinkFolder(
     const commandOf = (output: string) => `${checkCommandOf(output, withDefaults(limitOptions, values))}${flag}`;
     return shrinkHistory({ path: folder, test, operations, check, commandOf, budgetMs }, context);
   }
-  return shrinkSimulated(test, join(folder, runFiles.report), { results, operations }, values, context);
+  return shrinkSimulated(
+    { test, report: join(folder, runFiles.report), stored: { results, operations } },
+    values,
+    context,
+  );
 }
 
 function shrinkReport(path: string, values: ShrinkValues, context: Context): Promise<RunShrinkResult> {
@@ -106,18 +122,23 @@ function shrinkReport(path: string, values: ShrinkValues, context: Context): Pro
   requireInvalid(path, results);
   rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
   if (test.options.backend === 'sim') {
-    return shrinkSimulated(test, path, null, values, context);
+    return shrinkSimulated({ test, report: path, stored: null }, values, context);
   }
   throw new UsageError('nothing-to-shrink', `${path} does not contain the history of its Docker run`, {
     remedy: "Pass the run's folder.",
   });
 }
 
-/** If the history is not `stored`, the run is simulated again to get it. */
+interface SimulatedInput {
+  readonly test: TestRecord;
+  /** The path of the run's report. */
+  readonly report: string;
+  /** Null if there is only the report. The run is then simulated again, to get its history. */
+  readonly stored: AnalyzedHistory | null;
+}
+
 async function shrinkSimulated(
-  test: TestRecord,
-  report: string,
-  stored: { readonly results: Results; readonly operations: readonly Operation[] } | null,
+  { test, report, stored }: SimulatedInput,
   values: ShrinkValues,
   context: Context,
 ): Promise<RunShrinkResult> {
@@ -126,6 +147,7 @@ async function shrinkSimulated(
   const { spec, code } = await loadStoredCode(test, values, context);
   const { results, operations } = stored ?? (await simulateRun(spec, definitionsOf(code)));
   requireInvalid(`the replay of ${report}`, results);
+
   const version = test.versions['raft-chaos'] ?? 'unknown';
   const mismatchRemedy = `It was interrupted, or recorded by another version (${version}). Run it again, and shrink that run: ${test.command}`;
   const request = { spec, results, operations, report, budgetMs, runsDirectory, mismatchRemedy };
@@ -136,7 +158,11 @@ function requireInvalid(path: string, { valid }: Pick<Results, 'valid'>): void {
   if (valid === false) {
     return;
   }
-  throw new UsageError('nothing-to-shrink', `${path} is not invalid, so there is no failure to shrink`, {
-    remedy: '`raft-chaos list runs` shows which runs are invalid.',
-  });
+  throw new UsageError(
+    'nothing-to-shrink',
+    `the verdict of ${path} is ${verdictLabel(valid)}, so there is no failure to shrink`,
+    {
+      remedy: '`raft-chaos list runs` shows which runs are invalid.',
+    },
+  );
 }

@@ -1,9 +1,13 @@
+// Follows a Kubernetes Job by polling, and collects the logs of its pods, which hold their results.
+// A log vanishes with its pod or node, so each is read as soon as its pod has ended.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import type { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { shardContainer } from './job-manifest.ts';
 
+/** This and the next two types have only the fields of Kubernetes' objects that are used here. */
 interface Condition {
   readonly type: string;
   readonly status: string;
@@ -56,84 +60,122 @@ const pollIntervalMs = 2000;
 const maxLogBytes = 64 * 2 ** 20;
 
 /**
- * Waits for an Indexed Job, and reads the log of each pod as soon as it ends, because its node may
- * be removed. Resolves to null when the Job has ended or the wait was interrupted, and otherwise to
- * the reason why it is stuck. Rejects if there is no such Job.
+ * Waits for an Indexed Job. Resolves to null when it has ended or the wait was interrupted, and
+ * otherwise to the reason why it is stuck. Rejects if there is no such Job.
  */
 export async function followJob(kubectl: Kubectl, name: string, options: FollowOptions): Promise<string | null> {
-  const { interrupt, pendingTimeoutMs, onPod, warn } = options;
-  const { metadata, spec } = await kubectl.json<Job>(['get', `job/${name}`]);
-  const selector = `--selector=batch.kubernetes.io/controller-uid=${metadata.uid}`;
-  const fetched = new Set<string>();
-  const followed = new Set<string>();
-  const problems = new Set<string>();
-  let lastActiveMs = Date.now();
-  const report = (problem: string | undefined): void => {
-    // The set is ordered by the latest occurrence.
-    if (problem === undefined) {
-      return;
+  const job = await kubectl.json<Job>(['get', `job/${name}`]);
+  return new JobFollower(kubectl, name, job, options).follow();
+}
+
+class JobFollower {
+  readonly #kubectl: Kubectl;
+  readonly #name: string;
+  readonly #uid: string;
+  readonly #shardCount: number;
+  readonly #options: FollowOptions;
+  /** The names of the pods whose log has been read. */
+  readonly #readPods = new Set<string>();
+  /** The names of the pods whose log was requested while they were being deleted. */
+  readonly #streamedPods = new Set<string>();
+  readonly #reportedProblems = new Set<string>();
+  #lastProblem = 'its pods have not started';
+  /** When a pod was last seen running, or delivered its log. */
+  #lastActiveMs = Date.now();
+
+  constructor(kubectl: Kubectl, name: string, { metadata, spec }: Job, options: FollowOptions) {
+    this.#kubectl = kubectl;
+    this.#name = name;
+    this.#uid = metadata.uid;
+    this.#shardCount = spec.completions;
+    this.#options = options;
+  }
+
+  async follow(): Promise<string | null> {
+    const { interrupt, pendingTimeoutMs } = this.#options;
+    for (;;) {
+      const isDone = await this.#tolerateOutage(this.#poll());
+      if (isDone || interrupt.requested) {
+        return null;
+      }
+      if (Date.now() - this.#lastActiveMs > pendingTimeoutMs) {
+        return this.#lastProblem;
+      }
+      await sleep(pollIntervalMs);
     }
-    if (!problems.delete(problem)) {
-      warn(problem);
-    }
-    problems.add(problem);
-  };
-  /** The API server or a node may be unreachable for a while. The next poll tries again. */
-  const tolerate = (error: unknown): false => {
-    if (!(error instanceof ChaosError && error.code.startsWith('kubectl-'))) {
-      throw error;
-    }
-    report(error.message);
-    return false;
-  };
-  const fetchLog = async (pod: Pod, flags: readonly string[] = []): Promise<void> => {
-    const args = ['logs', pod.metadata.name, `--container=${shardContainer}`, `--limit-bytes=${maxLogBytes}`];
-    onPod({
-      ...describePod(pod, spec.completions),
-      log: await kubectl.run([...args, ...flags], { timeoutMs: 120_000 }),
-    });
-    fetched.add(pod.metadata.name);
-    lastActiveMs = Date.now();
-  };
-  /**
-   * The log of a pod that is being deleted vanishes when it exits. There is only one attempt,
-   * because its node may be dead.
-   */
-  const followLog = async (pod: Pod): Promise<void> => {
-    if (followed.has(pod.metadata.name)) {
-      return;
-    }
-    followed.add(pod.metadata.name);
-    await fetchLog(pod, ['--follow', '--request-timeout=40s']).catch(tolerate);
-  };
-  const poll = async (): Promise<boolean> => {
+  }
+
+  /** Resolves to true if the Job has ended, and all logs have been read. */
+  async #poll(): Promise<boolean> {
     // The Job is read first, so that the list of an ended Job has all its pods.
-    const job = await kubectl.json<Job>(['get', `job/${name}`]);
-    const { items: pods } = await kubectl.json<{ items: readonly Pod[] }>(['get', 'pods', selector]);
-    await Promise.all(pods.filter((pod) => pod.status.phase === 'Running' && !isRunning(pod)).map(followLog));
-    const unread = () => pods.filter((pod) => hasLog(pod) && !fetched.has(pod.metadata.name));
-    for (const pod of unread()) {
-      if (!interrupt.forced) {
-        await fetchLog(pod).catch(tolerate);
+    const job = await this.#kubectl.json<Job>(['get', `job/${this.#name}`]);
+    const selector = `--selector=batch.kubernetes.io/controller-uid=${this.#uid}`;
+    const { items: pods } = await this.#kubectl.json<{ items: readonly Pod[] }>(['get', 'pods', selector]);
+
+    await Promise.all(pods.filter(isBeingDeleted).map((pod) => this.#streamLog(pod)));
+    for (const pod of pods) {
+      if (this.#hasUnreadLog(pod) && !this.#options.interrupt.forced) {
+        await this.#tolerateOutage(this.#readLog(pod));
       }
     }
     if (hasEnded(job)) {
-      return unread().length === 0;
+      return !pods.some((pod) => this.#hasUnreadLog(pod));
     }
+
     if (pods.some(isRunning)) {
-      lastActiveMs = Date.now();
-    } else {
-      report(pods.map(pendingReason).find(Boolean) ?? (await creationError(kubectl, metadata.uid)));
+      this.#lastActiveMs = Date.now();
+      return false;
+    }
+    const reason = pods.map(pendingReason).find(Boolean) ?? (await creationError(this.#kubectl, this.#uid));
+    if (reason !== undefined) {
+      this.#reportOnce(reason);
     }
     return false;
-  };
-  while (!(await poll().catch(tolerate)) && !interrupt.requested) {
-    if (Date.now() - lastActiveMs > pendingTimeoutMs) {
-      return [...problems].at(-1) ?? 'its pods have not started';
-    }
-    await sleep(pollIntervalMs);
   }
-  return null;
+
+  #hasUnreadLog(pod: Pod): boolean {
+    return hasLog(pod) && !this.#readPods.has(pod.metadata.name);
+  }
+
+  async #readLog(pod: Pod, flags: readonly string[] = []): Promise<void> {
+    const args = ['logs', pod.metadata.name, `--container=${shardContainer}`, `--limit-bytes=${maxLogBytes}`];
+    const log = await this.#kubectl.run([...args, ...flags], { timeoutMs: 120_000 });
+    this.#options.onPod({ ...describePod(pod, this.#shardCount), log });
+    this.#readPods.add(pod.metadata.name);
+    this.#lastActiveMs = Date.now();
+  }
+
+  /**
+   * The log of a pod that is being deleted vanishes when it exits, so it is read while it is being
+   * written. There is only one attempt, because the pod's node may be dead.
+   */
+  async #streamLog(pod: Pod): Promise<void> {
+    if (!this.#streamedPods.has(pod.metadata.name)) {
+      this.#streamedPods.add(pod.metadata.name);
+      await this.#tolerateOutage(this.#readLog(pod, ['--follow', '--request-timeout=40s']));
+    }
+  }
+
+  /** Turns a failure of kubectl into a warning: the cluster may be unreachable for a while. */
+  async #tolerateOutage<Result>(request: Promise<Result>): Promise<Result | null> {
+    try {
+      return await request;
+    } catch (error) {
+      if (error instanceof ChaosError && error.code.startsWith('kubectl-')) {
+        this.#reportOnce(error.message);
+        return null;
+      }
+      throw error;
+    }
+  }
+
+  #reportOnce(problem: string): void {
+    this.#lastProblem = problem;
+    if (!this.#reportedProblems.has(problem)) {
+      this.#reportedProblems.add(problem);
+      this.#options.warn(problem);
+    }
+  }
 }
 
 function hasEnded({ status: { conditions = [] } }: Job): boolean {
@@ -143,6 +185,10 @@ function hasEnded({ status: { conditions = [] } }: Job): boolean {
 /** A pod on a dead node keeps its phase, but is marked for deletion. */
 function isRunning({ metadata, status }: Pod): boolean {
   return status.phase === 'Running' && metadata.deletionTimestamp === undefined;
+}
+
+function isBeingDeleted({ metadata, status }: Pod): boolean {
+  return status.phase === 'Running' && metadata.deletionTimestamp !== undefined;
 }
 
 /**

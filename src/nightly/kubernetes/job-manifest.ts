@@ -38,7 +38,7 @@ export function jobManifest({ name, namespace, image, shards, budgetMs, input }:
     name: shardContainer,
     image,
     // A node may have cached an older project under the same tag.
-    ...(image.includes('/') && { imagePullPolicy: 'Always' }),
+    imagePullPolicy: image.includes('/') ? 'Always' : undefined,
     // With two streams, the log could have a message in the middle of a long line of results.
     command: ['sh', '-c', 'exec raft-chaos --config none nightly shard 2>&1'],
     env: [
@@ -51,6 +51,7 @@ export function jobManifest({ name, namespace, image, shards, budgetMs, input }:
     resources: { requests: { cpu: '1', memory: '1Gi' }, limits: { memory: '4Gi' } },
     securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
   };
+
   const pod = {
     restartPolicy: 'Never',
     activeDeadlineSeconds: Math.ceil(budgetMs / 1000) + graceSeconds,
@@ -59,6 +60,7 @@ export function jobManifest({ name, namespace, image, shards, budgetMs, input }:
     securityContext: { runAsNonRoot: true, runAsUser: 1000, seccompProfile: { type: 'RuntimeDefault' } },
     containers: [container],
   };
+
   return {
     apiVersion: 'batch/v1',
     kind: 'Job',

@@ -1,3 +1,6 @@
+// Turns the options of `nightly --shards` and `run --shards` into the input of a Job's pods. The
+// tests are planned and validated once, here, so that all pods share them.
+
 import { join } from 'node:path';
 import { type Context, loggerOf } from '../../api/progress.ts';
 import { UsageError } from '../../base/errors.ts';
@@ -29,8 +32,8 @@ export async function prepareNightlyJob(
   context: Context,
   defaults: NightlyOptions = {},
 ): Promise<PreparedJob> {
-  const all = { ...defaults, ...options };
-  const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, all));
+  const given = { ...defaults, ...options };
+  const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, given));
   const { kubernetes, shards, runnerImage: image } = values;
   if (kubernetes === undefined || shards === undefined || image === undefined) {
     throw new UsageError('bad-option', 'a Job requires --kubernetes, --shards and --runner-image', {
@@ -38,15 +41,17 @@ export async function prepareNightlyJob(
     });
   }
   const kubectl = new Kubectl(kubernetes);
-  refuse({ shard: all.shard, parallel: all.parallel, resume: all.resume || undefined });
-  const known = readKnownFailures(values.knownFailures);
-  const manifest = await createManifest(values, options, defaults, known, context);
+  refuse({ shard: given.shard, parallel: given.parallel, resume: given.resume || undefined });
+
+  const knownFailures = readKnownFailures(values.knownFailures);
+  const manifest = await createManifest({ options, defaults, values, knownFailures }, context);
   const skipped = manifest.tests.filter(({ backend }) => backend !== 'sim');
   for (const { name } of skipped) {
     loggerOf(context, 'warning')(`skipped, because it is not simulated: ${name}`);
   }
+
   const { commit, command, seed, runsPerTest, missingShards, budgetMs, tests } = manifest;
-  const input = { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, options: all, shards };
+  const input = { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, options: given, shards };
   return { kubectl, image, values, input };
 }
 
@@ -61,19 +66,27 @@ export async function prepareSwarmJob(
   const values = parseOptions(swarmJobOptions, options);
   const { seeds, runsDir, seed = randomSeed() } = withDefaults(swarmJobOptions, values);
   const { shrink, keep, keepGoing, runsDir: _, ...shared } = options;
+
+  // A swarm must not add to the trends and known failures of the project's nightly runs.
   const nightlyDir = join(runsDir, 'swarms');
   const knownFailures = join(nightlyDir, 'failures.json');
   const job = await prepareNightlyJob(
     { ...shared, tests: [{}], budget: swarmBudget, nightlyDir, knownFailures },
     context,
   );
+
   refuse({ shrink, keep: keep || undefined });
   if (keepGoing === false) {
-    throw new UsageError('bad-option', 'shards cannot stop at the first failure', { remedy: 'Add --keep-going.' });
+    throw new UsageError(
+      'bad-option',
+      '--shards runs all seeds, because a pod that finds a failure cannot stop the others',
+      { remedy: 'Add --keep-going.' },
+    );
   }
   if (seeds === 1) {
     throw new UsageError('bad-option', '--shards requires a swarm', { remedy: 'Add --seeds 10000.' });
   }
+
   // A swarm runs only its own seeds, and does not retest known failures.
   const tests = job.input.tests
     .filter((test) => test.seed === undefined)
@@ -95,6 +108,7 @@ export function reusableManifestOf(job: PreparedJob): object {
   return manifestOf({ ...job, input: { ...job.input, commit: null, seed: job.values.seed } }, 'raft-chaos');
 }
 
+/** Throws a UsageError if any of these options is set. */
 function refuse(options: Fields): void {
   const name = Object.keys(options).find((key) => options[key] !== undefined);
   if (name !== undefined) {

@@ -1,3 +1,7 @@
+// Spreads the simulated runs of a nightly run over the pods of a Kubernetes Job. prepare-job.ts
+// plans the tests on this machine. Each pod executes one shard (run-shard.ts), and prints its
+// results to its log (shard-log.ts). This file creates the Job, and merges what the logs hold.
+
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,11 +26,13 @@ export async function runJob(job: PreparedJob, context: Context): Promise<Nightl
   const { kubectl, values, input } = job;
   const name = `raft-chaos-${randomBytes(4).toString('hex')}`;
   checkWritable(values.nightlyDir, values.knownFailures);
+
   let hasUnreadResults = false;
   try {
     await kubectl.run(['create', '--filename=-'], { input: JSON.stringify(manifestOf(job, name)) });
     loggerOf(context)(`started the Job ${name} in ${values.kubernetes}, shards: ${input.shards}`);
     return await collectJob(kubectl, name, values, context).catch((error: unknown) => {
+      // After these two errors there is nothing to collect.
       hasUnreadResults = !['job-stuck', 'no-shards'].includes(errorCode(error) ?? '');
       throw error;
     });
@@ -53,21 +59,23 @@ export async function collectJob(
   const { nightlyDir, knownFailures, pendingTimeoutMs } = values;
   const warn = loggerOf(context, 'warning');
   checkWritable(nightlyDir, knownFailures);
+
+  // Kubernetes replaces a lost pod, so a shard may report more than once.
   const downloads = mkdtempSync(join(nightlyDir, '.shards-'));
   const shards = new Map<number, StoredNightly>();
   const onPod = ({ shard, log, isRetry, description }: EndedPod): void => {
     const label = `shard ${shard.number}/${shard.count}`;
     try {
-      const results = decodeShard(log, shard, join(downloads, String(shard.number)));
-      const merged = mergeAttempts(shards.get(shard.number) ?? results, results);
+      const attempt = decodeShard(log, shard, join(downloads, String(shard.number)));
+      const merged = mergeAttempts(shards.get(shard.number) ?? attempt, attempt);
       shards.set(shard.number, isRetry ? withWarning(merged, `${label} lost a pod, and was restarted`) : merged);
-      loggerOf(context)(
-        `${label} ${results.manifest.isFinished ? 'has reported' : 'was stopped, and has reported its failures'}`,
-      );
+      const outcome = attempt.manifest.isFinished ? 'has reported' : 'was stopped, and has reported its failures';
+      loggerOf(context)(`${label} ${outcome}`);
     } catch (thrown) {
       warn(`${label} (${description}): ${asChaosError(thrown, 'its log').message}`);
     }
   };
+
   try {
     const problem = await followJob(kubectl, name, { interrupt: context.interrupt, pendingTimeoutMs, onPod, warn });
     const job = `the Job ${name} in ${values.kubernetes}`;
@@ -83,6 +91,7 @@ export async function collectJob(
       const remedy = context.interrupt.requested ? undefined : 'Check that the runner image has your current project.';
       throw new AbortedError('no-shards', `no shard of ${job} has reported`, { remedy });
     }
+
     if ([...shards.values()].some(({ manifest }) => isDifferentBuild(manifest.versions))) {
       warn('the runner image has another build of raft-chaos, so its runs may not replay here');
     }

@@ -1,3 +1,5 @@
+// The part of a Kubernetes Job that runs inside each pod, as `raft-chaos nightly shard`.
+
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { exitStatus, exitStatusOf } from '../../api/status.ts';
@@ -31,22 +33,18 @@ const lingerMs = 10_000;
  * status, and the lines to print.
  */
 export async function runShard(context: NightlyContext): Promise<{ status: number; lines: readonly string[] }> {
-  const { shards, seed, ...shared } = JSON.parse(readVariable(shardVariables.input)) as ShardInput;
-  const manifest = {
-    ...shared,
-    ...describeStart(),
-    seed: seed ?? Number.parseInt(readVariable(shardVariables.jobId).slice(0, 8), 16),
-    shard: { number: Number(readVariable(shardVariables.index)) + 1, count: shards },
-  };
+  const manifest = readManifest();
   const tests = manifest.tests.filter(({ backend }) => backend === 'sim');
   // Fails at once if the image lacks a module.
   for (const { options } of tests) {
-    await createTestCase(options, false);
+    await createTestCase(options, { hasDocker: false });
   }
+
   const nightly = createNightly(tmpdir(), { ...manifest, tests });
   const batches = await executeBatches(nightly, null, context);
-  const encode = (isFinished: boolean) =>
+  const encode = ({ isFinished }: { readonly isFinished: boolean }) =>
     encodeShard({ folder: nightly.folder, manifest: { ...manifest, isFinished }, batches });
+
   if (context.interrupt.requested) {
     if (batches.every(({ invalid }) => invalid === 0)) {
       throw new ChaosError('pod-stopped', 'the pod was stopped before its shard ended');
@@ -54,14 +52,25 @@ export async function runShard(context: NightlyContext): Promise<{ status: numbe
     // The retry may not reach the same seeds within its budget. The exit status of a verdict would
     // keep Kubernetes from retrying.
     await sleep(lingerMs);
-    return { status: exitStatus.failure, lines: encode(false) };
+    return { status: exitStatus.failure, lines: encode({ isFinished: false }) };
   }
-  // The other shards have the rest of a swarm, and may have all batches.
-  const ownTests = tests.map(({ swarmSize: _, ...test }) => test);
+
+  // The exit status covers only this shard. It lacks the other shards' seeds of a swarm, and may
+  // have had no batch at all: neither makes it unknown.
+  const partialTests = tests.map(({ swarmSize: _, ...test }) => test);
   const metadata = { ...manifest, endedAt: new Date().toISOString(), wasInterrupted: false };
+  const valid = batches.length === 0 || triage(metadata, partialTests, batches, []).valid;
+  return { status: exitStatusOf(valid), lines: encode({ isFinished: true }) };
+}
+
+function readManifest(): NightlyManifest {
+  const { shards, seed, ...shared } = JSON.parse(readVariable(shardVariables.input)) as ShardInput;
   return {
-    status: exitStatusOf(batches.length === 0 || triage(metadata, ownTests, batches, []).valid),
-    lines: encode(true),
+    ...shared,
+    ...describeStart(),
+    // The Job's UID is random, but the same in all its pods.
+    seed: seed ?? Number.parseInt(readVariable(shardVariables.jobId).slice(0, 8), 16),
+    shard: { number: Number(readVariable(shardVariables.index)) + 1, count: shards },
   };
 }
 

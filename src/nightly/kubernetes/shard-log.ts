@@ -1,3 +1,11 @@
+// Carries a shard's results in its pod's log, which outlives the container and needs neither a
+// volume nor credentials. There is a line for each run's folder, and a last one for the batches:
+//
+//   raft-chaos-run <{ path, files }>
+//   raft-chaos-shard <{ manifest, batches }>
+//
+// Each document is JSON, compressed with Brotli and encoded in Base64.
+
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
@@ -6,13 +14,9 @@ import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { listFilesRecursive } from '../../base/real/folder-files.ts';
 import { exampleRank, groupByCause } from '../failure-groups.ts';
 import { type StoredNightly, wrapWriteErrors } from '../folder.ts';
+import type { RunSummary } from '../nightly-record.ts';
 import type { Shard } from '../scheduler.ts';
 import { runFilesSchema, shardSchema } from './shard-schema.ts';
-
-/*
- * A shard's results as lines of its pod's log, which outlives the container and needs neither a
- * volume nor credentials. There is a line for each run's folder, and a last one for the batches.
- */
 
 const prefixes = { run: 'raft-chaos-run ', shard: 'raft-chaos-shard ' } as const;
 /** The kubelet rotates a log at 10 MiB by default, and serves only the newest file. */
@@ -23,25 +27,44 @@ const maxFolders = 20;
 const maxExamplesPerFailure = 3;
 
 /** Encodes all batches of a shard, and the folders of as many of its best examples as fit. */
-export function encodeShard({ folder, manifest, batches }: StoredNightly): readonly string[] {
-  const runs = batches.flatMap((batch) => batch.runs).sort((a, b) => exampleRank(a) - exampleRank(b));
-  const groups = [...groupByCause(runs, manifest.tests), runs.filter(({ valid }) => valid === 'unknown')];
-  const examples = Array.from({ length: maxExamplesPerFailure }, (_, rank) => groups.map((group) => group[rank]));
-  const paths = examples.flat().flatMap((run) => [run?.shrunk ?? [], run?.folder ?? []].flat());
-  const lines = [encodeLine(prefixes.shard, { manifest, batches })];
-  for (const path of paths.slice(0, maxFolders)) {
-    const files = listFilesRecursive(join(folder, path));
-    if (files.reduce((sum, { bytes }) => sum + bytes, 0) > maxLineBytes / 8) {
-      continue;
-    }
-    // Latin-1 preserves any bytes, and compresses better than Base64.
-    const contents = files.map((file) => [file.path, readFileSync(join(folder, path, file.path), 'latin1')]);
-    const line = encodeLine(prefixes.run, { path, files: contents });
-    if (lines.reduce((sum, { length }) => sum + length, line.length) <= maxLogChars) {
+export function encodeShard(shard: StoredNightly): readonly string[] {
+  const { folder, manifest, batches } = shard;
+  const lastLine = encodeLine(prefixes.shard, { manifest, batches });
+  const lines = [lastLine];
+  let totalChars = lastLine.length;
+  for (const path of exampleFolders(shard).slice(0, maxFolders)) {
+    const line = encodeRunFolder(folder, path);
+    if (line !== null && totalChars + line.length <= maxLogChars) {
       lines.unshift(line);
+      totalChars += line.length;
     }
   }
   return lines;
+}
+
+/** Lists the folders of the best example of each failure, then of the second best, and so on. */
+function exampleFolders({ manifest, batches }: StoredNightly): readonly string[] {
+  const runs = batches.flatMap((batch) => batch.runs).sort((a, b) => exampleRank(a) - exampleRank(b));
+  const groups = [...groupByCause(runs, manifest.tests), runs.filter(({ valid }) => valid === 'unknown')];
+
+  const examples: RunSummary[] = [];
+  for (let rank = 0; rank < maxExamplesPerFailure; rank++) {
+    examples.push(...groups.flatMap((group) => group[rank] ?? []));
+  }
+  return examples.flatMap((run) => [run.shrunk, run.folder]).filter((path) => path != null);
+}
+
+/** Returns null if the run is too large. */
+function encodeRunFolder(nightlyFolder: string, path: string): string | null {
+  const folder = join(nightlyFolder, path);
+  const files = listFilesRecursive(folder);
+  // JSON takes up to six characters for a byte.
+  if (files.reduce((sum, { bytes }) => sum + bytes, 0) > maxLineBytes / 8) {
+    return null;
+  }
+  // Latin-1 preserves any bytes, and compresses better than Base64.
+  const contents = files.map((file) => [file.path, readFileSync(join(folder, file.path), 'latin1')]);
+  return encodeLine(prefixes.run, { path, files: contents });
 }
 
 /**
@@ -58,6 +81,7 @@ export function decodeShard(log: string, shard: Shard, folder: string): StoredNi
   if (manifest.shard.number !== shard.number || manifest.shard.count !== shard.count) {
     throw badLogError(`it is that of shard ${manifest.shard.number}/${manifest.shard.count}`);
   }
+
   const stored = new Set<unknown>();
   for (const line of lines.filter((line) => line.startsWith(prefixes.run)).slice(-maxFolders)) {
     const { path, files } = decodeLine(line, runFilesSchema);
@@ -69,6 +93,8 @@ export function decodeShard(log: string, shard: Shard, folder: string): StoredNi
     }
     stored.add(path);
   }
+
+  // The report must not link to folders that did not fit into the log.
   const ifStored = (path: string | null): string | null => (stored.has(path) ? path : null);
   const linked = batches.map((batch) => ({
     ...batch,

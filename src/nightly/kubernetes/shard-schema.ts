@@ -1,10 +1,8 @@
+// Schemas of what a shard's pod reports. The pod runs the tested code, so its output is untrusted:
+// paths must stay in their folder, and commands must be safe to paste.
+
 import * as v from 'valibot';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
-
-/*
- * Schemas of what a shard's pod reports. It runs the tested code, so its paths must stay in their
- * folder, and its commands must be safe to paste.
- */
 
 const string = v.string();
 const strings = v.array(string);
@@ -15,6 +13,7 @@ const path = v.pipe(
   string,
   v.check((path) => !/[\\\0]/.test(path) && !path.split('/').includes('..'), 'a path leaves its folder'),
 );
+/** Replaces the program's name, and quotes every argument again. */
 const command = v.pipe(
   string,
   v.transform((command) => ['raft-chaos run', ...shellSplit(command).slice(2).map(shellQuote)].join(' ')),

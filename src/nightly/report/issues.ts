@@ -1,3 +1,5 @@
+// `raft-chaos nightly issues`: keeps one GitHub issue for each failure, through GitHub's REST API.
+
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { truncateText } from '../../base/format.ts';
 import type { FailureGroup, NightlyRecord } from '../nightly-record.ts';
@@ -46,6 +48,7 @@ export async function reportFailures(
   if (nightly.groups.length === 0) {
     return [];
   }
+
   const issues = await listIssues(repository);
   const reported: ReportedFailure[] = [];
   // Update the issues sequentially, because GitHub rejects too many concurrent changes.
@@ -53,13 +56,14 @@ export async function reportFailures(
     const { fingerprint } = group;
     const body = issueBody(group, nightly, reportUrl);
     const issue = issues.find(({ body: text, pull_request }) => !pull_request && text?.includes(issueMarker(group)));
+
     if (issue === undefined) {
       const newIssue = { title: truncateText(group.title, 200), body, labels: [label] };
       const { html_url } = (await request(repository, 'POST', 'issues', newIssue)).content as Issue;
       reported.push({ fingerprint, done: 'opened', issue: html_url });
     } else {
       const reopen = issue.state === 'closed' && issue.state_reason === 'completed';
-      await request(repository, 'PATCH', `issues/${issue.number}`, { body, ...(reopen ? { state: 'open' } : {}) });
+      await request(repository, 'PATCH', `issues/${issue.number}`, { body, state: reopen ? 'open' : undefined });
       reported.push({ fingerprint, done: reopen ? 'reopened' : 'updated', issue: issue.html_url });
     }
   }
@@ -110,7 +114,7 @@ async function request({ api, name, token }: Repository, method: string, path: s
         authorization: `Bearer ${token}`,
         'x-github-api-version': '2022-11-28',
       },
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+      body: body === undefined ? null : JSON.stringify(body),
       signal: AbortSignal.timeout(30_000),
     });
     if (response.ok) {
@@ -122,6 +126,7 @@ async function request({ api, name, token }: Repository, method: string, path: s
       cause: thrown,
     });
   }
+
   throw new ChaosError('github-error', `GitHub API request ${method} ${url} failed with status ${response.status}`, {
     remedy: 'Give the job `permissions: issues: write`, and make sure that issues are enabled in the repository.',
   });

@@ -13,7 +13,7 @@ export function renderNightlyJunit(nightly: NightlyRecord): string {
     name: `nightly ${id}`,
     startedAt,
     seconds: (Date.parse(endedAt) - Date.parse(startedAt)) / 1000,
-    properties: { command, ...(commit === null ? {} : { commit }) },
+    properties: { command, commit },
     cases: tests.map((test) => toJunitCase(test, nightly)),
   });
 }
@@ -21,18 +21,21 @@ export function renderNightlyJunit(nightly: NightlyRecord): string {
 function toJunitCase(test: NightlyTest, { groups, inconclusive }: NightlyRecord): JunitCase {
   const { name, system, backend, counts } = test;
   const identity = { group: `${system} ${backend}`, name };
+
   const failures = groups.filter(({ tests }) => tests.includes(name));
   if (counts.invalid > 0) {
     const message = `${failures.map(({ title }) => title).join('; ')} (${formatRunCounts(counts)})`;
     const text = failures.map(({ title, sentence, runs }) => {
-      const { command = '' } = runs.find(({ test }) => test === name) ?? runs[0] ?? {};
-      return `${title}\n${sentence}\n${command}`;
+      const example = runs.find((run) => run.test === name) ?? runs[0];
+      return `${title}\n${sentence}\n${example?.command ?? ''}`;
     });
     return { ...identity, valid: false, message, text: text.join('\n\n') };
   }
+
   if (counts.valid > 0 && !isUnknownTest(test, inconclusive)) {
     return { ...identity, valid: true, message: '', text: '' };
   }
+
   const reasons = inconclusive.filter(({ tests }) => tests.includes(name));
   const text = reasons.map(({ code, sentence, remedy }) => [`${code}: ${sentence}`, remedy ?? ''].join('\n').trim());
   return { ...identity, valid: 'unknown', message: reasons[0]?.sentence ?? 'not run', text: text.join('\n\n') };

@@ -12,15 +12,22 @@ const maxInconclusiveReasons = 10;
 /** Renders a nightly run's results as Markdown, short enough for a CI step summary. */
 export function renderNightlySummary(nightly: NightlyRecord): string {
   const { valid, summary, startedAt, tests, groups, inconclusive } = nightly;
-  const facts = `${formatTimestamp(startedAt)}${commitSuffix(nightly)} · ${plural(tests.length, 'test')} · runs: ${formatRunCounts(sumCounts(tests))}`;
-  const parts = [
-    verdictHeading(valid, truncateText(summary, 600)),
-    escapeMarkdown(facts),
-    ...groups.slice(0, maxFailureGroups).map(failureSection),
-    ...(groups.length > maxFailureGroups ? [`And ${plural(groups.length - maxFailureGroups, 'more failure')}.`] : []),
-    ...(inconclusive.length === 0 ? [] : [inconclusiveSection(inconclusive)]),
-    'See `index.html` in the folder of this nightly run for all tests, run reports and trends.',
+  const facts = [
+    formatTimestamp(startedAt) + commitSuffix(nightly),
+    plural(tests.length, 'test'),
+    `runs: ${formatRunCounts(sumCounts(tests))}`,
   ];
+  const parts = [verdictHeading(valid, truncateText(summary, 600)), escapeMarkdown(facts.join(' · '))];
+
+  parts.push(...groups.slice(0, maxFailureGroups).map(failureSection));
+  if (groups.length > maxFailureGroups) {
+    parts.push(`And ${plural(groups.length - maxFailureGroups, 'more failure')}.`);
+  }
+  if (inconclusive.length > 0) {
+    parts.push(inconclusiveSection(inconclusive));
+  }
+
+  parts.push('See `index.html` in the folder of this nightly run for all tests, run reports and trends.');
   return `${parts.join('\n\n')}\n`;
 }
 
@@ -36,16 +43,23 @@ export function renderFailure(group: FailureGroup): string {
     `Failed: **${formatFailedRuns(group)}**`,
     `Highest rate: ${escapeMarkdown(formatRate(rate))}`,
     `First seen: ${escapeMarkdown(formatNightlyRun(firstSeen))}`,
-    ...(lastGood === null ? [] : [`Last nightly run without it: ${escapeMarkdown(formatNightlyRun(lastGood))}`]),
-    `${plural(rate.cleanRunsNeeded, 'clean run')} in a row make a fix 99 % certain`,
-    ...(example?.shrunk ? [`Shrunk report: ${escapeMarkdown(`${example.shrunk}/${runFiles.report}`)}`] : []),
   ];
-  const parts = [
-    escapeMarkdown(truncateText(sentence, 400)),
-    ...(cause === null ? [] : [`**Cause:** ${escapeMarkdown(truncateText(cause, 400))}`]),
-    facts.map((fact) => `- ${fact}`).join('\n'),
-    ...(example === undefined ? [] : [codeBlock(example.command)]),
-  ];
+  if (lastGood !== null) {
+    facts.push(`Last nightly run without it: ${escapeMarkdown(formatNightlyRun(lastGood))}`);
+  }
+  facts.push(`${plural(rate.cleanRunsNeeded, 'clean run')} in a row make a fix 99 % certain`);
+  if (example?.shrunk) {
+    facts.push(`Shrunk report: ${escapeMarkdown(`${example.shrunk}/${runFiles.report}`)}`);
+  }
+
+  const parts = [escapeMarkdown(truncateText(sentence, 400))];
+  if (cause !== null) {
+    parts.push(`**Cause:** ${escapeMarkdown(truncateText(cause, 400))}`);
+  }
+  parts.push(facts.map((fact) => `- ${fact}`).join('\n'));
+  if (example !== undefined) {
+    parts.push(codeBlock(example.command));
+  }
   return parts.join('\n\n');
 }
 

@@ -1,8 +1,13 @@
+// Shrinks a history that cannot be run again, by removing client operations and checking the rest.
+//
+// A removal can create an anomaly: without `write 1`, a correct `read → 1` returns a value that was
+// never written. So a removal is accepted only if the chosen anomaly is still reported, with the
+// same explanation and the same operations, and no new anomaly appears.
+
 import { setImmediate } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
 import { isProtocolRule } from '../../checker/protocol.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
-import { clientPairs, type Operation } from '../../history/operation.ts';
+import { clientPairs, indicesOf, type Operation, type Pair } from '../../history/operation.ts';
 
 /** A subset of a history that still exhibits one of the original anomalies. */
 export interface ShrunkHistory {
@@ -15,12 +20,8 @@ export interface ShrunkHistory {
 type CheckHistory = (history: readonly Operation[]) => Results;
 
 /**
- * Shrinks a recorded history by removing client operations, while preserving one of its anomalies.
- * A removal is accepted only if that anomaly is still reported, with the same explanation and the
- * same operations, and no new anomaly appears. Returns null if the history has no anomalies. Stops
- * early once `shouldStop` returns true.
- *
- * Yields to the event loop between trials, so a signal can interrupt the process.
+ * Returns null if the history has no anomalies. Stops early once `shouldStop` returns true, and
+ * yields to the event loop between trials, so that a signal can interrupt it.
  */
 export async function minimizeHistory(
   history: readonly Operation[],
@@ -28,80 +29,104 @@ export async function minimizeHistory(
   shouldStop: () => boolean,
 ): Promise<ShrunkHistory | null> {
   const results = check(history);
-  // Choose the anomaly to preserve, preferring one that clients can see. A Raft rule violation is a
-  // poor choice, because it would remain even with every client operation removed.
-  const failure = results.anomalies.find(({ kind }) => !isProtocolRule(kind)) ?? results.anomalies[0];
-  if (failure === undefined) {
+  // Prefer an anomaly that clients can see. A violation of Raft's invariants would remain even with
+  // every client operation removed.
+  const target = results.anomalies.find(({ kind }) => !isProtocolRule(kind)) ?? results.anomalies[0];
+  if (target === undefined) {
     return null;
   }
-  const pairs = clientPairs(history).map(({ invocation, completion }) => [invocation.index, completion?.index ?? -1]);
-  const known = results.anomalies.map((anomaly) => signatureOf(anomaly, history));
-  const target = signatureOf(failure, history);
-  let smallest: ShrunkHistory & { readonly pairs: readonly number[][] } = {
-    operations: history,
-    results,
-    count: pairs.length,
-    pairs,
-  };
-  const tryCandidate = (candidate: readonly number[][]): boolean => {
-    if (candidate.length >= smallest.pairs.length || shouldStop()) {
-      return false;
-    }
-    const indices = new Set(candidate.flat());
-    // Always keep nemesis operations. Only client operations are removed.
-    const originals = history.filter(({ index, process }) => process === 'nemesis' || indices.has(index));
-    const operations = originals.map((operation, index) => ({ ...operation, index }));
-    const newResults = check(operations);
-    const signatures = newResults.anomalies.map((anomaly) => signatureOf(anomaly, originals));
-    const isKnown = signatures.every((signature) => known.some((other) => isDeepStrictEqual(signature, other)));
-    if (!isKnown || !signatures.some((signature) => isDeepStrictEqual(signature, target))) {
-      return false;
-    }
-    smallest = { operations, results: newResults, count: candidate.length, pairs: candidate };
-    return true;
-  };
-  const witnesses = new Set(failure.operations);
-  const isWitness = ([invocation = -1, completion = -1]: readonly number[]): boolean =>
-    witnesses.has(invocation) || witnesses.has(completion);
-  const keyOf = ([invocation = -1]: readonly number[]): Operation['key'] => history[invocation]?.key;
-  const keys = new Set(pairs.filter(isWitness).map(keyOf));
-  // Try the smallest candidate first: just the operations that prove the anomaly. These are often
-  // enough.
-  if (!tryCandidate(pairs.filter(isWitness))) {
-    tryCandidate(pairs.filter((pair) => keys.has(keyOf(pair))));
+  return new HistoryMinimizer({ history, results, target, check, shouldStop }).run();
+}
+
+interface Minimization {
+  readonly history: readonly Operation[];
+  readonly results: Results;
+  /** The anomaly to preserve. */
+  readonly target: Anomaly;
+  readonly check: CheckHistory;
+  readonly shouldStop: () => boolean;
+}
+
+class HistoryMinimizer {
+  readonly #task: Minimization;
+  readonly #knownSignatures: ReadonlySet<string>;
+  /** The client operations that prove the target. They are never removed. */
+  readonly #witnesses: ReadonlySet<Pair>;
+  /** The client operations that remain, with their indexes in the full history. */
+  #pairs: readonly Pair[];
+  #smallest: ShrunkHistory;
+
+  constructor(task: Minimization) {
+    const { history, results, target } = task;
+    const cited = new Set(target.operations);
+    this.#task = task;
+    this.#knownSignatures = new Set(results.anomalies.map((anomaly) => signatureOf(anomaly, history)));
+    this.#pairs = clientPairs(history);
+    this.#witnesses = new Set(this.#pairs.filter((pair) => indicesOf(pair).some((index) => cited.has(index))));
+    this.#smallest = { operations: history, results, count: this.#pairs.length };
   }
-  for (
-    let chunkSize = Math.ceil(smallest.pairs.length / 2);
-    chunkSize >= 1;
-    chunkSize = chunkSize === 1 ? 0 : Math.ceil(chunkSize / 2)
-  ) {
-    for (let offset = 0; offset < smallest.pairs.length && !shouldStop(); ) {
+
+  async run(): Promise<ShrunkHistory> {
+    // The witnesses alone are often enough. If not, the operations on their keys may be.
+    const witnesses = [...this.#witnesses];
+    if (!this.#tryCandidate(witnesses)) {
+      const keys = new Set(witnesses.map(({ invocation }) => invocation.key));
+      this.#tryCandidate(this.#pairs.filter(({ invocation }) => keys.has(invocation.key)));
+    }
+
+    // Then remove halves, quarters and so on, down to single operations.
+    let chunkSize = this.#pairs.length;
+    do {
+      chunkSize = Math.ceil(chunkSize / 2);
+      await this.#removeChunks(chunkSize);
+    } while (chunkSize > 1);
+    return this.#smallest;
+  }
+
+  async #removeChunks(size: number): Promise<void> {
+    let start = 0;
+    while (start < this.#pairs.length && !this.#task.shouldStop()) {
       await setImmediate();
-      const candidate = smallest.pairs.filter(
-        (pair, index) => index < offset || index >= offset + chunkSize || isWitness(pair),
-      );
-      if (!tryCandidate(candidate)) {
-        offset += chunkSize;
+      const end = start + size;
+      const candidate = this.#pairs.filter((pair, index) => index < start || index >= end || this.#witnesses.has(pair));
+      // After a removal, the next chunk has moved up to `start`.
+      if (!this.#tryCandidate(candidate)) {
+        start = end;
       }
     }
   }
-  return smallest;
+
+  /** Makes `candidate` the smallest history, if it is smaller and has the same failure. */
+  #tryCandidate(candidate: readonly Pair[]): boolean {
+    const { history, target, check, shouldStop } = this.#task;
+    if (candidate.length >= this.#pairs.length || shouldStop()) {
+      return false;
+    }
+
+    const indices = new Set(candidate.flatMap(indicesOf));
+    const originals = history.filter(({ index, process }) => process === 'nemesis' || indices.has(index));
+    const operations = originals.map((operation, index) => ({ ...operation, index }));
+    const results = check(operations);
+
+    const signatures = results.anomalies.map((anomaly) => signatureOf(anomaly, originals));
+    const hasNewAnomaly = signatures.some((signature) => !this.#knownSignatures.has(signature));
+    if (hasNewAnomaly || !signatures.includes(signatureOf(target, history))) {
+      return false;
+    }
+    this.#pairs = candidate;
+    this.#smallest = { operations, results, count: candidate.length };
+    return true;
+  }
 }
 
-interface AnomalySignature {
-  readonly kind: string;
-  readonly reason: string;
-  readonly operations: readonly number[];
-}
+/** Matches `operations #3 and #7` or `T12`. Such numbers change with every removal. */
+const operationNumbers = /\boperations? #?\d+(?:(?:, | and )#?\d+)*|\bT\d+/g;
 
 /**
  * Describes an anomaly in a form that can be compared across histories. Operations are identified
  * by their indexes in the full history.
  */
-function signatureOf({ kind, sentence, operations }: Anomaly, originals: readonly Operation[]): AnomalySignature {
-  return {
-    kind,
-    reason: sentence.replaceAll(/\boperations? #?\d+(?:(?:, | and )#?\d+)*|\bT\d+/g, ''),
-    operations: operations.map((index) => originals[index]?.index ?? -1),
-  };
+function signatureOf({ kind, sentence, operations }: Anomaly, originals: readonly Operation[]): string {
+  const originalIndexes = operations.map((index) => originals[index]?.index ?? -1);
+  return JSON.stringify([kind, sentence.replaceAll(operationNumbers, ''), originalIndexes]);
 }

@@ -1,3 +1,9 @@
+// Finds a failed run's point of no return: the time from which its failure is all but inevitable.
+//
+// A continuation repeats the run up to some time, and goes on with other random delays, operations
+// and faults. The later it branches off, the more likely it is to fail, so a binary search applies.
+// If 2 of 20 continuations from 840 ms fail, but all 20 from 841 ms, the cause lies in between.
+
 import { type SeekableRandom, seekableRandom } from '../../base/random.ts';
 import { defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
@@ -8,7 +14,7 @@ import type { SimulationPool } from '../pool.ts';
 import { renameFaultNodes, type ScriptedRun, withScript } from './reductions.ts';
 import { runTrialIn } from './trial.ts';
 
-interface NoReturnRequest {
+export interface NoReturnRequest {
   readonly run: ScriptedRun;
   /** The end of the history, in milliseconds since the start of the run. */
   readonly endMs: number;
@@ -19,21 +25,14 @@ interface NoReturnRequest {
 }
 
 /**
- * How many continuations (reruns that diverge at a given time) the search tries for each candidate
- * time. It starts with four. Unless these already show that the failure is still avoidable, it goes
- * up to eight.
+ * Each candidate time first gets `initialSamples` continuations. Unless those already show that the
+ * failure is avoidable, it gets `minSamples` in all.
  */
 const initialSamples = 4;
 const minSamples = 8;
-/**
- * If more than this many reruns that diverge at a given time avoid the failure, the failure counts
- * as still avoidable at that time. The point of no return must then be later.
- */
+/** If more continuations than this pass, the failure is still avoidable at their time. */
 const maxPasses = 2;
-/**
- * The sample size for the final result. This many reruns diverge from the original run at the point
- * of no return, and the same number diverge just before it.
- */
+/** The number of continuations on each side of the point of no return, for the reported figures. */
 const finalSamples = 20;
 
 /**
@@ -51,37 +50,34 @@ interface BranchPoint {
  */
 export async function findPointOfNoReturn(request: NoReturnRequest): Promise<PointOfNoReturn | null> {
   const { run, endMs, shouldStop } = request;
-  const sample = async ({ atMs, outcomes }: BranchPoint, count: number): Promise<void> => {
-    // No run is queued in the pool, where it would start even after the deadline.
-    const runWorker = async (): Promise<void> => {
-      while (outcomes.length < count) {
-        const branch = outcomes.push(null) - 1;
-        outcomes[branch] = await isFailing(request, atMs, branch);
-      }
-    };
-    await Promise.all(Array.from({ length: request.pool.size }, runWorker));
-  };
-  const isAvoidable = ({ outcomes }: BranchPoint): boolean =>
-    outcomes.filter((hasFailed) => hasFailed === false).length > maxPasses;
+
+  // `before` is the latest point at which the failure was avoidable, `after` the earliest at which
+  // it was not. The start of the run is tried first.
   let before: BranchPoint | null = null;
   let after: BranchPoint | null = null;
   let earliestMs = 0;
   let latestMs = Math.ceil(Math.max(run.timeLimitMs, endMs));
-  for (let atMs = 0; earliestMs <= latestMs && !shouldStop(); atMs = Math.floor((earliestMs + latestMs) / 2)) {
+  let atMs = 0;
+  while (earliestMs <= latestMs && !shouldStop()) {
     const point: BranchPoint = { atMs, outcomes: [] };
-    await sample(point, initialSamples);
+    await sample(request, point, initialSamples);
     if (!isAvoidable(point)) {
-      await sample(point, minSamples);
+      await sample(request, point, minSamples);
     }
+
     if (isAvoidable(point)) {
-      [before, earliestMs] = [point, atMs + 1];
+      before = point;
+      earliestMs = atMs + 1;
     } else {
-      [after, latestMs] = [point, atMs - 1];
+      after = point;
+      latestMs = atMs - 1;
     }
+    atMs = Math.floor((earliestMs + latestMs) / 2);
   }
+
   for (const point of [before, after]) {
     if (point !== null) {
-      await sample(point, finalSamples);
+      await sample(request, point, finalSamples);
     }
   }
   if (after === null || shouldStop()) {
@@ -90,6 +86,23 @@ export async function findPointOfNoReturn(request: NoReturnRequest): Promise<Poi
   const noReturn = { after: countOutcomes(after), before: before === null ? null : countOutcomes(before) };
   const minCount = Math.min(noReturn.after.count, noReturn.before?.count ?? minSamples);
   return minCount < minSamples ? null : noReturn;
+}
+
+/** Runs continuations from a point until it has `count` outcomes. */
+async function sample(request: NoReturnRequest, { atMs, outcomes }: BranchPoint, count: number): Promise<void> {
+  // No run is queued in the pool, where it would start even after the deadline.
+  const runWorker = async (): Promise<void> => {
+    while (outcomes.length < count) {
+      const branch = outcomes.length;
+      outcomes.push(null); // Keeps other workers from taking the same branch.
+      outcomes[branch] = await isFailing(request, atMs, branch);
+    }
+  };
+  await Promise.all(Array.from({ length: request.pool.size }, runWorker));
+}
+
+function isAvoidable({ outcomes }: BranchPoint): boolean {
+  return outcomes.filter((hasFailed) => hasFailed === false).length > maxPasses;
 }
 
 async function isFailing(
@@ -144,6 +157,7 @@ export function createContinuation(run: ScriptedRun, { atMs, branch }: Reseed): 
   if (atMs >= run.timeLimitMs) {
     return run;
   }
+
   const { faults, operations } = run.script;
   const random = seekableRandom(run.seed).fork(`future ${branch}`);
   const fromNs = Math.ceil(atMs * 1e6);
@@ -151,12 +165,14 @@ export function createContinuation(run: ScriptedRun, { atMs, branch }: Reseed): 
   const { timing } = run.system;
   const extraMs = timing === null ? defaultMaxOutageMs : extraElectionTimeouts * timing.electionTimeoutMs[1];
   const timeLimitMs = run.timeLimitMs + extraMs;
+
   const reschedule = (fault: PlannedFault): PlannedFault => {
     const startNs = random.integer(fromNs, endNs);
     const names = random.shuffle(run.nodes);
     const { target } = renameFaultNodes(fault, new Map(run.nodes.map((node, index) => [node, names[index] ?? node])));
     return { ...fault, target, startNs, stopNs: fault.stopNs - fault.startNs + startNs };
   };
+
   const changed = withScript(run, {
     faults: faults
       .map((fault) => (fault.startNs < fromNs ? fault : reschedule(fault)))

@@ -1,3 +1,6 @@
+// The first step of shrinking. An ordinary run draws its faults and operations from its seed, so
+// none can be removed without changing the rest. A script lists them, and can be edited.
+
 import type { Results } from '../../checker/verdict.ts';
 import { failureName, failureOf } from '../../controller/failure.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
@@ -40,6 +43,7 @@ interface FailedScript {
   readonly suspectTimesNs: readonly number[];
 }
 
+/** Executes `recordScript` in a process of the pool. */
 export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<FailedScript | null> {
   return pool.run(new URL('./record-script.js', import.meta.url), run, { timeLimitMs: run.options.timeLimitMs });
 }
@@ -69,11 +73,13 @@ export default async function recordScript(
   if (history.map(formatOperation).join('') !== lines.join('')) {
     return null;
   }
+
   const anomaly = failureOf(results);
   const atMs = anomaly === null ? null : detectionTimeMs(failureName(anomaly), results, history);
   if (anomaly === null || atMs === null) {
     return null;
   }
+
   const ending = options.script?.ending ?? fullEnding;
   const loadStartNs = lastEvent(history, 'first-operations')?.time ?? 0;
   const offsetByLoadStart = (requests: readonly ScriptedOperation[]): readonly ScriptedOperation[] =>

@@ -1,3 +1,6 @@
+// The ways to make a scripted run smaller. These functions only build candidates, and never change
+// their input. shrink.ts decides which to try, and whether they still fail.
+
 import { nodeNames } from '../../base/node-names.ts';
 import type { Script, ScriptedOperation } from '../../controller/script.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
@@ -40,6 +43,7 @@ export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
   if (ending.kind !== 'cut-off') {
     return run;
   }
+
   const timeLimitMs = Math.min(run.timeLimitMs, Math.ceil(detectedMs) + 1);
   const isBefore = (atNs: number): boolean => atNs <= timeLimitMs * 1e6;
   const truncatedRun = {
@@ -99,7 +103,10 @@ export function sampleOperations(run: ScriptedRun, fraction: number): ScriptedRu
  * shift earlier.
  */
 export function removeInterval(run: ScriptedRun, fromMs: number, toMs: number): ScriptedRun {
-  const shift = (atNs: number): number => atNs - Math.round(1e6 * Math.max(0, Math.min(atNs / 1e6, toMs) - fromMs));
+  const shift = (atNs: number): number => {
+    const removedMs = Math.max(0, Math.min(atNs / 1e6, toMs) - fromMs);
+    return atNs - Math.round(1e6 * removedMs);
+  };
   const { faults, operations } = run.script;
   const shifted = withScript(run, {
     faults: faults.map((fault) => ({ ...fault, startNs: shift(fault.startNs), stopNs: shift(fault.stopNs) })),
@@ -108,13 +115,24 @@ export function removeInterval(run: ScriptedRun, fromMs: number, toMs: number): 
   return { ...shifted, timeLimitMs: Math.max(1, Math.ceil(shift(run.timeLimitMs * 1e6) / 1e6)) };
 }
 
+/** Variants of a run with only some neighbouring nodes, the smallest clusters first. */
+export function withFewerNodes(run: ScriptedRun): readonly ScriptedRun[] {
+  const { nodes } = run;
+  const ring = [...nodes, ...nodes];
+  return oneTo(nodes.length - 1).flatMap((count) =>
+    nodes.map((_, from) => withNodes(run, ring.slice(from, from + count))),
+  );
+}
+
 /**
  * Removes all nodes except `remaining` from a run. Clients of removed nodes are reassigned to the
  * remaining nodes. Faults that affected only removed nodes are dropped.
  */
-export function withNodes(run: ScriptedRun, remaining: readonly string[]): ScriptedRun {
+function withNodes(run: ScriptedRun, remaining: readonly string[]): ScriptedRun {
+  // Nodes are numbered without gaps: if n2 and n4 remain, they become n1 and n2.
   const nodes = nodeNames(remaining.length);
   const names = new Map(run.nodes.map((node) => [node, nodes[remaining.indexOf(node)] ?? null]));
+
   const faults = run.script.faults
     .map((fault) => renameFaultNodes(fault, names))
     .filter(({ target }) => hasEffect(target, nodes));
@@ -188,7 +206,7 @@ function smallerTargets(target: Target): readonly Target[] {
     if (!Array.isArray(group) || group.length < 2 || (shape === 'bridge' && groupIndex === 1)) {
       return [];
     }
-    return group.map((_, index) => ({ ...target, groups: groups.with(groupIndex, without(group, index, 1)) }));
+    return group.map((_, index) => ({ ...target, groups: groups.with(groupIndex, group.toSpliced(index, 1)) }));
   });
 }
 
@@ -198,12 +216,22 @@ function smallerTargets(target: Target): readonly Target[] {
  */
 function removeTargetNode(target: Target, nodeCount: number, index: number): Target {
   const fields = Object.entries(target).map(([name, field]) => {
-    return [name, Array.isArray(field) && field.length === nodeCount ? without(field, index, 1) : field] as const;
+    return [name, Array.isArray(field) && field.length === nodeCount ? field.toSpliced(index, 1) : field] as const;
   });
   return Object.fromEntries(fields) as Target;
 }
 
-export function withClients(run: ScriptedRun, count: number): ScriptedRun {
+const maxClients = 4;
+
+/** Variants of a run with up to `maxClients` clients, or with only those that have operations. */
+export function withFewerClients(run: ScriptedRun): readonly ScriptedRun[] {
+  const used = Math.max(1, new Set(run.script.operations.map(({ client }) => client)).size);
+  const counts = [...oneTo(Math.min(used, maxClients)), used];
+  return counts.filter((count) => count < run.concurrency).map((count) => withClients(run, count));
+}
+
+/** Deals the operations of the run's clients out to `count` clients. */
+function withClients(run: ScriptedRun, count: number): ScriptedRun {
   const used = [...new Set(run.script.operations.map(({ client }) => client))].sort((a, b) => a - b);
   const operations = run.script.operations.map((operation) => ({
     ...operation,
@@ -213,7 +241,7 @@ export function withClients(run: ScriptedRun, count: number): ScriptedRun {
 }
 
 /** The intervals between consecutive events, in milliseconds. */
-export function idleIntervals({
+function idleIntervals({
   script,
   timeLimitMs,
 }: ScriptedRun): readonly { readonly fromMs: number; readonly toMs: number }[] {
@@ -223,6 +251,34 @@ export function idleIntervals({
   return sorted.slice(1).map((toMs, index) => ({ fromMs: sorted[index] ?? 0, toMs }));
 }
 
-export function without<T>(items: readonly T[], start: number, length: number): readonly T[] {
-  return [...items.slice(0, start), ...items.slice(start + length)];
+/** Shorter idle periods are not worth removing. */
+const minGapMs = 50;
+
+/**
+ * Variants of a run without all, half or a quarter of one idle period. Some idle time must remain,
+ * for example to allow for an election.
+ */
+export function withLessIdleTime(run: ScriptedRun): readonly ScriptedRun[] {
+  const gaps = idleIntervals(run).filter(({ fromMs, toMs }) => toMs - fromMs > minGapMs);
+  return [1, 1 / 2, 1 / 4].flatMap((fraction) =>
+    gaps.map(({ fromMs, toMs }) => removeInterval(run, fromMs, fromMs + fraction * (toMs - fromMs))),
+  );
+}
+
+/** This many final reads are each tried as the only one. */
+const maxSingleReads = 20;
+
+/** Variants of a run with no final read, or with a single one. */
+export function withFewerReads(run: ScriptedRun): readonly ScriptedRun[] {
+  const { ending } = run.script;
+  const hasSeveralReads = ending.kind === 'reads' && (ending.readIndexes === null || ending.readIndexes.length > 1);
+  if (!hasSeveralReads) {
+    return [];
+  }
+  const singleReads = Array.from({ length: maxSingleReads }, (_, index) => [index]);
+  return [[], ...singleReads].map((readIndexes) => withScript(run, { ending: { kind: 'reads', readIndexes } }));
+}
+
+function oneTo(max: number): readonly number[] {
+  return Array.from({ length: max }, (_, index) => index + 1);
 }

@@ -1,5 +1,15 @@
+// Searches for a small run with the same failure, by delta debugging (Zeller and Hildebrandt,
+// 2002).
+//
+// 1. Find a starting run that fails and is cheap to simulate, such as the last two seconds with a
+//    sixteenth of the operations.
+// 2. Apply each reduction in turn: fewer operations, faults, nodes and clients, and less idle time.
+//    A candidate that still fails replaces the smallest run. Repeat until none does.
+//
+// Any change shifts the timing of all later events, so a candidate may miss the failure by chance.
+// Each is therefore tried with several seeds: the cheaper it is, the more.
+
 import { createHash } from 'node:crypto';
-import { present } from '../../base/assert.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ScriptEnding } from '../../controller/script.ts';
 import { simulationCost } from '../../controller/simulation.ts';
@@ -7,15 +17,14 @@ import type { RunSize } from '../../controller/store/shrink-record.ts';
 import type { SimulationPool } from '../pool.ts';
 import {
   focusedRuns,
-  idleIntervals,
-  removeInterval,
   type ScriptedRun,
   sampleOperations,
   tailOf,
   truncateRun,
-  withClients,
-  withNodes,
-  without,
+  withFewerClients,
+  withFewerNodes,
+  withFewerReads,
+  withLessIdleTime,
   withScript,
   withSmallerTargets,
   withSystemOptions,
@@ -57,10 +66,8 @@ export interface ShrinkOutcome {
 }
 
 /**
- * Searches for a small run with the same failure, using delta debugging (Zeller and Hildebrandt,
- * 2002). Removes faults, operations, nodes, clients and time for as long as the failure still
- * reproduces. Unless `shouldStop` stops the search, the result does not depend on the number or
- * speed of the threads.
+ * Unless `shouldStop` ends the search, the result does not depend on the number or speed of the
+ * pool's processes.
  */
 export function shrinkScript(request: ShrinkRequest): Promise<ShrinkOutcome> {
   return new Shrinker(request).run();
@@ -70,6 +77,9 @@ interface FailingRun {
   readonly run: ScriptedRun;
   readonly size: RunSize;
 }
+
+/** Returns smaller variants of a run, in the order in which they are tried. */
+type Reduction = (run: ScriptedRun) => readonly ScriptedRun[];
 
 type FailingTrial = Trial & { readonly detectedMs: number };
 
@@ -98,6 +108,7 @@ const targetSimulationCost = 10;
  * The cost of simulating ordinary Node.js programs, relative to nodes written for the simulator.
  */
 const programCostFactor = 10;
+/** The bounds on the number of seeds with which a candidate is tried, whatever the budget. */
 const minSeeds = 3;
 const maxSeeds = 200;
 /**
@@ -105,8 +116,11 @@ const maxSeeds = 200;
  * responses misses them in most runs.
  */
 const suspectRounds = 3;
-const maxClients = 4;
-const minGapMs = 50;
+
+/** The parts of a run that may serve as the starting run: `fraction` of its last operations. */
+const tailSamples = [1 / 64, 1 / 16, 1 / 4, 1].flatMap((fraction) =>
+  [2000, 6000, Number.POSITIVE_INFINITY].map((durationMs) => ({ fraction, durationMs })),
+);
 
 function countOperations(found: FailingRun | null): number {
   return found?.run.script.operations.length ?? 0;
@@ -121,6 +135,7 @@ class Shrinker {
   #smallest: FailingRun | null = null;
   /** The smaller runs found by the current reduction, in order of discovery. */
   readonly #accepted: FailingRun[] = [];
+  /** Whether trials may use only the short timeouts. See `#reduceAndConfirm`. */
   #skipConfirmation = false;
   #attempts = 0;
   /**
@@ -139,14 +154,17 @@ class Shrinker {
     if (!(await this.#trySuspects())) {
       await this.#findStartingRun();
     }
+
     this.#skipConfirmation = true;
-    for (let index = 0; index < stepBudgets.length && !this.#shouldStop(); ) {
-      this.#budget = present(stepBudgets[index], 'index out of range');
+    let level = 0;
+    while (level < stepBudgets.length && !this.#shouldStop()) {
+      this.#budget = stepBudgets[level]!;
       const before = this.#smallest;
       for (const reduce of this.#reductions) {
         await this.#reduceAndConfirm(reduce);
       }
-      index = this.#smallest === before ? index + 1 : 0;
+      // After any progress, the cheap attempts may succeed again.
+      level = this.#smallest === before ? level + 1 : 0;
     }
     return { smallest: this.#smallest, attempts: this.#attempts, isMinimal: !this.#shouldStop() };
   }
@@ -155,12 +173,12 @@ class Shrinker {
     () => this.#sampleOperations(),
     () => this.#reduceFaults(),
     () => this.#simplifySettings(),
-    () => this.#reduceNodes(),
+    () => this.#reduceOnce(withFewerNodes),
     () => this.#reduceOperations(),
-    () => this.#reduceIdleTime(),
-    () => this.#reduceClients(),
-    () => this.#reduceReads(),
-    () => this.#reduceTargets(),
+    () => this.#reduceRepeatedly(withLessIdleTime),
+    () => this.#reduceOnce(withFewerClients),
+    () => this.#reduceOnce(withFewerReads),
+    () => this.#reduceRepeatedly(withSmallerTargets),
   ];
 
   /**
@@ -178,6 +196,7 @@ class Shrinker {
     if (!this.#skipConfirmation || this.#accepted.length === 0) {
       return;
     }
+
     this.#skipConfirmation = false;
     const last = this.#accepted.at(-1);
     this.#smallest = before;
@@ -189,6 +208,7 @@ class Shrinker {
       this.#smallest = { run, size: trial.size };
       break;
     }
+
     if (this.#smallest?.run === last?.run) {
       this.#skipConfirmation = true;
     } else {
@@ -207,7 +227,7 @@ class Shrinker {
     }
     const candidates = focusedRuns(run, suspectTimesNs);
     for (let round = 0; round < suspectRounds; round++) {
-      if (await this.#tryCandidates(candidates, 0, round)) {
+      if (await this.#tryCandidates(candidates, { budget: 0, round })) {
         return true;
       }
     }
@@ -227,6 +247,7 @@ class Shrinker {
     const isDetectedEarly = detectedMs <= run.timeLimitMs;
     const hasEmptyCalls = withoutEmptyCalls.script.operations.length < run.script.operations.length;
     const runs = hasEmptyCalls ? [withoutEmptyCalls, run] : [run];
+
     const endingWith = (ending: ScriptEnding): readonly ScriptedRun[] =>
       runs.map((candidate) => withScript(candidate, { ending }));
     const cutOffRuns = isDetectedEarly ? endingWith({ kind: 'cut-off' }) : [];
@@ -236,38 +257,53 @@ class Shrinker {
       healed.push(...runs.map((each) => ({ ...each, finalRestart: 'none' as const })));
     }
     healed.push(...runs);
+
     // Try the shortest ending first, then those that include recovery or the final reads. Some
     // anomalies appear only with a longer ending. For example, a write counts as lost only if no
     // later read returns it.
     const isReproduced =
-      (await this.#tryCandidates(truncated, 0)) ||
-      (await this.#tryCandidates(cutOffRuns, 0)) ||
-      (await this.#tryCandidates(healed, 0));
-    const baseRuns = isReproduced ? this.#candidates((found) => [found]) : isDetectedEarly ? truncated : healed;
-    const maxCost = (): number =>
-      this.#smallest === null ? Number.POSITIVE_INFINITY : simulationCost(this.#smallest.run) / 4;
-    for (const [round, budget] of (isReproduced ? initialBudgets.slice(0, 1) : initialBudgets).entries()) {
-      for (const fraction of [1 / 64, 1 / 16, 1 / 4, 1]) {
-        for (const durationMs of [2000, 6000, Number.POSITIVE_INFINITY]) {
-          const candidates = baseRuns.map((candidate) => sampleOperations(tailOf(candidate, durationMs), fraction));
-          // Skip candidates that cost more than a quarter of the best run so far. Also skip those
-          // that have lost all their faults, because almost every failure requires a fault.
-          // Removing faults is tried later.
-          const cheapCandidates = candidates.filter(
-            (candidate) => simulationCost(candidate) <= maxCost() && (hasFaults(candidate) || !hasFaults(run)),
-          );
-          if (cheapCandidates.length > 0) {
-            await this.#tryCandidates(cheapCandidates, budget, round);
-          }
-          if (
-            this.#shouldStop() ||
-            (this.#smallest !== null && simulationCost(this.#smallest.run) <= targetSimulationCost)
-          ) {
-            return;
-          }
+      (await this.#tryCandidates(truncated, { budget: 0 })) ||
+      (await this.#tryCandidates(cutOffRuns, { budget: 0 })) ||
+      (await this.#tryCandidates(healed, { budget: 0 }));
+
+    if (isReproduced) {
+      await this.#tryTails(
+        this.#candidates((smallest) => [smallest]),
+        initialBudgets.slice(0, 1),
+      );
+    } else {
+      await this.#tryTails(isDetectedEarly ? truncated : healed, initialBudgets);
+    }
+  }
+
+  /** Tries ever larger parts of `runs`, in one round for each budget, until a cheap one fails. */
+  async #tryTails(runs: readonly ScriptedRun[], budgets: readonly number[]): Promise<void> {
+    for (const [round, budget] of budgets.entries()) {
+      for (const { fraction, durationMs } of tailSamples) {
+        const candidates = runs
+          .map((run) => sampleOperations(tailOf(run, durationMs), fraction))
+          .filter((candidate) => this.#isPromisingStart(candidate));
+        if (candidates.length > 0) {
+          await this.#tryCandidates(candidates, { budget, round });
+        }
+        if (this.#shouldStop() || this.#smallestCost() <= targetSimulationCost) {
+          return;
         }
       }
     }
+  }
+
+  /**
+   * A starting run must be much cheaper than the best so far. It must also keep a fault, because
+   * almost every failure requires one. Removing faults is tried later.
+   */
+  #isPromisingStart(candidate: ScriptedRun): boolean {
+    const hasLostFaults = hasFaults(this.#request.run) && !hasFaults(candidate);
+    return !hasLostFaults && simulationCost(candidate) <= this.#smallestCost() / 4;
+  }
+
+  #smallestCost(): number {
+    return this.#smallest === null ? Number.POSITIVE_INFINITY : simulationCost(this.#smallest.run);
   }
 
   async #reduceFaults(): Promise<void> {
@@ -278,10 +314,6 @@ class Shrinker {
       // than removing an operation does.
       4 * this.#budget,
     );
-  }
-
-  async #reduceTargets(): Promise<void> {
-    while (!this.#shouldStop() && (await this.#tryCandidates(this.#candidates(withSmallerTargets)))) {}
   }
 
   async #reduceOperations(): Promise<void> {
@@ -313,58 +345,8 @@ class Shrinker {
     }
     const { tuning } = this.#request.pool.code.system.definition;
     for (const changes of tuning?.simplify?.(this.#smallest.run.system.options) ?? []) {
-      await this.#tryCandidates(this.#candidates((run) => changes.map((change) => withSystemOptions(run, change))));
+      await this.#reduceOnce((run) => changes.map((change) => withSystemOptions(run, change)));
     }
-  }
-
-  async #reduceNodes(): Promise<void> {
-    await this.#tryCandidates(
-      this.#candidates((run) => {
-        const { nodes } = run;
-        const counts = nodes.slice(1).map((_, index) => index + 1);
-        const ring = [...nodes, ...nodes];
-        return counts.flatMap((count) => nodes.map((_, from) => withNodes(run, ring.slice(from, from + count))));
-      }),
-    );
-  }
-
-  async #reduceClients(): Promise<void> {
-    await this.#tryCandidates(
-      this.#candidates((run) => {
-        const used = Math.max(1, new Set(run.script.operations.map(({ client }) => client)).size);
-        const counts = Array.from({ length: Math.min(used, maxClients) }, (_, index) => index + 1);
-        return [...counts, used].filter((count) => count < run.concurrency).map((count) => withClients(run, count));
-      }),
-    );
-  }
-
-  /**
-   * Removes or shortens idle periods. Some idle time must remain, for example to allow for an
-   * election.
-   */
-  async #reduceIdleTime(): Promise<void> {
-    const candidates = (): readonly ScriptedRun[] =>
-      this.#candidates((run) => {
-        const gaps = idleIntervals(run).filter(({ fromMs, toMs }) => toMs - fromMs > minGapMs);
-        return [1, 1 / 2, 1 / 4].flatMap((fraction) =>
-          gaps.map(({ fromMs, toMs }) => removeInterval(run, fromMs, fromMs + fraction * (toMs - fromMs))),
-        );
-      });
-    while (!this.#shouldStop() && (await this.#tryCandidates(candidates()))) {}
-  }
-
-  async #reduceReads(): Promise<void> {
-    await this.#tryCandidates(
-      this.#candidates((run) => {
-        const { ending } = run.script;
-        if (ending.kind === 'cut-off') {
-          return [];
-        }
-        const choices = [[], ...Array.from({ length: 20 }, (_, index) => [index])];
-        const fewerReads = ending.kind === 'reads' && (ending.readIndexes?.length ?? 2) > 1 ? choices : [];
-        return fewerReads.map((readIndexes) => withScript(run, { ending: { kind: 'reads', readIndexes } }));
-      }),
-    );
   }
 
   /**
@@ -385,39 +367,49 @@ class Shrinker {
   ): Promise<void> {
     const length = (): number => (this.#smallest === null ? 0 : listOf(this.#smallest.run).length);
     for (let chunkSize = length(); chunkSize >= 1; chunkSize = Math.min(Math.floor(chunkSize / 2), length())) {
-      for (let isFound = true; isFound && !this.#shouldStop(); ) {
-        isFound = await this.#tryCandidates(
-          this.#candidates((run) => {
-            const list = listOf(run);
-            const offsets = Array.from({ length: Math.ceil(list.length / chunkSize) }, (_, index) => index * chunkSize);
-            return offsets.map((offset) => withList(run, without(list, offset, chunkSize)));
-          }),
-          budget,
-        );
-      }
+      const withoutOneChunk: Reduction = (run) => {
+        const list = listOf(run);
+        const offsets = Array.from({ length: Math.ceil(list.length / chunkSize) }, (_, index) => index * chunkSize);
+        return offsets.map((offset) => withList(run, list.toSpliced(offset, chunkSize)));
+      };
+      await this.#reduceRepeatedly(withoutOneChunk, budget);
     }
   }
 
-  #candidates(generate: (run: ScriptedRun) => readonly ScriptedRun[]): readonly ScriptedRun[] {
-    return this.#smallest === null ? [] : generate(this.#smallest.run);
+  async #reduceOnce(reduction: Reduction): Promise<void> {
+    await this.#tryCandidates(this.#candidates(reduction));
+  }
+
+  /** Applies a reduction for as long as one of its candidates fails. */
+  async #reduceRepeatedly(reduction: Reduction, budget = this.#budget): Promise<void> {
+    let hasShrunk = true;
+    while (hasShrunk && !this.#shouldStop()) {
+      hasShrunk = await this.#tryCandidates(this.#candidates(reduction), { budget });
+    }
+  }
+
+  #candidates(reduction: Reduction): readonly ScriptedRun[] {
+    return this.#smallest === null ? [] : reduction(this.#smallest.run);
   }
 
   /**
    * Tries each of `runs` with as many seeds as the CPU `budget` allows. The first that reproduces
    * the failure becomes the smallest run found so far. Resolves to false if none does.
    */
-  async #tryCandidates(runs: readonly ScriptedRun[], budget = this.#budget, round = 0): Promise<boolean> {
+  async #tryCandidates(runs: readonly ScriptedRun[], { budget = this.#budget, round = 0 } = {}): Promise<boolean> {
     const unit = this.#request.pool.code.system.definition.program === undefined ? 1 : programCostFactor;
     const cost = unit * runs.reduce((sum, run) => sum + simulationCost(run), 0);
     const seeds = Math.max(minSeeds, Math.min(maxSeeds, Math.floor(budget / cost)));
-    const found = await this.#firstFailing(
-      Array.from({ length: seeds }, (_, offset) =>
-        runs.map((run) => ({ run, seed: (run.seed + round * maxSeeds + offset) % 2 ** 32 })),
-      ).flat(),
+
+    // Every run gets its first seed before any gets its second. Each round has seeds of its own.
+    const attemptsBySeed = Array.from({ length: seeds }, (_, offset) =>
+      runs.map((run) => ({ run, seed: (run.seed + round * maxSeeds + offset) % 2 ** 32 })),
     );
+    const found = await this.#firstFailing(attemptsBySeed.flat());
     if (found === null) {
       return false;
     }
+
     this.#smallest = await this.#truncateAtFailure(found.run, found.trial);
     this.#accepted.push(this.#smallest);
     this.#request.onProgress({ size: this.#smallest.size, attempts: this.#attempts });
@@ -434,10 +426,11 @@ class Shrinker {
     const hashes = new Map<ScriptedRun, string>();
     let next = 0;
     const failing: { readonly run: ScriptedRun; readonly trial: FailingTrial }[] = [];
+
     const runWorker = async (): Promise<void> => {
       while (failing.length === 0 && next < candidates.length && !this.#shouldStop()) {
         const index = next++;
-        const { run: unseeded, seed } = present(candidates[index], 'index out of range');
+        const { run: unseeded, seed } = candidates[index]!;
         const name = `${getOrCreate(hashes, unseeded, () => hashOf(unseeded))} ${seed}`;
         if (this.#passedRuns.has(name)) {
           continue;
@@ -451,6 +444,8 @@ class Shrinker {
         }
       }
     };
+
+    // Candidates start in order and all finish, so the lowest failing index is always the same.
     await Promise.all(Array.from({ length: this.#request.pool.size }, runWorker));
     return failing.find((found) => found !== undefined) ?? null;
   }

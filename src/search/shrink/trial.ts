@@ -1,3 +1,5 @@
+// A trial simulates one candidate of shrinking, and tells whether it still has the failure.
+
 import type { Results } from '../../checker/verdict.ts';
 import { failureName, failureOf } from '../../controller/failure.ts';
 import { convergenceTimeoutMsOf } from '../../controller/phases/convergence.ts';
@@ -5,7 +7,7 @@ import { type Reseed, simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { RunSize } from '../../controller/store/shrink-record.ts';
-import { eventsOf, isEventStart, lastEvent } from '../../history/events.ts';
+import { eventsOf, isEventStart } from '../../history/events.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import type { SimulationPool } from '../pool.ts';
 
@@ -40,38 +42,59 @@ export interface Trial {
  */
 const shortTimeoutMs = 5000;
 
+/** Executes `runTrial` in a process of the pool. */
 export function runTrialIn(pool: SimulationPool, task: TrialTask): Promise<Trial> {
   return pool.run(new URL('./trial.js', import.meta.url), task, { timeLimitMs: task.options.timeLimitMs });
 }
 
 /** Executes one run and reports whether it reproduced the failure. */
 export default async function runTrial(task: TrialTask, definitions: Definitions): Promise<Trial> {
-  const { options, failure, skipConfirmation = false, reseed } = task;
-  const simulationOptions = { ...definitions, reseed };
-  const hasShortRecovery = failure === 'no-recovery' && options.recoveryTimeoutMs > shortTimeoutMs;
-  const system = { ...options.system, convergenceMs: Math.min(shortTimeoutMs, convergenceTimeoutMsOf(options)) };
-  let { results, operations } = await simulateRun(
-    { ...options, system, ...(hasShortRecovery ? { recoveryTimeoutMs: shortTimeoutMs } : {}) },
-    simulationOptions,
-  );
-  const wait = lastEvent(operations, 'convergence');
-  const timedOutEarly =
-    wait !== undefined && wait.value !== 'converged' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
-  const hasShortFinalChecks = failure === 'final-check' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
-  const isFailing = results.anomalies.some((anomaly) => failureName(anomaly) === failure);
-  // Rerun with the full timeouts if the shortened ones may have decided the result, for example
-  // because replicas were still catching up.
-  if (
-    (timedOutEarly && wait.value === 'progressing') ||
-    ((hasShortRecovery || hasShortFinalChecks || timedOutEarly) && !skipConfirmation && isFailing)
-  ) {
-    ({ results, operations } = await simulateRun(options, simulationOptions));
-  }
+  const { options, failure, reseed } = task;
+  const simulate = (spec: RunSpec) => simulateRun(spec, { ...definitions, reseed });
+
+  const quick = await simulate(withShortTimeouts(task));
+  const isInDoubt = needsFullTimeouts(task, quick.results, quick.operations);
+  const { results, operations } = isInDoubt ? await simulate(options) : quick;
   return {
     detectedMs: detectionTimeMs(failure, results, operations),
-    isFailing: results.anomalies.some((anomaly) => failureName(anomaly) === failure),
+    isFailing: hasFailure(results, failure),
     size: sizeOf(options, results, operations),
   };
+}
+
+function withShortTimeouts(task: TrialTask): RunSpec {
+  const { options } = task;
+  return {
+    ...options,
+    system: { ...options.system, convergenceMs: Math.min(shortTimeoutMs, convergenceTimeoutMsOf(options)) },
+    recoveryTimeoutMs: shortensRecovery(task) ? shortTimeoutMs : options.recoveryTimeoutMs,
+  };
+}
+
+function shortensRecovery({ options, failure }: TrialTask): boolean {
+  return failure === 'no-recovery' && options.recoveryTimeoutMs > shortTimeoutMs;
+}
+
+/** Whether a run must be repeated, because its short timeouts may have decided its result. */
+function needsFullTimeouts(task: TrialTask, results: Results, history: readonly Operation[]): boolean {
+  const { options, failure, skipConfirmation } = task;
+  const shortensConvergence = convergenceTimeoutMsOf(options) > shortTimeoutMs;
+  const wait = history.findLast(({ f }) => f === convergenceOpName);
+  const timedOutEarly = shortensConvergence && wait !== undefined && wait.value !== 'converged';
+  // Replicas that were still catching up prove nothing either way.
+  if (timedOutEarly && wait.value === 'progressing') {
+    return true;
+  }
+
+  if (skipConfirmation || !hasFailure(results, failure)) {
+    return false;
+  }
+  const shortensFinalChecks = shortensConvergence && failure === 'final-check';
+  return timedOutEarly || shortensFinalChecks || shortensRecovery(task);
+}
+
+function hasFailure({ anomalies }: Results, failure: string): boolean {
+  return anomalies.some((anomaly) => failureName(anomaly) === failure);
 }
 
 /**
@@ -102,6 +125,9 @@ export function sizeOf(
     index > (recoveryStart ?? history.length) && index < (recoveryEnd ?? history.length);
   const all = clientPairs(history).map(({ invocation }) => invocation);
   const operations = all.filter((operation) => !isDuringRecovery(operation));
+
+  // Final reads count once for each node and key, and operations during recovery once for each
+  // node.
   const distinct = new Set(operations.map(({ final, node, key, index }) => (final ? `${node} ${key}` : index)));
   const recovering = new Set(all.filter(isDuringRecovery).map(({ node }) => node));
   return {

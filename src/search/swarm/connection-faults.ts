@@ -75,7 +75,8 @@ export function drawConnectionRun(
   if (request.nemeses !== undefined || system.tuning?.swarm !== undefined || !(hasDependencies || hasPeers)) {
     return null;
   }
-  const turns = stubsOf(system).length > 0 ? stubTurns : hasDependencies ? dependencyTurns : peerTurns;
+  const turnsWithoutStubs = hasDependencies ? dependencyTurns : peerTurns;
+  const turns = stubsOf(system).length > 0 ? stubTurns : turnsWithoutStubs;
   const turn = cycle(turns, seed);
   const round = Math.floor(seed / turns.length);
   if (turn === 'random') {

@@ -44,6 +44,7 @@ export class CoverageGuide {
     if (this.#seedsByState.size === 0 || random.integer(1, 2) === 1) {
       return { faults: seed, others: seed };
     }
+
     // Favour rare states: a state reached by half as many runs is chosen twice as often.
     const states = [...this.#seedsByState.values()].map((candidates) => ({
       candidates,
@@ -54,10 +55,12 @@ export class CoverageGuide {
       remaining -= weight;
       return remaining < 0;
     });
+
     const seeds = random.pick(present(chosen ?? states[0], 'no state is covered yet').candidates);
     return random.integer(1, 2) === 1 ? seeds : { faults: seeds.faults, others: seed };
   }
 
+  /** Notes the states that a run with these options has reached. */
   recordCoverage(seeds: OptionSeeds, states: readonly string[]): void {
     for (const [index, state] of states.entries()) {
       addToList(this.#seedsByState, state, seeds);

@@ -1,3 +1,9 @@
+// A swarm simulates many runs with consecutive seeds, each with random options (draw.ts).
+//
+// The runs execute in waves. The options of a whole wave are drawn before it starts, guided by the
+// states that earlier waves have reached (coverage-guide.ts). So they depend neither on the number
+// of processes nor on the order in which runs finish.
+
 import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { simulationCost } from '../../controller/simulation.ts';
@@ -40,7 +46,7 @@ export const maxUnknownRatio = 0.1;
 
 /** One run in 50 is repeated to check that it is reproducible. */
 const verifyInterval = 50;
-const runsPerBatch = 50;
+const runsPerWave = 50;
 
 interface PendingRun {
   readonly index: number;
@@ -53,82 +59,108 @@ interface PendingRun {
  * counts as failed and does not affect the others.
  */
 export async function swarm(request: SwarmRequest): Promise<void> {
-  const { runRequest, firstSeed, count, keepGoing, interrupt, pool } = request;
-  const worker = request.worker ?? new URL('./worker.js', import.meta.url);
-  const execute = async (options: RunSpec, withHistory = false): Promise<SwarmRun> => {
-    try {
-      const limits = { timeLimitMs: options.timeLimitMs, timeoutMs: request.runTimeoutMs };
-      return await pool.run<SwarmRun>(worker, { options, withHistory } satisfies SwarmTask, limits);
-    } catch (thrown) {
-      const { message, remedy } = asChaosError(thrown, 'its process');
-      const summary = remedy === undefined ? message : `${message}. ${remedy}`;
-      if (thrown instanceof UsageError) {
-        return { ...failedRun(options, summary), isUsageError: true };
-      }
-      return { ...failedRun(options, summary), ...(thrown instanceof AbortedError && { abortCode: thrown.code }) };
+  const { interrupt, pool } = request;
+  const subscriptions = [interrupt.onRequest(() => pool.abortBlocked()), interrupt.onForce(() => void pool.close())];
+  try {
+    await new Swarm(request).run();
+  } finally {
+    for (const unsubscribe of subscriptions) {
+      unsubscribe();
     }
-  };
-  const coverageGuide = new CoverageGuide();
-  // The race runs and one run of each connection fault go first, whatever they cost.
-  const isAimed = runRequest.nemeses === undefined && dependenciesOf(runRequest.system.definition).size > 0;
-  const unsortedCount = isAimed ? firstAimedRuns : 0;
-  let stopped = false;
-  const runOne = async ({ index, options }: PendingRun): Promise<SwarmRun | null> => {
-    const run =
-      index % verifyInterval === 0
-        ? await runTwice((withHistory) => execute(options, withHistory), request)
-        : await execute(options);
-    if (interrupt.forced) {
-      return null;
+  }
+}
+
+class Swarm {
+  readonly #request: SwarmRequest;
+  readonly #coverageGuide = new CoverageGuide();
+  #hasFailure = false;
+
+  constructor(request: SwarmRequest) {
+    this.#request = request;
+  }
+
+  async run(): Promise<void> {
+    const { count } = this.#request;
+    for (let from = 0; from < count && !this.#shouldStop(); from += runsPerWave) {
+      const length = Math.min(runsPerWave, count - from);
+      await this.#runWave(Array.from({ length }, (_, offset) => this.#drawRun(from + offset)));
     }
-    if (isFailure(run) && !keepGoing) {
-      stopped = true;
-    }
-    request.onRun(run);
-    return run;
-  };
-  /**
-   * Executes the next wave of up to 50 runs. All their options are chosen up front, from the
-   * results of earlier waves. This keeps the options independent of the number of threads and of
-   * the order in which runs finish.
-   */
-  const runBatch = async (from: number): Promise<void> => {
-    const pending = Array.from({ length: Math.min(runsPerBatch, count - from) }, (_, offset): PendingRun => {
-      const seed = (firstSeed + from + offset) % 2 ** 32;
-      const optionSeeds = coverageGuide.chooseSeeds(seed);
-      const index = from + offset;
-      const options = drawSpec(withRaceSearch(runRequest, index, optionSeeds.faults), seed, optionSeeds);
-      return { index, optionSeeds, options };
-    });
-    const rank = ({ index, options }: PendingRun): number => (index < unsortedCount ? 0 : rankOf(options));
-    const queue = pending.toSorted((a, b) => rank(a) - rank(b));
-    const results = new Map<PendingRun, SwarmRun>();
+  }
+
+  #shouldStop(): boolean {
+    const { interrupt, keepGoing } = this.#request;
+    return interrupt.requested || (this.#hasFailure && !keepGoing);
+  }
+
+  #drawRun(index: number): PendingRun {
+    const { runRequest, firstSeed } = this.#request;
+    const seed = (firstSeed + index) % 2 ** 32;
+    const optionSeeds = this.#coverageGuide.chooseSeeds(seed);
+    const options = drawSpec(withRaceSearch(runRequest, index, optionSeeds.faults), seed, optionSeeds);
+    return { index, optionSeeds, options };
+  }
+
+  async #runWave(wave: readonly PendingRun[]): Promise<void> {
+    const { runRequest, pool, interrupt, onRun } = this.#request;
+    const queue = wave.toSorted((a, b) => rankOf(a, runRequest) - rankOf(b, runRequest));
+    const reachedStates = new Map<number, readonly string[]>();
+
     const runWorker = async (): Promise<void> => {
-      while (!stopped && !interrupt.requested) {
-        const next = queue.shift();
-        if (next === undefined) {
+      while (queue.length > 0 && !this.#shouldStop()) {
+        const { index, options } = queue.shift()!;
+        const run = index % verifyInterval === 0 ? await this.#executeTwice(options) : await this.#execute({ options });
+        // A forced stop closes the pool, which makes the runs in progress fail.
+        if (interrupt.forced) {
           return;
         }
-        const run = await runOne(next);
-        if (run !== null) {
-          results.set(next, run);
-        }
+        this.#hasFailure ||= isFailure(run);
+        reachedStates.set(index, run.reachedStates);
+        onRun(run);
       }
     };
     await Promise.all(Array.from({ length: pool.size }, runWorker));
-    for (const item of pending) {
-      coverageGuide.recordCoverage(item.optionSeeds, results.get(item)?.reachedStates ?? []);
+
+    for (const { index, optionSeeds } of wave) {
+      this.#coverageGuide.recordCoverage(optionSeeds, reachedStates.get(index) ?? []);
     }
-  };
-  const subscriptions = [interrupt.onRequest(() => pool.abortBlocked()), interrupt.onForce(() => void pool.close())];
-  try {
-    for (let from = 0; from < count && !stopped && !interrupt.requested; from += runsPerBatch) {
-      await runBatch(from);
+  }
+
+  /** Executes a run in the pool. Never rejects: an error becomes a run without a verdict. */
+  async #execute(task: SwarmTask): Promise<SwarmRun> {
+    const { pool, runTimeoutMs, worker = new URL('./worker.js', import.meta.url) } = this.#request;
+    try {
+      return await pool.run<SwarmRun>(worker, task, { timeLimitMs: task.options.timeLimitMs, timeoutMs: runTimeoutMs });
+    } catch (thrown) {
+      const { message, remedy } = asChaosError(thrown, 'its process');
+      const run = failedRun(task.options, remedy === undefined ? message : `${message}. ${remedy}`);
+      if (thrown instanceof UsageError) {
+        return { ...run, isUsageError: true };
+      }
+      return thrown instanceof AbortedError ? { ...run, abortCode: thrown.code } : run;
     }
-  } finally {
-    for (const item of subscriptions) {
-      item();
+  }
+
+  /** If the two histories differ, the simulation is nondeterministic, and the run has failed. */
+  async #executeTwice(options: RunSpec): Promise<SwarmRun> {
+    const { onVerified, interrupt } = this.#request;
+    const run = await this.#execute({ options });
+    if (run.valid === null || interrupt.requested) {
+      return run;
     }
+
+    // If the second process dies or times out, report that rather than a difference.
+    const rerun = await this.#execute({ options });
+    if (rerun.valid === null || interrupt.forced) {
+      return rerun;
+    }
+
+    if (rerun.historySha256 !== run.historySha256) {
+      const task = { options, withHistory: true };
+      const difference = firstDifference(await this.#execute(task), await this.#execute(task));
+      return failedRun(options, `nondeterministic run: a rerun had a different history${difference}`);
+    }
+    onVerified?.();
+    return run;
   }
 }
 
@@ -137,41 +169,18 @@ export async function swarm(request: SwarmRequest): Promise<void> {
  * nearly as many bugs as expensive ones in less CPU time. Single-node runs go last, because a
  * single node has few ways to fail.
  */
-function rankOf(options: RunSpec): number {
+function rankOf({ index, options }: PendingRun, { nemeses, system }: RunRequest): number {
+  // The race runs and one run of each connection fault go first, whatever they cost.
+  const targetsDependencies = nemeses === undefined && dependenciesOf(system.definition).size > 0;
+  if (targetsDependencies && index < firstAimedRuns) {
+    return 0;
+  }
   return options.nodes.length === 1 ? Number.POSITIVE_INFINITY : simulationCost(options);
 }
 
+/** Whether a run was invalid, or the harness failed. An unknown verdict is no failure. */
 export function isFailure({ valid }: SwarmRun): boolean {
   return valid === false || valid === null;
-}
-
-/**
- * Executes a run twice. If the histories differ, the simulation is nondeterministic and the run
- * counts as failed.
- */
-async function runTwice(
-  execute: (withHistory: boolean) => Promise<SwarmRun>,
-  { onVerified, interrupt }: SwarmRequest,
-): Promise<SwarmRun> {
-  const run = await execute(false);
-  if (run.valid === null || interrupt.requested) {
-    return run;
-  }
-  const rerun = await execute(false);
-  if (interrupt.forced) {
-    return run;
-  }
-  // The second run has no verdict if its process died or timed out. Report that failure rather than
-  // a difference between the histories.
-  if (rerun.valid === null) {
-    return rerun;
-  }
-  if (rerun.historySha256 !== run.historySha256) {
-    const difference = firstDifference(await execute(true), await execute(true));
-    return failedRun(run.options, `nondeterministic run: a rerun had a different history${difference}`);
-  }
-  onVerified?.();
-  return run;
 }
 
 /**
@@ -180,12 +189,14 @@ async function runTwice(
  * two further executions, which may happen to agree.
  */
 function firstDifference({ operations: a = [] }: SwarmRun, { operations: b = [] }: SwarmRun): string {
-  const linesAt = (index: number) => [a, b].map((operations) => JSON.stringify(operations[index]) ?? 'none');
-  const index = (a.length < b.length ? b : a).findIndex((_, i) => new Set(linesAt(i)).size > 1);
-  if (index === -1) {
-    return ', but two more reruns were identical';
+  for (let index = 0; index < Math.max(a.length, b.length); index++) {
+    const lineA = JSON.stringify(a[index]) ?? 'none';
+    const lineB = JSON.stringify(b[index]) ?? 'none';
+    if (lineA !== lineB) {
+      return `. Two more reruns first differ at operation ${index}: ${lineA} and ${lineB}`;
+    }
   }
-  return `. Two more reruns first differ at operation ${index}: ${linesAt(index).join(' and ')}`;
+  return ', but two more reruns were identical';
 }
 
 function failedRun(options: RunSpec, summary: string): SwarmRun {

@@ -1,3 +1,6 @@
+// The task that a swarm sends to the pool. It returns a summary, because sending each history back
+// to the main process would be costly.
+
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
@@ -47,7 +50,7 @@ export interface SwarmRun {
   readonly virtualNs: number;
   readonly eventCount: number;
   readonly reachedStates: readonly string[];
-  readonly operations?: readonly Operation[];
+  readonly operations?: readonly Operation[] | undefined;
 }
 
 /** Executes one run of a swarm. Rejects if it has no verdict. */
@@ -63,7 +66,7 @@ export default async function executeSwarmTask(
     valid,
     summary,
     ...run,
-    ...(withHistory ? { operations } : {}),
+    operations: withHistory ? operations : undefined,
     warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...skippedFeatures(operations)],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
     livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),

@@ -1,0 +1,123 @@
+import { shellQuote } from '../../base/escape.ts';
+import { formatCount, plural } from '../../base/format.ts';
+import { runFiles } from '../../controller/store/run-folder.ts';
+import { describeAnomalyKind } from '../../report/anomaly-descriptions.ts';
+import { copyableCommand } from '../../report/command.ts';
+import { type Content, type Html, html, linkTo } from '../../report/html.ts';
+import { fact } from '../../report/sections/header-section.ts';
+import type { FailureGroup, NightlyRecord, PastNightly } from '../nightly-record.ts';
+import { commitSuffix, formatFailedRuns, formatNightlyRun, formatRate, shortCommit } from './format.ts';
+
+const maxListedTests = 10;
+
+interface PageContext {
+  readonly nightly: NightlyRecord;
+  /** All known nightly runs, including this one. */
+  readonly nightlyRuns: readonly PastNightly[];
+  /** The nightly run's folder, as it appears in commands. */
+  readonly folder: string;
+}
+
+/** Renders how often each failure occurs, when it first appeared and how to reproduce it. */
+export function failuresSection(context: PageContext): Content {
+  const { groups } = context.nightly;
+  if (groups.length === 0) {
+    return null;
+  }
+  const title = groups.length === 1 ? 'Failure' : `${formatCount(groups.length)} failures`;
+  return html`<section id="failures" aria-labelledby="failures-title"><h2 id="failures-title" class="small">${title}</h2>
+${groups.map((group, index) => failureEntry(group, `failure-${index + 1}`, context))}</section>`;
+}
+
+function failureEntry(group: FailureGroup, id: string, context: PageContext): Html {
+  const { title, cause, kind, kinds, sentence } = group;
+  const kindDescription = describeAnomalyKind(kind);
+  const others = kinds.filter((other) => other !== kind);
+  const newBadge = isNew(group, context) && html` <span class="new">new</span>`;
+  const causeQuotesSentence = cause?.includes(sentence.slice(0, -1));
+
+  return html`<article class="failure" id="${id}">
+<h3>${title} <span class="rate">${formatFailedRuns(group)}</span>${newBadge}</h3>
+${!causeQuotesSentence && html`<p>${sentence}</p>`}
+${cause !== null && html`<p class="failure-cause"><b>Cause:</b> ${cause}</p>`}
+${reportButtons(group)}
+<details><summary>Commands, history and all reports</summary>
+${kindDescription !== null && html`<p class="note"><b>${kind}</b>: ${kindDescription}.</p>`}
+${failureFacts(group, context)}
+${nextCommands(group, id, context)}
+${testsWithReports(group)}
+${others.length > 0 && html`<p class="note">Other anomalies in these runs: ${others.join(', ')}</p>`}</details></article>
+`;
+}
+
+function isNew({ firstSeen }: FailureGroup, { nightly }: PageContext): boolean {
+  return firstSeen.id === nightly.id;
+}
+
+function failureFacts(group: FailureGroup, context: PageContext): Html {
+  const { rate, firstSeen, lastGood } = group;
+  const onset = isNew(group, context) ? `this nightly run${commitSuffix(firstSeen)}` : formatNightlyRun(firstSeen);
+  return html`<dl class="facts">
+${fact('Highest failure rate', formatRate(rate))}
+${fact('First seen', html`<b>${onset}</b>${recurrence(group, context.nightlyRuns)}`)}
+${fact('Last nightly run without it', lastGood === null ? 'none is known' : formatNightlyRun(lastGood))}
+${fact('A fix is 99 % certain after', `${plural(rate.cleanRunsNeeded, 'clean run')} in a row`)}
+</dl>`;
+}
+
+/** Renders the commands that repeat, shrink and bisect the best example, as far as they apply. */
+function nextCommands({ runs: [example], lastGood, bug }: FailureGroup, id: string, { folder }: PageContext): Html {
+  const isStored = example?.folder != null;
+  const path = `${folder}/${example?.folder}`;
+  const goodCommit = lastGood?.commit ?? null;
+  const canShrink = isStored && example.shrunk == null;
+  // No commit has introduced a planted bug.
+  const canBisect = isStored && goodCommit !== null && bug === null;
+
+  return html`${example !== undefined && command(`${id}-again`, 'Run it again', example.command)}
+${canShrink && command(`${id}-shrink`, 'Shrink it to a minimal reproduction', `raft-chaos shrink ${shellQuote(path)}`)}
+${canBisect && command(`${id}-bisect`, 'Find the commit that broke it', bisectCommand(path, goodCommit))}`;
+}
+
+function reportButtons({ runs: [example] }: FailureGroup): Html {
+  const { folder = null, shrunk = null } = example ?? {};
+  return html`<p class="report-links">${shrunk !== null && reportButton(shrunk, 'Open the shrunk report')}
+${folder !== null && reportButton(folder, shrunk === null ? 'Open the report' : 'Original report')}</p>`;
+}
+
+function reportButton(folder: string, label: string): Html {
+  return html`<a href="${linkTo(`${folder}/${runFiles.report}`)}">${label}</a>`;
+}
+
+/** Reports how many nightly runs have had this failure since it was first seen. */
+function recurrence({ firstSeen: first, fingerprint }: FailureGroup, nightlyRuns: readonly PastNightly[]): Content {
+  const runs = nightlyRuns.filter(({ startedAt }) => startedAt >= first.startedAt);
+  const failed = runs.filter(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
+  return runs.length > 1 && html`<br>in ${failed.length} of ${plural(runs.length, 'nightly run')} since then`;
+}
+
+function command(id: string, title: string, text: string): Html {
+  return html`<h4 id="${id}">${title}</h4>
+${copyableCommand(`${id}-command`, id, text)}
+`;
+}
+
+function bisectCommand(run: string, goodCommit: string): string {
+  return `raft-chaos nightly bisect ${shellQuote(run)} --good ${shellQuote(shortCommit(goodCommit))}`;
+}
+
+/** Lists the tests that hit this failure, with links to their run reports. */
+function testsWithReports({ tests, runs }: FailureGroup): Html {
+  const items = tests.slice(0, maxListedTests).map((test) => {
+    const links = runs
+      .filter((run) => run.test === test && run.folder !== null)
+      .map(
+        ({ folder, seed }) =>
+          html` <a class="nowrap" href="${linkTo(`${folder}/${runFiles.report}`)}">seed ${seed}</a>`,
+      );
+    return html`<li>${test}${links.length > 0 && html`: reports of${links}`}</li>`;
+  });
+  const rest = tests.length - items.length;
+  return html`<h4>Seen in</h4>
+<ul class="tests">${items}${rest > 0 && html`<li>and ${plural(rest, 'more test')}</li>`}</ul>`;
+}

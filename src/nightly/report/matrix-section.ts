@@ -1,0 +1,112 @@
+import { formatCount, plural } from '../../base/format.ts';
+import { type Content, type Html, html, linkTo } from '../../report/html.ts';
+import { verdictSymbol } from '../../report/sections/header-section.ts';
+import type { NightlyRecord, NightlyTest, ReportLink, RunCounts } from '../nightly-record.ts';
+import { sumCounts } from '../triage.ts';
+import { formatRunCounts } from './format.ts';
+
+/** The maximum number of reports linked from one table cell. The worst verdicts come first. */
+const maxReportLinks = 10;
+
+/**
+ * Renders the test matrix, with one table per backend. A row is a system, workload and cluster
+ * size, and a column is a nemesis. A table is collapsed if all of its runs were valid.
+ */
+export function matrixSection({ tests, skippedTests: notRun }: NightlyRecord): Content {
+  if (tests.length + notRun.length === 0) {
+    return null;
+  }
+  const backends = [
+    { backend: 'docker', title: 'In containers' },
+    { backend: 'sim', title: 'Simulated' },
+  ];
+  const tables = backends
+    .map(({ backend, title }) => ({ title, tests: tests.filter((test) => test.backend === backend) }))
+    .filter((table) => table.tests.length > 0);
+  return html`<section id="matrix" aria-labelledby="matrix-title"><h2 id="matrix-title">${matrixTitle(tests.length)}</h2>
+${!allValid(tests) && html`<p class="note">Each cell counts runs: ✓ 20 means that all 20 were valid, ✗ 7 of 20 that 7 failed, and ? 3 that 3 were inconclusive. It links to reports.</p>`}
+${tables.map((table) => matrix(table.title, table.tests))}
+${notRun.length > 0 && skippedTests(notRun)}</section>`;
+}
+
+function matrixTitle(count: number): string {
+  if (count === 0) {
+    return 'Tests';
+  }
+  return count === 1 ? 'The test' : `All ${formatCount(count)} tests`;
+}
+
+function skippedTests(names: readonly string[]): Html {
+  return html`<details><summary><b>Not run</b>: ${plural(names.length, 'planned test')}</summary>
+<p class="note">The time budget ended before they started, or they belong to another shard.</p>
+<ul class="tests">${names.map((name) => html`<li>${name}</li>`)}</ul></details>`;
+}
+
+function allValid(tests: readonly NightlyTest[]): boolean {
+  return tests.every(({ counts }) => counts.invalid + counts.inconclusive === 0);
+}
+
+function matrix(title: string, tests: readonly NightlyTest[]): Html {
+  const nemeses = [...new Set(tests.map(({ nemesis }) => nemesis))];
+  const rowKey = ({ system, bug, workload, nodes }: NightlyTest): string =>
+    JSON.stringify([system, bug, workload, nodes]);
+  const rows = [...new Set(tests.map(rowKey))].map((key) => tests.filter((test) => rowKey(test) === key));
+  return html`<details class="backend"${!allValid(tests) && html` open`}><summary><b>${title}</b>: ${plural(tests.length, 'test')}, ${formatRunCounts(sumCounts(tests))}</summary>
+<div class="scroll" role="group" aria-label="${title}" tabindex="0"><table class="matrix">
+<thead><tr><th scope="col">test</th>${nemeses.map((nemesis) => html`<th scope="col">${nemesis ?? 'any fault'}</th>`)}</tr></thead>
+<tbody>${rows.map((rowTests) => row(rowTests, nemeses))}</tbody></table></div></details>
+`;
+}
+
+function row(tests: readonly NightlyTest[], nemeses: readonly (string | null)[]): Content {
+  const [first] = tests;
+  if (first === undefined) {
+    return null;
+  }
+  const { system, bug, workload, nodes } = first;
+  const cells = nemeses.map((nemesis) => {
+    const cellTests = tests.filter((test) => test.nemesis === nemesis);
+    return cell(
+      nemesis ?? 'any fault',
+      sumCounts(cellTests),
+      cellTests.flatMap(({ reports }) => reports),
+    );
+  });
+  return html`<tr><th scope="row"><b>${system}</b> ${workload ?? 'any workload'} <span class="note">${nodes === null ? 'any number of nodes' : plural(nodes, 'node')}${bug !== null && `, planted bug ${bug}`}</span></th>${cells}</tr>
+`;
+}
+
+/** A cell links to its worst report, and folds away the links to the others. */
+function cell(nemesis: string, counts: RunCounts, reports: readonly ReportLink[]): Html {
+  const { valid, invalid, inconclusive } = counts;
+  const checked = valid + invalid;
+  if (checked + inconclusive === 0) {
+    return html`<td></td>`;
+  }
+
+  const { verdict, text } = describeCell(counts);
+  const [worst, ...others] = reports.toSorted((a, b) => verdictRank(a) - verdictRank(b)).slice(0, maxReportLinks);
+  const label = worst === undefined ? html`<span>${text}</span>` : html`<a href="${linkTo(worst.path)}">${text}</a>`;
+  const unknownNote = checked > 0 && inconclusive > 0 && html` <span class="note">? ${inconclusive}</span>`;
+  const toggle = html`<summary aria-label="${plural(others.length, 'more report')}">+${others.length}</summary>`;
+  return html`<td class="${verdict}" data-label="${nemesis}">${label}${unknownNote}
+${others.length > 0 && html`<details class="more">${toggle}${others.map(reportLink)}</details>`}</td>`;
+}
+
+function describeCell({ valid, invalid, inconclusive }: RunCounts): { verdict: string; text: string } {
+  if (invalid > 0) {
+    return { verdict: 'invalid', text: `✗ ${formatCount(invalid)} of ${formatCount(valid + invalid)}` };
+  }
+  if (valid > 0) {
+    return { verdict: 'valid', text: `✓ ${formatCount(valid)}` };
+  }
+  return { verdict: 'unknown', text: `? ${formatCount(inconclusive)}` };
+}
+
+function verdictRank({ valid }: ReportLink): number {
+  return [false, 'unknown', true].indexOf(valid);
+}
+
+function reportLink({ seed, valid, path }: ReportLink): Html {
+  return html`<a href="${linkTo(path)}">${verdictSymbol(valid)} seed ${seed}</a>`;
+}
